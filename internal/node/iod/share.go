@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
+	"sync/atomic"
 
 	"connectrpc.com/connect"
 
@@ -50,7 +52,7 @@ func (a *away) Submit(r *block.Request) { a.Meter.Submit(a.loop, a.Disk, r) }
 
 func (a *away) Path() string { return a.path }
 
-// sharing is what this node has to do with others. All of it belongs to the loop, but for the state directory.
+// sharing is what this node has to do with others. It belongs to the loop, but for stateDir and others.
 type sharing struct {
 	stateDir string
 	node     string // this one
@@ -58,6 +60,25 @@ type sharing struct {
 	// known certificates of nodes.
 	known   map[string]string
 	servers map[string]*serve.Server
+	// others are the nodes that serve disks to this one. Any goroutine reads them.
+	others atomic.Pointer[[]*iodpb.DiskServer]
+}
+
+// locator finds the present addresses of the node that has a disk, given as NODE:PATH.
+func (s *sharing) locator(path string) func() []string {
+	node, _, _ := strings.Cut(path, ":")
+	return func() []string {
+		others := s.others.Load()
+		if others == nil {
+			return nil
+		}
+		for _, other := range *others {
+			if other.Node == node {
+				return other.Addresses
+			}
+		}
+		return nil
+	}
 }
 
 // device is a disk whose header can be read.
@@ -91,7 +112,7 @@ func (d *daemon) openDevice(ctx context.Context, asked *iodpb.Disk, stateDir str
 	}
 	disk, err := remote.Open(ctx, d.loop,
 		remote.DiskOptions{Addresses: asked.Addresses, Name: remote.Name([16]byte(asked.Id), by, "data"),
-			TLS: func() *tls.Config { return clientTLS(stateDir) }, Log: d.log})
+			Locate: d.locator(asked.Path), TLS: func() *tls.Config { return clientTLS(stateDir) }, Log: d.log})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", asked.Path, err)
 	}
@@ -122,6 +143,7 @@ func (d *daemon) Share(ctx context.Context, q *connect.Request[iodpb.ShareReques
 	var fresh []string
 	err := d.in(func() error {
 		d.stateDir, d.node, d.nodes = q.Msg.StateDir, q.Msg.Node, q.Msg.Nodes
+		d.others.Store(&q.Msg.Servers)
 		d.Path.Share(q.Msg.Disks, func(err error) { shared <- err })
 		want := q.Msg.Addresses
 		for address, s := range d.servers {

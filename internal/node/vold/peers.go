@@ -144,6 +144,7 @@ func (p *peers) Open(ctx context.Context, node *v1.ClusterMember, name string) (
 	}
 	o := remote.DiskOptions{
 		Addresses: p.DiskAddresses(node), Name: name, TLS: p.clientTLS, Patience: peerPatience, Log: p.Log,
+		Locate: func() []string { return p.DiskAddresses(p.member(node.Node)) },
 	}
 	var d *remote.Disk
 	if p.loop.Outside(func() { d, err = remote.Open(ctx, p.ring, o) }); err != nil {

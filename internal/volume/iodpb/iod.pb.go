@@ -544,7 +544,9 @@ type ShareRequest struct {
 	Nodes []string `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Disks []*Disk  `protobuf:"bytes,4,rep,name=disks,proto3" json:"disks,omitempty"`
 	// This one's name.
-	Node          string `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	// Where the other nodes serve their disks now. Disks that are open follow a change.
+	Servers       []*DiskServer `protobuf:"bytes,6,rep,name=servers,proto3" json:"servers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -614,6 +616,66 @@ func (x *ShareRequest) GetNode() string {
 	return ""
 }
 
+func (x *ShareRequest) GetServers() []*DiskServer {
+	if x != nil {
+		return x.Servers
+	}
+	return nil
+}
+
+type DiskServer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// host:port
+	Addresses     []string `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DiskServer) Reset() {
+	*x = DiskServer{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DiskServer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DiskServer) ProtoMessage() {}
+
+func (x *DiskServer) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DiskServer.ProtoReflect.Descriptor instead.
+func (*DiskServer) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *DiskServer) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *DiskServer) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
 type ShareResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -622,7 +684,7 @@ type ShareResponse struct {
 
 func (x *ShareResponse) Reset() {
 	*x = ShareResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[8]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -634,7 +696,7 @@ func (x *ShareResponse) String() string {
 func (*ShareResponse) ProtoMessage() {}
 
 func (x *ShareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[8]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -647,7 +709,7 @@ func (x *ShareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareResponse.ProtoReflect.Descriptor instead.
 func (*ShareResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{9}
 }
 
 type AbandonRequest struct {
@@ -660,7 +722,7 @@ type AbandonRequest struct {
 
 func (x *AbandonRequest) Reset() {
 	*x = AbandonRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[9]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +734,7 @@ func (x *AbandonRequest) String() string {
 func (*AbandonRequest) ProtoMessage() {}
 
 func (x *AbandonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[9]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +747,7 @@ func (x *AbandonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRequest.ProtoReflect.Descriptor instead.
 func (*AbandonRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AbandonRequest) GetDisks() [][]byte {
@@ -710,7 +772,7 @@ type AbandonResponse struct {
 
 func (x *AbandonResponse) Reset() {
 	*x = AbandonResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[10]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -722,7 +784,7 @@ func (x *AbandonResponse) String() string {
 func (*AbandonResponse) ProtoMessage() {}
 
 func (x *AbandonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[10]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -735,7 +797,7 @@ func (x *AbandonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonResponse.ProtoReflect.Descriptor instead.
 func (*AbandonResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{11}
 }
 
 type OpenDisksRequest struct {
@@ -747,7 +809,7 @@ type OpenDisksRequest struct {
 
 func (x *OpenDisksRequest) Reset() {
 	*x = OpenDisksRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[11]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -759,7 +821,7 @@ func (x *OpenDisksRequest) String() string {
 func (*OpenDisksRequest) ProtoMessage() {}
 
 func (x *OpenDisksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[11]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -772,7 +834,7 @@ func (x *OpenDisksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDisksRequest.ProtoReflect.Descriptor instead.
 func (*OpenDisksRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *OpenDisksRequest) GetDisks() []*Disk {
@@ -792,7 +854,7 @@ type OpenDisksResponse struct {
 
 func (x *OpenDisksResponse) Reset() {
 	*x = OpenDisksResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[12]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -804,7 +866,7 @@ func (x *OpenDisksResponse) String() string {
 func (*OpenDisksResponse) ProtoMessage() {}
 
 func (x *OpenDisksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[12]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -817,7 +879,7 @@ func (x *OpenDisksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDisksResponse.ProtoReflect.Descriptor instead.
 func (*OpenDisksResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OpenDisksResponse) GetDisks() []*DiskState {
@@ -842,7 +904,7 @@ type DiskState struct {
 
 func (x *DiskState) Reset() {
 	*x = DiskState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[13]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -854,7 +916,7 @@ func (x *DiskState) String() string {
 func (*DiskState) ProtoMessage() {}
 
 func (x *DiskState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[13]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -867,7 +929,7 @@ func (x *DiskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskState.ProtoReflect.Descriptor instead.
 func (*DiskState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *DiskState) GetId() []byte {
@@ -921,7 +983,7 @@ type CloseDisksRequest struct {
 
 func (x *CloseDisksRequest) Reset() {
 	*x = CloseDisksRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[14]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -933,7 +995,7 @@ func (x *CloseDisksRequest) String() string {
 func (*CloseDisksRequest) ProtoMessage() {}
 
 func (x *CloseDisksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[14]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -946,7 +1008,7 @@ func (x *CloseDisksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseDisksRequest.ProtoReflect.Descriptor instead.
 func (*CloseDisksRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CloseDisksRequest) GetIds() [][]byte {
@@ -964,7 +1026,7 @@ type CloseDisksResponse struct {
 
 func (x *CloseDisksResponse) Reset() {
 	*x = CloseDisksResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[15]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1038,7 @@ func (x *CloseDisksResponse) String() string {
 func (*CloseDisksResponse) ProtoMessage() {}
 
 func (x *CloseDisksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[15]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1051,7 @@ func (x *CloseDisksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseDisksResponse.ProtoReflect.Descriptor instead.
 func (*CloseDisksResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{16}
 }
 
 type RevokeRequest struct {
@@ -1001,7 +1063,7 @@ type RevokeRequest struct {
 
 func (x *RevokeRequest) Reset() {
 	*x = RevokeRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[16]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1013,7 +1075,7 @@ func (x *RevokeRequest) String() string {
 func (*RevokeRequest) ProtoMessage() {}
 
 func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[16]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1026,7 +1088,7 @@ func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RevokeRequest) GetDisks() [][]byte {
@@ -1044,7 +1106,7 @@ type RevokeResponse struct {
 
 func (x *RevokeResponse) Reset() {
 	*x = RevokeResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[17]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1118,7 @@ func (x *RevokeResponse) String() string {
 func (*RevokeResponse) ProtoMessage() {}
 
 func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[17]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1131,7 @@ func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeResponse.ProtoReflect.Descriptor instead.
 func (*RevokeResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{18}
 }
 
 type PrepareRequest struct {
@@ -1085,7 +1147,7 @@ type PrepareRequest struct {
 
 func (x *PrepareRequest) Reset() {
 	*x = PrepareRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[18]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1159,7 @@ func (x *PrepareRequest) String() string {
 func (*PrepareRequest) ProtoMessage() {}
 
 func (x *PrepareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[18]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1172,7 @@ func (x *PrepareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareRequest.ProtoReflect.Descriptor instead.
 func (*PrepareRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PrepareRequest) GetTables() []*tablepb.Table {
@@ -1142,7 +1204,7 @@ type PrepareResponse struct {
 
 func (x *PrepareResponse) Reset() {
 	*x = PrepareResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[19]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1154,7 +1216,7 @@ func (x *PrepareResponse) String() string {
 func (*PrepareResponse) ProtoMessage() {}
 
 func (x *PrepareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[19]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1167,7 +1229,7 @@ func (x *PrepareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareResponse.ProtoReflect.Descriptor instead.
 func (*PrepareResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{20}
 }
 
 type ResumeRequest struct {
@@ -1181,7 +1243,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[20]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1255,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[20]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1268,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ResumeRequest) GetVolumes() [][]byte {
@@ -1231,7 +1293,7 @@ type ResumeResponse struct {
 
 func (x *ResumeResponse) Reset() {
 	*x = ResumeResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[21]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1243,7 +1305,7 @@ func (x *ResumeResponse) String() string {
 func (*ResumeResponse) ProtoMessage() {}
 
 func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[21]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1256,7 +1318,7 @@ func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
 func (*ResumeResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{22}
 }
 
 type RemoveRequest struct {
@@ -1269,7 +1331,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1281,7 +1343,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1294,7 +1356,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RemoveRequest) GetVolumes() [][]byte {
@@ -1319,7 +1381,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1331,7 +1393,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1344,7 +1406,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{24}
 }
 
 type StateRequest struct {
@@ -1355,7 +1417,7 @@ type StateRequest struct {
 
 func (x *StateRequest) Reset() {
 	*x = StateRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1367,7 +1429,7 @@ func (x *StateRequest) String() string {
 func (*StateRequest) ProtoMessage() {}
 
 func (x *StateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1380,7 +1442,7 @@ func (x *StateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateRequest.ProtoReflect.Descriptor instead.
 func (*StateRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{25}
 }
 
 type StateResponse struct {
@@ -1395,7 +1457,7 @@ type StateResponse struct {
 
 func (x *StateResponse) Reset() {
 	*x = StateResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1407,7 +1469,7 @@ func (x *StateResponse) String() string {
 func (*StateResponse) ProtoMessage() {}
 
 func (x *StateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1420,7 +1482,7 @@ func (x *StateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateResponse.ProtoReflect.Descriptor instead.
 func (*StateResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *StateResponse) GetDisks() []*DiskState {
@@ -1467,7 +1529,7 @@ type VolumeState struct {
 
 func (x *VolumeState) Reset() {
 	*x = VolumeState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1479,7 +1541,7 @@ func (x *VolumeState) String() string {
 func (*VolumeState) ProtoMessage() {}
 
 func (x *VolumeState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1492,7 +1554,7 @@ func (x *VolumeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeState.ProtoReflect.Descriptor instead.
 func (*VolumeState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *VolumeState) GetTable() *tablepb.Table {
@@ -1583,7 +1645,7 @@ type ReplicateRequest struct {
 
 func (x *ReplicateRequest) Reset() {
 	*x = ReplicateRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1657,7 @@ func (x *ReplicateRequest) String() string {
 func (*ReplicateRequest) ProtoMessage() {}
 
 func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1670,7 @@ func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRequest.ProtoReflect.Descriptor instead.
 func (*ReplicateRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReplicateRequest) GetLog() []byte {
@@ -1634,7 +1696,7 @@ type ReplicateResponse struct {
 
 func (x *ReplicateResponse) Reset() {
 	*x = ReplicateResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1646,7 +1708,7 @@ func (x *ReplicateResponse) String() string {
 func (*ReplicateResponse) ProtoMessage() {}
 
 func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1659,7 +1721,7 @@ func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateResponse.ProtoReflect.Descriptor instead.
 func (*ReplicateResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{28}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReplicateResponse) GetAnswer() *replicapb.Answer {
@@ -1682,7 +1744,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1694,7 +1756,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1707,7 +1769,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DigestRequest) GetVolume() []byte {
@@ -1741,7 +1803,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1753,7 +1815,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1766,7 +1828,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DigestResponse) GetSums() [][]byte {
@@ -1792,7 +1854,7 @@ type RelayoutState struct {
 
 func (x *RelayoutState) Reset() {
 	*x = RelayoutState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1804,7 +1866,7 @@ func (x *RelayoutState) String() string {
 func (*RelayoutState) ProtoMessage() {}
 
 func (x *RelayoutState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1817,7 +1879,7 @@ func (x *RelayoutState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutState.ProtoReflect.Descriptor instead.
 func (*RelayoutState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *RelayoutState) GetCopied() int64 {
@@ -1857,7 +1919,7 @@ type RelayoutReady struct {
 
 func (x *RelayoutReady) Reset() {
 	*x = RelayoutReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1869,7 +1931,7 @@ func (x *RelayoutReady) String() string {
 func (*RelayoutReady) ProtoMessage() {}
 
 func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1882,7 +1944,7 @@ func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutReady.ProtoReflect.Descriptor instead.
 func (*RelayoutReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
 }
 
 type Counters struct {
@@ -1904,7 +1966,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +1978,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +1991,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Counters) GetReads() int64 {
@@ -2024,7 +2086,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2036,7 +2098,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2049,7 +2111,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MirrorState) GetId() []byte {
@@ -2128,7 +2190,7 @@ type Damaged struct {
 
 func (x *Damaged) Reset() {
 	*x = Damaged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2202,7 @@ func (x *Damaged) String() string {
 func (*Damaged) ProtoMessage() {}
 
 func (x *Damaged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2215,7 @@ func (x *Damaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damaged.ProtoReflect.Descriptor instead.
 func (*Damaged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Damaged) GetOffset() int64 {
@@ -2193,7 +2255,7 @@ type PlexProgress struct {
 
 func (x *PlexProgress) Reset() {
 	*x = PlexProgress{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2205,7 +2267,7 @@ func (x *PlexProgress) String() string {
 func (*PlexProgress) ProtoMessage() {}
 
 func (x *PlexProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2218,7 +2280,7 @@ func (x *PlexProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexProgress.ProtoReflect.Descriptor instead.
 func (*PlexProgress) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PlexProgress) GetNumber() uint32 {
@@ -2273,7 +2335,7 @@ type ScrubState struct {
 
 func (x *ScrubState) Reset() {
 	*x = ScrubState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2347,7 @@ func (x *ScrubState) String() string {
 func (*ScrubState) ProtoMessage() {}
 
 func (x *ScrubState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2360,7 @@ func (x *ScrubState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubState.ProtoReflect.Descriptor instead.
 func (*ScrubState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ScrubState) GetRunning() bool {
@@ -2368,7 +2430,7 @@ type SnapshotsState struct {
 
 func (x *SnapshotsState) Reset() {
 	*x = SnapshotsState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2442,7 @@ func (x *SnapshotsState) String() string {
 func (*SnapshotsState) ProtoMessage() {}
 
 func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2455,7 @@ func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsState.ProtoReflect.Descriptor instead.
 func (*SnapshotsState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SnapshotsState) GetReady() bool {
@@ -2457,7 +2519,7 @@ type MomentState struct {
 
 func (x *MomentState) Reset() {
 	*x = MomentState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2469,7 +2531,7 @@ func (x *MomentState) String() string {
 func (*MomentState) ProtoMessage() {}
 
 func (x *MomentState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2482,7 +2544,7 @@ func (x *MomentState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentState.ProtoReflect.Descriptor instead.
 func (*MomentState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *MomentState) GetId() uint64 {
@@ -2550,7 +2612,7 @@ type FillState struct {
 
 func (x *FillState) Reset() {
 	*x = FillState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2562,7 +2624,7 @@ func (x *FillState) String() string {
 func (*FillState) ProtoMessage() {}
 
 func (x *FillState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2575,7 +2637,7 @@ func (x *FillState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillState.ProtoReflect.Descriptor instead.
 func (*FillState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FillState) GetId() uint64 {
@@ -2631,7 +2693,7 @@ type CacheState struct {
 
 func (x *CacheState) Reset() {
 	*x = CacheState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2643,7 +2705,7 @@ func (x *CacheState) String() string {
 func (*CacheState) ProtoMessage() {}
 
 func (x *CacheState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2656,7 +2718,7 @@ func (x *CacheState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheState.ProtoReflect.Descriptor instead.
 func (*CacheState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *CacheState) GetReady() bool {
@@ -2709,7 +2771,7 @@ type SnapshotsChanged struct {
 
 func (x *SnapshotsChanged) Reset() {
 	*x = SnapshotsChanged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2721,7 +2783,7 @@ func (x *SnapshotsChanged) String() string {
 func (*SnapshotsChanged) ProtoMessage() {}
 
 func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2734,7 +2796,7 @@ func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsChanged.ProtoReflect.Descriptor instead.
 func (*SnapshotsChanged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
 }
 
 type ChangesRequest struct {
@@ -2754,7 +2816,7 @@ type ChangesRequest struct {
 
 func (x *ChangesRequest) Reset() {
 	*x = ChangesRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2766,7 +2828,7 @@ func (x *ChangesRequest) String() string {
 func (*ChangesRequest) ProtoMessage() {}
 
 func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2779,7 +2841,7 @@ func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
 func (*ChangesRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ChangesRequest) GetVolume() []byte {
@@ -2828,7 +2890,7 @@ type TrackRequest struct {
 
 func (x *TrackRequest) Reset() {
 	*x = TrackRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2840,7 +2902,7 @@ func (x *TrackRequest) String() string {
 func (*TrackRequest) ProtoMessage() {}
 
 func (x *TrackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2853,7 +2915,7 @@ func (x *TrackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackRequest.ProtoReflect.Descriptor instead.
 func (*TrackRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *TrackRequest) GetVolume() []byte {
@@ -2878,7 +2940,7 @@ type TrackResponse struct {
 
 func (x *TrackResponse) Reset() {
 	*x = TrackResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2890,7 +2952,7 @@ func (x *TrackResponse) String() string {
 func (*TrackResponse) ProtoMessage() {}
 
 func (x *TrackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2903,7 +2965,7 @@ func (x *TrackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackResponse.ProtoReflect.Descriptor instead.
 func (*TrackResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
 }
 
 type ChangesResponse struct {
@@ -2920,7 +2982,7 @@ type ChangesResponse struct {
 
 func (x *ChangesResponse) Reset() {
 	*x = ChangesResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2932,7 +2994,7 @@ func (x *ChangesResponse) String() string {
 func (*ChangesResponse) ProtoMessage() {}
 
 func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2945,7 +3007,7 @@ func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
 func (*ChangesResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ChangesResponse) GetRanges() []*Range {
@@ -2979,7 +3041,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +3053,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +3066,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Range) GetOffset() int64 {
@@ -3029,7 +3091,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3041,7 +3103,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3054,7 +3116,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
 }
 
 // Event is something that only vold can end, or wants to know. Those that wait are told again to each watcher.
@@ -3081,7 +3143,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3093,7 +3155,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3106,7 +3168,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Event) GetKind() isEvent_Kind {
@@ -3298,7 +3360,7 @@ type PlexFailed struct {
 
 func (x *PlexFailed) Reset() {
 	*x = PlexFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3310,7 +3372,7 @@ func (x *PlexFailed) String() string {
 func (*PlexFailed) ProtoMessage() {}
 
 func (x *PlexFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3323,7 +3385,7 @@ func (x *PlexFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexFailed.ProtoReflect.Descriptor instead.
 func (*PlexFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PlexFailed) GetMirror() []byte {
@@ -3366,7 +3428,7 @@ type MapFailed struct {
 
 func (x *MapFailed) Reset() {
 	*x = MapFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3440,7 @@ func (x *MapFailed) String() string {
 func (*MapFailed) ProtoMessage() {}
 
 func (x *MapFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3453,7 @@ func (x *MapFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapFailed.ProtoReflect.Descriptor instead.
 func (*MapFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MapFailed) GetMirror() []byte {
@@ -3425,7 +3487,7 @@ type PlexReady struct {
 
 func (x *PlexReady) Reset() {
 	*x = PlexReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3437,7 +3499,7 @@ func (x *PlexReady) String() string {
 func (*PlexReady) ProtoMessage() {}
 
 func (x *PlexReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3450,7 +3512,7 @@ func (x *PlexReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexReady.ProtoReflect.Descriptor instead.
 func (*PlexReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PlexReady) GetMirror() []byte {
@@ -3477,7 +3539,7 @@ type DiskFailed struct {
 
 func (x *DiskFailed) Reset() {
 	*x = DiskFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +3551,7 @@ func (x *DiskFailed) String() string {
 func (*DiskFailed) ProtoMessage() {}
 
 func (x *DiskFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3502,7 +3564,7 @@ func (x *DiskFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFailed.ProtoReflect.Descriptor instead.
 func (*DiskFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DiskFailed) GetDisk() []byte {
@@ -3531,7 +3593,7 @@ type Healed struct {
 
 func (x *Healed) Reset() {
 	*x = Healed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3543,7 +3605,7 @@ func (x *Healed) String() string {
 func (*Healed) ProtoMessage() {}
 
 func (x *Healed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3556,7 +3618,7 @@ func (x *Healed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Healed.ProtoReflect.Descriptor instead.
 func (*Healed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Healed) GetMirror() []byte {
@@ -3600,7 +3662,7 @@ type PlexSlow struct {
 
 func (x *PlexSlow) Reset() {
 	*x = PlexSlow{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3612,7 +3674,7 @@ func (x *PlexSlow) String() string {
 func (*PlexSlow) ProtoMessage() {}
 
 func (x *PlexSlow) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3625,7 +3687,7 @@ func (x *PlexSlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexSlow.ProtoReflect.Descriptor instead.
 func (*PlexSlow) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PlexSlow) GetMirror() []byte {
@@ -3664,7 +3726,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3676,7 +3738,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3689,7 +3751,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
 }
 
 type ExportRequest struct {
@@ -3709,7 +3771,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3721,7 +3783,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3734,7 +3796,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ExportRequest) GetVolume() []byte {
@@ -3835,7 +3897,7 @@ type Lending struct {
 
 func (x *Lending) Reset() {
 	*x = Lending{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3847,7 +3909,7 @@ func (x *Lending) String() string {
 func (*Lending) ProtoMessage() {}
 
 func (x *Lending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3860,7 +3922,7 @@ func (x *Lending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lending.ProtoReflect.Descriptor instead.
 func (*Lending) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Lending) GetEpoch() uint64 {
@@ -3894,7 +3956,7 @@ type NBDSocket struct {
 
 func (x *NBDSocket) Reset() {
 	*x = NBDSocket{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3906,7 +3968,7 @@ func (x *NBDSocket) String() string {
 func (*NBDSocket) ProtoMessage() {}
 
 func (x *NBDSocket) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3919,7 +3981,7 @@ func (x *NBDSocket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDSocket.ProtoReflect.Descriptor instead.
 func (*NBDSocket) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *NBDSocket) GetPath() string {
@@ -3944,7 +4006,7 @@ type NBDListener struct {
 
 func (x *NBDListener) Reset() {
 	*x = NBDListener{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3956,7 +4018,7 @@ func (x *NBDListener) String() string {
 func (*NBDListener) ProtoMessage() {}
 
 func (x *NBDListener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3969,7 +4031,7 @@ func (x *NBDListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDListener.ProtoReflect.Descriptor instead.
 func (*NBDListener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *NBDListener) GetAddress() string {
@@ -4013,7 +4075,7 @@ type BlockDevice struct {
 
 func (x *BlockDevice) Reset() {
 	*x = BlockDevice{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4025,7 +4087,7 @@ func (x *BlockDevice) String() string {
 func (*BlockDevice) ProtoMessage() {}
 
 func (x *BlockDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4038,7 +4100,7 @@ func (x *BlockDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockDevice.ProtoReflect.Descriptor instead.
 func (*BlockDevice) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *BlockDevice) GetLink() string {
@@ -4064,7 +4126,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4076,7 +4138,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4089,7 +4151,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ExportResponse) GetExport() *ExportState {
@@ -4115,7 +4177,7 @@ type ExportState struct {
 
 func (x *ExportState) Reset() {
 	*x = ExportState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4127,7 +4189,7 @@ func (x *ExportState) String() string {
 func (*ExportState) ProtoMessage() {}
 
 func (x *ExportState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4140,7 +4202,7 @@ func (x *ExportState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
 func (*ExportState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ExportState) GetName() string {
@@ -4190,7 +4252,7 @@ type UnexportRequest struct {
 
 func (x *UnexportRequest) Reset() {
 	*x = UnexportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4202,7 +4264,7 @@ func (x *UnexportRequest) String() string {
 func (*UnexportRequest) ProtoMessage() {}
 
 func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4215,7 +4277,7 @@ func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportRequest.ProtoReflect.Descriptor instead.
 func (*UnexportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *UnexportRequest) GetVolume() []byte {
@@ -4247,7 +4309,7 @@ type UnexportResponse struct {
 
 func (x *UnexportResponse) Reset() {
 	*x = UnexportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4259,7 +4321,7 @@ func (x *UnexportResponse) String() string {
 func (*UnexportResponse) ProtoMessage() {}
 
 func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4272,7 +4334,7 @@ func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportResponse.ProtoReflect.Descriptor instead.
 func (*UnexportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
 }
 
 type ScrubRequest struct {
@@ -4288,7 +4350,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4300,7 +4362,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4313,7 +4375,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ScrubRequest) GetVolume() []byte {
@@ -4345,7 +4407,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4357,7 +4419,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4370,7 +4432,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
 }
 
 type TraceRequest struct {
@@ -4384,7 +4446,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4396,7 +4458,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4409,7 +4471,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *TraceRequest) GetVolume() []byte {
@@ -4435,7 +4497,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4447,7 +4509,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4460,7 +4522,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *TraceResponse) GetRecords() []*TraceRecord {
@@ -4487,7 +4549,7 @@ type TraceRecord struct {
 
 func (x *TraceRecord) Reset() {
 	*x = TraceRecord{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4499,7 +4561,7 @@ func (x *TraceRecord) String() string {
 func (*TraceRecord) ProtoMessage() {}
 
 func (x *TraceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4512,7 +4574,7 @@ func (x *TraceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRecord.ProtoReflect.Descriptor instead.
 func (*TraceRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *TraceRecord) GetAt() int64 {
@@ -4606,13 +4668,18 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"block_size\x18\x04 \x01(\rR\tblockSize\x12\x1b\n" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x16\n" +
 	"\x06shared\x18\x06 \x01(\bR\x06shared\x12\x18\n" +
-	"\astandby\x18P \x01(\bR\astandby\"\xa0\x01\n" +
+	"\astandby\x18P \x01(\bR\astandby\"\xd7\x01\n" +
 	"\fShareRequest\x12\x1b\n" +
 	"\tstate_dir\x18\x01 \x01(\tR\bstateDir\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12\x14\n" +
 	"\x05nodes\x18\x03 \x03(\tR\x05nodes\x12+\n" +
 	"\x05disks\x18\x04 \x03(\v2\x15.holdfast.iod.v1.DiskR\x05disks\x12\x12\n" +
-	"\x04node\x18\x05 \x01(\tR\x04node\"\x0f\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\x125\n" +
+	"\aservers\x18\x06 \x03(\v2\x1b.holdfast.iod.v1.DiskServerR\aservers\">\n" +
+	"\n" +
+	"DiskServer\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
+	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x0f\n" +
 	"\rShareResponse\"8\n" +
 	"\x0eAbandonRequest\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\fR\x05disks\x12\x10\n" +
@@ -4914,7 +4981,7 @@ func file_internal_volume_iodpb_iod_proto_rawDescGZIP() []byte {
 	return file_internal_volume_iodpb_iod_proto_rawDescData
 }
 
-var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
+var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
 var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*Disk)(nil),               // 0: holdfast.iod.v1.Disk
 	(*Paths)(nil),              // 1: holdfast.iod.v1.Paths
@@ -4924,75 +4991,76 @@ var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*PathState)(nil),          // 5: holdfast.iod.v1.PathState
 	(*Way)(nil),                // 6: holdfast.iod.v1.Way
 	(*ShareRequest)(nil),       // 7: holdfast.iod.v1.ShareRequest
-	(*ShareResponse)(nil),      // 8: holdfast.iod.v1.ShareResponse
-	(*AbandonRequest)(nil),     // 9: holdfast.iod.v1.AbandonRequest
-	(*AbandonResponse)(nil),    // 10: holdfast.iod.v1.AbandonResponse
-	(*OpenDisksRequest)(nil),   // 11: holdfast.iod.v1.OpenDisksRequest
-	(*OpenDisksResponse)(nil),  // 12: holdfast.iod.v1.OpenDisksResponse
-	(*DiskState)(nil),          // 13: holdfast.iod.v1.DiskState
-	(*CloseDisksRequest)(nil),  // 14: holdfast.iod.v1.CloseDisksRequest
-	(*CloseDisksResponse)(nil), // 15: holdfast.iod.v1.CloseDisksResponse
-	(*RevokeRequest)(nil),      // 16: holdfast.iod.v1.RevokeRequest
-	(*RevokeResponse)(nil),     // 17: holdfast.iod.v1.RevokeResponse
-	(*PrepareRequest)(nil),     // 18: holdfast.iod.v1.PrepareRequest
-	(*PrepareResponse)(nil),    // 19: holdfast.iod.v1.PrepareResponse
-	(*ResumeRequest)(nil),      // 20: holdfast.iod.v1.ResumeRequest
-	(*ResumeResponse)(nil),     // 21: holdfast.iod.v1.ResumeResponse
-	(*RemoveRequest)(nil),      // 22: holdfast.iod.v1.RemoveRequest
-	(*RemoveResponse)(nil),     // 23: holdfast.iod.v1.RemoveResponse
-	(*StateRequest)(nil),       // 24: holdfast.iod.v1.StateRequest
-	(*StateResponse)(nil),      // 25: holdfast.iod.v1.StateResponse
-	(*VolumeState)(nil),        // 26: holdfast.iod.v1.VolumeState
-	(*ReplicateRequest)(nil),   // 27: holdfast.iod.v1.ReplicateRequest
-	(*ReplicateResponse)(nil),  // 28: holdfast.iod.v1.ReplicateResponse
-	(*DigestRequest)(nil),      // 29: holdfast.iod.v1.DigestRequest
-	(*DigestResponse)(nil),     // 30: holdfast.iod.v1.DigestResponse
-	(*RelayoutState)(nil),      // 31: holdfast.iod.v1.RelayoutState
-	(*RelayoutReady)(nil),      // 32: holdfast.iod.v1.RelayoutReady
-	(*Counters)(nil),           // 33: holdfast.iod.v1.Counters
-	(*MirrorState)(nil),        // 34: holdfast.iod.v1.MirrorState
-	(*Damaged)(nil),            // 35: holdfast.iod.v1.Damaged
-	(*PlexProgress)(nil),       // 36: holdfast.iod.v1.PlexProgress
-	(*ScrubState)(nil),         // 37: holdfast.iod.v1.ScrubState
-	(*SnapshotsState)(nil),     // 38: holdfast.iod.v1.SnapshotsState
-	(*MomentState)(nil),        // 39: holdfast.iod.v1.MomentState
-	(*FillState)(nil),          // 40: holdfast.iod.v1.FillState
-	(*CacheState)(nil),         // 41: holdfast.iod.v1.CacheState
-	(*SnapshotsChanged)(nil),   // 42: holdfast.iod.v1.SnapshotsChanged
-	(*ChangesRequest)(nil),     // 43: holdfast.iod.v1.ChangesRequest
-	(*TrackRequest)(nil),       // 44: holdfast.iod.v1.TrackRequest
-	(*TrackResponse)(nil),      // 45: holdfast.iod.v1.TrackResponse
-	(*ChangesResponse)(nil),    // 46: holdfast.iod.v1.ChangesResponse
-	(*Range)(nil),              // 47: holdfast.iod.v1.Range
-	(*WatchRequest)(nil),       // 48: holdfast.iod.v1.WatchRequest
-	(*Event)(nil),              // 49: holdfast.iod.v1.Event
-	(*PlexFailed)(nil),         // 50: holdfast.iod.v1.PlexFailed
-	(*MapFailed)(nil),          // 51: holdfast.iod.v1.MapFailed
-	(*PlexReady)(nil),          // 52: holdfast.iod.v1.PlexReady
-	(*DiskFailed)(nil),         // 53: holdfast.iod.v1.DiskFailed
-	(*Healed)(nil),             // 54: holdfast.iod.v1.Healed
-	(*PlexSlow)(nil),           // 55: holdfast.iod.v1.PlexSlow
-	(*Current)(nil),            // 56: holdfast.iod.v1.Current
-	(*ExportRequest)(nil),      // 57: holdfast.iod.v1.ExportRequest
-	(*Lending)(nil),            // 58: holdfast.iod.v1.Lending
-	(*NBDSocket)(nil),          // 59: holdfast.iod.v1.NBDSocket
-	(*NBDListener)(nil),        // 60: holdfast.iod.v1.NBDListener
-	(*BlockDevice)(nil),        // 61: holdfast.iod.v1.BlockDevice
-	(*ExportResponse)(nil),     // 62: holdfast.iod.v1.ExportResponse
-	(*ExportState)(nil),        // 63: holdfast.iod.v1.ExportState
-	(*UnexportRequest)(nil),    // 64: holdfast.iod.v1.UnexportRequest
-	(*UnexportResponse)(nil),   // 65: holdfast.iod.v1.UnexportResponse
-	(*ScrubRequest)(nil),       // 66: holdfast.iod.v1.ScrubRequest
-	(*ScrubResponse)(nil),      // 67: holdfast.iod.v1.ScrubResponse
-	(*TraceRequest)(nil),       // 68: holdfast.iod.v1.TraceRequest
-	(*TraceResponse)(nil),      // 69: holdfast.iod.v1.TraceResponse
-	(*TraceRecord)(nil),        // 70: holdfast.iod.v1.TraceRecord
-	(*tablepb.Table)(nil),      // 71: holdfast.table.v1.Table
-	(*replicapb.State)(nil),    // 72: holdfast.replica.v1.State
-	(*replicapb.Order)(nil),    // 73: holdfast.replica.v1.Order
-	(*replicapb.Answer)(nil),   // 74: holdfast.replica.v1.Answer
-	(tablepb.PlexState)(0),     // 75: holdfast.table.v1.PlexState
-	(*replicapb.News)(nil),     // 76: holdfast.replica.v1.News
+	(*DiskServer)(nil),         // 8: holdfast.iod.v1.DiskServer
+	(*ShareResponse)(nil),      // 9: holdfast.iod.v1.ShareResponse
+	(*AbandonRequest)(nil),     // 10: holdfast.iod.v1.AbandonRequest
+	(*AbandonResponse)(nil),    // 11: holdfast.iod.v1.AbandonResponse
+	(*OpenDisksRequest)(nil),   // 12: holdfast.iod.v1.OpenDisksRequest
+	(*OpenDisksResponse)(nil),  // 13: holdfast.iod.v1.OpenDisksResponse
+	(*DiskState)(nil),          // 14: holdfast.iod.v1.DiskState
+	(*CloseDisksRequest)(nil),  // 15: holdfast.iod.v1.CloseDisksRequest
+	(*CloseDisksResponse)(nil), // 16: holdfast.iod.v1.CloseDisksResponse
+	(*RevokeRequest)(nil),      // 17: holdfast.iod.v1.RevokeRequest
+	(*RevokeResponse)(nil),     // 18: holdfast.iod.v1.RevokeResponse
+	(*PrepareRequest)(nil),     // 19: holdfast.iod.v1.PrepareRequest
+	(*PrepareResponse)(nil),    // 20: holdfast.iod.v1.PrepareResponse
+	(*ResumeRequest)(nil),      // 21: holdfast.iod.v1.ResumeRequest
+	(*ResumeResponse)(nil),     // 22: holdfast.iod.v1.ResumeResponse
+	(*RemoveRequest)(nil),      // 23: holdfast.iod.v1.RemoveRequest
+	(*RemoveResponse)(nil),     // 24: holdfast.iod.v1.RemoveResponse
+	(*StateRequest)(nil),       // 25: holdfast.iod.v1.StateRequest
+	(*StateResponse)(nil),      // 26: holdfast.iod.v1.StateResponse
+	(*VolumeState)(nil),        // 27: holdfast.iod.v1.VolumeState
+	(*ReplicateRequest)(nil),   // 28: holdfast.iod.v1.ReplicateRequest
+	(*ReplicateResponse)(nil),  // 29: holdfast.iod.v1.ReplicateResponse
+	(*DigestRequest)(nil),      // 30: holdfast.iod.v1.DigestRequest
+	(*DigestResponse)(nil),     // 31: holdfast.iod.v1.DigestResponse
+	(*RelayoutState)(nil),      // 32: holdfast.iod.v1.RelayoutState
+	(*RelayoutReady)(nil),      // 33: holdfast.iod.v1.RelayoutReady
+	(*Counters)(nil),           // 34: holdfast.iod.v1.Counters
+	(*MirrorState)(nil),        // 35: holdfast.iod.v1.MirrorState
+	(*Damaged)(nil),            // 36: holdfast.iod.v1.Damaged
+	(*PlexProgress)(nil),       // 37: holdfast.iod.v1.PlexProgress
+	(*ScrubState)(nil),         // 38: holdfast.iod.v1.ScrubState
+	(*SnapshotsState)(nil),     // 39: holdfast.iod.v1.SnapshotsState
+	(*MomentState)(nil),        // 40: holdfast.iod.v1.MomentState
+	(*FillState)(nil),          // 41: holdfast.iod.v1.FillState
+	(*CacheState)(nil),         // 42: holdfast.iod.v1.CacheState
+	(*SnapshotsChanged)(nil),   // 43: holdfast.iod.v1.SnapshotsChanged
+	(*ChangesRequest)(nil),     // 44: holdfast.iod.v1.ChangesRequest
+	(*TrackRequest)(nil),       // 45: holdfast.iod.v1.TrackRequest
+	(*TrackResponse)(nil),      // 46: holdfast.iod.v1.TrackResponse
+	(*ChangesResponse)(nil),    // 47: holdfast.iod.v1.ChangesResponse
+	(*Range)(nil),              // 48: holdfast.iod.v1.Range
+	(*WatchRequest)(nil),       // 49: holdfast.iod.v1.WatchRequest
+	(*Event)(nil),              // 50: holdfast.iod.v1.Event
+	(*PlexFailed)(nil),         // 51: holdfast.iod.v1.PlexFailed
+	(*MapFailed)(nil),          // 52: holdfast.iod.v1.MapFailed
+	(*PlexReady)(nil),          // 53: holdfast.iod.v1.PlexReady
+	(*DiskFailed)(nil),         // 54: holdfast.iod.v1.DiskFailed
+	(*Healed)(nil),             // 55: holdfast.iod.v1.Healed
+	(*PlexSlow)(nil),           // 56: holdfast.iod.v1.PlexSlow
+	(*Current)(nil),            // 57: holdfast.iod.v1.Current
+	(*ExportRequest)(nil),      // 58: holdfast.iod.v1.ExportRequest
+	(*Lending)(nil),            // 59: holdfast.iod.v1.Lending
+	(*NBDSocket)(nil),          // 60: holdfast.iod.v1.NBDSocket
+	(*NBDListener)(nil),        // 61: holdfast.iod.v1.NBDListener
+	(*BlockDevice)(nil),        // 62: holdfast.iod.v1.BlockDevice
+	(*ExportResponse)(nil),     // 63: holdfast.iod.v1.ExportResponse
+	(*ExportState)(nil),        // 64: holdfast.iod.v1.ExportState
+	(*UnexportRequest)(nil),    // 65: holdfast.iod.v1.UnexportRequest
+	(*UnexportResponse)(nil),   // 66: holdfast.iod.v1.UnexportResponse
+	(*ScrubRequest)(nil),       // 67: holdfast.iod.v1.ScrubRequest
+	(*ScrubResponse)(nil),      // 68: holdfast.iod.v1.ScrubResponse
+	(*TraceRequest)(nil),       // 69: holdfast.iod.v1.TraceRequest
+	(*TraceResponse)(nil),      // 70: holdfast.iod.v1.TraceResponse
+	(*TraceRecord)(nil),        // 71: holdfast.iod.v1.TraceRecord
+	(*tablepb.Table)(nil),      // 72: holdfast.table.v1.Table
+	(*replicapb.State)(nil),    // 73: holdfast.replica.v1.State
+	(*replicapb.Order)(nil),    // 74: holdfast.replica.v1.Order
+	(*replicapb.Answer)(nil),   // 75: holdfast.replica.v1.Answer
+	(tablepb.PlexState)(0),     // 76: holdfast.table.v1.PlexState
+	(*replicapb.News)(nil),     // 77: holdfast.replica.v1.News
 }
 var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	6,  // 0: holdfast.iod.v1.Disk.way:type_name -> holdfast.iod.v1.Way
@@ -5000,92 +5068,93 @@ var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	2,  // 2: holdfast.iod.v1.Paths.paths:type_name -> holdfast.iod.v1.Path
 	0,  // 3: holdfast.iod.v1.SetPathsRequest.disks:type_name -> holdfast.iod.v1.Disk
 	5,  // 4: holdfast.iod.v1.SetPathsResponse.paths:type_name -> holdfast.iod.v1.PathState
-	33, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
+	34, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
 	0,  // 6: holdfast.iod.v1.ShareRequest.disks:type_name -> holdfast.iod.v1.Disk
-	0,  // 7: holdfast.iod.v1.OpenDisksRequest.disks:type_name -> holdfast.iod.v1.Disk
-	13, // 8: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	33, // 9: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
-	71, // 10: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
-	13, // 11: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	26, // 12: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
-	71, // 13: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
-	33, // 14: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
-	34, // 15: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
-	63, // 16: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
-	38, // 17: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
-	41, // 18: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
-	37, // 19: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	31, // 20: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
-	72, // 21: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
-	73, // 22: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
-	74, // 23: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
-	36, // 24: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
-	37, // 25: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	35, // 26: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
-	75, // 27: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
-	39, // 28: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
-	40, // 29: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
-	47, // 30: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
-	47, // 31: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
-	50, // 32: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
-	52, // 33: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
-	32, // 34: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
-	53, // 35: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
-	54, // 36: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
-	56, // 37: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
-	51, // 38: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
-	55, // 39: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
-	42, // 40: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
-	76, // 41: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
-	59, // 42: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
-	60, // 43: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
-	61, // 44: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
-	58, // 45: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
-	63, // 46: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
-	70, // 47: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
-	11, // 48: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
-	3,  // 49: holdfast.iod.v1.IodService.SetPaths:input_type -> holdfast.iod.v1.SetPathsRequest
-	14, // 50: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
-	16, // 51: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
-	7,  // 52: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
-	9,  // 53: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
-	18, // 54: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
-	20, // 55: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
-	22, // 56: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
-	24, // 57: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
-	48, // 58: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
-	57, // 59: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
-	64, // 60: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
-	66, // 61: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
-	43, // 62: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
-	44, // 63: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
-	27, // 64: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
-	29, // 65: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
-	68, // 66: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
-	12, // 67: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
-	4,  // 68: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
-	15, // 69: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
-	17, // 70: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
-	8,  // 71: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
-	10, // 72: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
-	19, // 73: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
-	21, // 74: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
-	23, // 75: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
-	25, // 76: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
-	49, // 77: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
-	62, // 78: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
-	65, // 79: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
-	67, // 80: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
-	46, // 81: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
-	45, // 82: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
-	28, // 83: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
-	30, // 84: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
-	69, // 85: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
-	67, // [67:86] is the sub-list for method output_type
-	48, // [48:67] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	8,  // 7: holdfast.iod.v1.ShareRequest.servers:type_name -> holdfast.iod.v1.DiskServer
+	0,  // 8: holdfast.iod.v1.OpenDisksRequest.disks:type_name -> holdfast.iod.v1.Disk
+	14, // 9: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
+	34, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
+	72, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
+	14, // 12: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
+	27, // 13: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
+	72, // 14: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
+	34, // 15: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
+	35, // 16: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
+	64, // 17: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
+	39, // 18: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
+	42, // 19: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
+	38, // 20: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	32, // 21: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
+	73, // 22: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
+	74, // 23: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
+	75, // 24: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
+	37, // 25: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
+	38, // 26: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	36, // 27: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
+	76, // 28: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
+	40, // 29: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
+	41, // 30: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
+	48, // 31: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
+	48, // 32: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
+	51, // 33: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
+	53, // 34: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
+	33, // 35: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
+	54, // 36: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
+	55, // 37: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
+	57, // 38: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
+	52, // 39: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
+	56, // 40: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
+	43, // 41: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
+	77, // 42: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
+	60, // 43: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
+	61, // 44: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
+	62, // 45: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
+	59, // 46: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
+	64, // 47: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
+	71, // 48: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
+	12, // 49: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
+	3,  // 50: holdfast.iod.v1.IodService.SetPaths:input_type -> holdfast.iod.v1.SetPathsRequest
+	15, // 51: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
+	17, // 52: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
+	7,  // 53: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
+	10, // 54: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
+	19, // 55: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
+	21, // 56: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
+	23, // 57: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
+	25, // 58: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
+	49, // 59: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
+	58, // 60: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
+	65, // 61: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
+	67, // 62: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
+	44, // 63: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
+	45, // 64: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
+	28, // 65: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
+	30, // 66: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
+	69, // 67: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
+	13, // 68: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
+	4,  // 69: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
+	16, // 70: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
+	18, // 71: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
+	9,  // 72: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
+	11, // 73: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
+	20, // 74: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
+	22, // 75: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
+	24, // 76: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
+	26, // 77: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
+	50, // 78: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
+	63, // 79: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
+	66, // 80: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
+	68, // 81: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
+	47, // 82: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
+	46, // 83: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
+	29, // 84: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
+	31, // 85: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
+	70, // 86: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
+	68, // [68:87] is the sub-list for method output_type
+	49, // [49:68] is the sub-list for method input_type
+	49, // [49:49] is the sub-list for extension type_name
+	49, // [49:49] is the sub-list for extension extendee
+	0,  // [0:49] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_iodpb_iod_proto_init() }
@@ -5093,7 +5162,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 	if File_internal_volume_iodpb_iod_proto != nil {
 		return
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[49].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[50].OneofWrappers = []any{
 		(*Event_PlexFailed)(nil),
 		(*Event_PlexReady)(nil),
 		(*Event_RelayoutReady)(nil),
@@ -5105,7 +5174,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 		(*Event_SnapshotsChanged)(nil),
 		(*Event_Replica)(nil),
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[57].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[58].OneofWrappers = []any{
 		(*ExportRequest_NbdSocket)(nil),
 		(*ExportRequest_NbdListener)(nil),
 		(*ExportRequest_BlockDevice)(nil),
@@ -5117,7 +5186,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_iodpb_iod_proto_rawDesc), len(file_internal_volume_iodpb_iod_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   71,
+			NumMessages:   72,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

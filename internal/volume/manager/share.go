@@ -82,6 +82,9 @@ func (c *cluster) serve(ctx context.Context) error {
 	}
 	for _, x := range c.view.Members {
 		q.Nodes = append(q.Nodes, x.Node)
+		if x != self {
+			q.Servers = append(q.Servers, &iodpb.DiskServer{Node: x.Node, Addresses: m.Peers.DiskAddresses(x)})
+		}
 	}
 	if len(q.Nodes) > 1 {
 		q.Addresses = m.Peers.DiskAddresses(self)

@@ -23,6 +23,8 @@ import (
 type DiskOptions struct {
 	// Addresses of its node, host:port; the first that answers is used, until its link falls silent.
 	Addresses []string
+	// Locate, if set, returns the addresses that the node has now; none: Addresses still hold. Any goroutine calls it.
+	Locate func() []string
 	// Name as [Name] or [Look] makes it.
 	Name string
 	// TLS proves this node to the other, and the other to this one. It is asked for at each connection.
@@ -44,8 +46,8 @@ type Disk struct {
 	o      DiskOptions
 	ctx    context.Context
 	cancel context.CancelFunc
-	// link is the index of the address that has answered last.
-	link atomic.Int32
+	// link is the address that has answered last.
+	link atomic.Pointer[string]
 
 	// Of the loop.
 	stream             serve.Stream
@@ -143,7 +145,7 @@ func (d *Disk) look() {
 	if d.o.network != "" {
 		d.cancel()
 	}
-	d.fail(fmt.Errorf("%w: no answer from %v for %v", block.ErrGone, d.o.Addresses, d.o.Patience))
+	d.fail(fmt.Errorf("%w: no answer from %v for %v", block.ErrGone, d.addresses(), d.o.Patience))
 }
 
 // giveBack what somebody has waited for long enough: its memory is free when the connection has ended. What has no
@@ -151,7 +153,7 @@ func (d *Disk) look() {
 func (d *Disk) giveBack() {
 	switch {
 	case d.stream == nil:
-		d.client.GiveBack(fmt.Errorf("%w: %v does not answer", block.ErrGone, d.o.Addresses))
+		d.client.GiveBack(fmt.Errorf("%w: %v does not answer", block.ErrGone, d.addresses()))
 	case d.o.network == "":
 		d.hangUp() // Closed goes on
 	default:
@@ -240,7 +242,7 @@ func (d *Disk) connect(pause time.Duration) {
 		if err == nil || d.ctx.Err() != nil {
 			return
 		}
-		d.o.Log.Debug("a disk's node can't be reached", "disk", d.o.Name, "addresses", d.o.Addresses, "error", err)
+		d.o.Log.Debug("a disk's node can't be reached", "disk", d.o.Name, "addresses", d.addresses(), "error", err)
 	}
 }
 
@@ -254,11 +256,12 @@ func (d *Disk) dial() error {
 		}
 		return err
 	}
-	t, link, err := dialNode(ctx, d.o.Addresses, int(d.link.Load()), d.o.TLS())
+	addresses := d.addresses()
+	t, link, err := dialNode(ctx, addresses, d.linkIn(addresses), d.o.TLS())
 	if err != nil {
 		return err
 	}
-	d.link.Store(int32(link))
+	d.link.Store(&addresses[link])
 	socket, err := serve.Detach(t)
 	if err == nil && d.loop.Do(func() { d.attach(serve.Secure(d.loop, socket, t, d)) }) != nil {
 		_ = unix.Close(socket) // everything has ended

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"time"
 )
 
@@ -73,9 +74,27 @@ func dialNode(ctx context.Context, addresses []string, first int, papers *tls.Co
 	})
 }
 
+// addresses of the disk's node. An administrator may change them while the disk is open.
+func (d *Disk) addresses() []string {
+	if d.o.Locate != nil {
+		if now := d.o.Locate(); len(now) > 0 {
+			return now
+		}
+	}
+	return d.o.Addresses
+}
+
+// linkIn returns the index of the address to try first: the one that has answered last, if the node still has it.
+func (d *Disk) linkIn(addresses []string) int {
+	if last := d.link.Load(); last != nil {
+		return max(slices.Index(addresses, *last), 0)
+	}
+	return 0
+}
+
 // watchLink has the link tested when requests have waited in silence, if there is another one.
 func (d *Disk) watchLink() {
-	if len(d.o.Addresses) > 1 && d.o.network == "" && d.silence.Index == 0 && !d.testing {
+	if d.o.network == "" && d.silence.Index == 0 && !d.testing && len(d.addresses()) > 1 {
 		d.loop.Set(&d.silence, d.loop.Now()+linkPatience)
 	}
 }
@@ -92,7 +111,7 @@ func (d *Disk) testLink() {
 		d.loop.Set(&d.silence, d.heard+linkPatience)
 		return
 	}
-	stream, heard, used := d.stream, d.heard, int(d.link.Load())
+	stream, heard, used := d.stream, d.heard, *d.link.Load()
 	d.testing = true
 	go func() {
 		better, found := d.betterLink(used)
@@ -100,8 +119,8 @@ func (d *Disk) testLink() {
 			d.testing = false
 			if found && d.stream == stream && d.heard == heard && !d.ending {
 				d.o.Log.Info("a link to a disk's node is silent, so another one is used", "disk", d.o.Name,
-					"silent", d.o.Addresses[used], "address", d.o.Addresses[better])
-				d.link.Store(int32(better))
+					"silent", used, "address", better)
+				d.link.Store(&better)
 				d.hangUp()
 			}
 			if d.ctx.Err() == nil {
@@ -112,15 +131,16 @@ func (d *Disk) testLink() {
 }
 
 // betterLink returns another link that answers while the one in use does not.
-func (d *Disk) betterLink(used int) (index int, found bool) {
+func (d *Disk) betterLink(used string) (better string, found bool) {
 	ctx, cancel := context.WithTimeout(d.ctx, d.o.Patience)
 	defer cancel()
-	conn, index, err := FirstToAnswer(ctx, d.o.Addresses, used, knock)
+	addresses := d.addresses()
+	conn, index, err := FirstToAnswer(ctx, addresses, d.linkIn(addresses), knock)
 	if err != nil {
-		return 0, false
+		return "", false
 	}
 	_ = conn.Close()
-	return index, index != used
+	return addresses[index], addresses[index] != used
 }
 
 func knock(ctx context.Context, address string) (net.Conn, error) {

@@ -55,10 +55,15 @@ func (c *relay) carry(t *testing.T, from, to net.Conn) {
 
 func (n *node) openAt(addresses ...string) *Disk {
 	n.t.Helper()
-	d, err := Open(n.t.Context(), loop(n.t), DiskOptions{
-		Addresses: addresses, Name: Name([16]byte{1}, Import{Epoch: 1, Host: [16]byte{1}}, "data"),
-		TLS: func() *tls.Config { return n.papers }, Patience: 20 * time.Second,
-	})
+	return n.openWith(DiskOptions{Addresses: addresses})
+}
+
+func (n *node) openWith(o DiskOptions) *Disk {
+	n.t.Helper()
+	o.Name = Name([16]byte{1}, Import{Epoch: 1, Host: [16]byte{1}}, "data")
+	o.TLS = func() *tls.Config { return n.papers }
+	o.Patience = 20 * time.Second
+	d, err := Open(n.t.Context(), loop(n.t), o)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -70,9 +75,9 @@ func TestRequestsGoOnOverAnotherLink(t *testing.T) {
 	n := newNode(t)
 	first := newRelay(t, n.server.Address())
 	second := newRelay(t, n.server.Address())
-	relays := []*relay{first, second}
+	relays := map[string]*relay{first.Addr().String(): first, second.Addr().String(): second}
 	d := n.openAt(first.Addr().String(), second.Addr().String())
-	used := relays[d.link.Load()]
+	used := relays[*d.link.Load()]
 	used.pulled.Store(true)
 	_ = used.Close()
 	want, got := bytes.Repeat([]byte{7}, 4096), make([]byte, 4096)
@@ -81,6 +86,23 @@ func TestRequestsGoOnOverAnotherLink(t *testing.T) {
 	}
 	if _, err := d.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("it reads %x…, %v", got[:4], err)
+	}
+}
+
+func TestRequestsFollowNewAddresses(t *testing.T) {
+	n := newNode(t)
+	old := newRelay(t, n.server.Address())
+	fresh := newRelay(t, n.server.Address())
+	locate := func() []string {
+		if old.pulled.Load() {
+			return []string{fresh.Addr().String(), n.server.Address()}
+		}
+		return nil
+	}
+	d := n.openWith(DiskOptions{Addresses: []string{old.Addr().String()}, Locate: locate})
+	old.pulled.Store(true)
+	if _, err := d.WriteAt(make([]byte, 4096), 0); err != nil {
+		t.Error(err)
 	}
 }
 
