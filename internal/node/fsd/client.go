@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"runtime"
 	"time"
 
@@ -134,7 +135,7 @@ func (c *clientDaemon) tellConnection(keeper *keeperLink) {
 	}
 }
 
-// keepConnected follows the cluster's choice of a server.
+// keepConnected follows the cluster's choice of a server, and that server's addresses.
 func (c *clientDaemon) keepConnected(ctx context.Context) {
 	for {
 		r := c.await(ctx, func(r *v1.WatchMountedFSResponse) bool { return r.GetMounted().GetNumber() != 0 })
@@ -145,7 +146,8 @@ func (c *clientDaemon) keepConnected(ctx context.Context) {
 		go func() {
 			defer end()
 			c.await(term, func(now *v1.WatchMountedFSResponse) bool {
-				return now.GetMounted().GetNumber() != r.GetMounted().GetNumber()
+				return now.GetMounted().GetNumber() != r.GetMounted().GetNumber() ||
+					!slices.Equal(now.GetAddresses(), r.GetAddresses())
 			})
 		}()
 		for again := time.Millisecond; term.Err() == nil; again = min(again+time.Millisecond, 100*time.Millisecond) {
