@@ -61,6 +61,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		faults = append(faults, l.unknownTriggerSettings(cfg)...)
 		newClashes, oldClashes := l.clashes(cfg)
 		faults = append(faults, newClashes...)
+		faults = append(faults, l.unsafeLinkChanges(cfg)...)
 		if faults = slices.Concat(faults, typeFiles(old, cfg), l.tooNew(cfg.GetCluster())); len(faults) > 0 {
 			return nil, badConfig(faults)
 		}
@@ -71,7 +72,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		}
 		notes := append(config.LintQuorum(cfg, len(l.GetWitness().GetPoints())),
 			config.Lint(cfg, types, storage.Together)...)
-		notes = slices.Concat(notes, oldClashes, unsupportedAgents(cfg))
+		notes = slices.Concat(notes, oldClashes, unsupportedAgents(cfg), l.absentFromLinkChange(cfg))
 		resp := &v1.ApplyResponse{
 			Changes: config.DiffHidden(old, cfg), Notes: wireFaults(notes), ConfigRevision: l.GetConfigRevision(),
 		}

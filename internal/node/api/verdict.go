@@ -259,12 +259,21 @@ func judgeLinks(nodes []*v1.NodeInfo) (found []finding) {
 		if n.GetSelf() || n.GetPhase() != v1.NodePhase_NODE_PHASE_RUNNING {
 			continue
 		}
+		up, _ := upLinks(n)
 		for i, s := range n.GetLinkStates() {
-			if s == v1.LinkState_LINK_STATE_DOWN || s == v1.LinkState_LINK_STATE_TROUBLE {
-				how := map[v1.LinkState]string{v1.LinkState_LINK_STATE_DOWN: "down", v1.LinkState_LINK_STATE_TROUBLE: "in trouble"}[s]
-				found = append(found,
-					finding{text: fmt.Sprintf("link %s to %s is %s", n.GetLinks()[i].GetName(), n.GetName(), how)})
+			var how string
+			switch {
+			case s == v1.LinkState_LINK_STATE_DOWN:
+				how = "down"
+			case s == v1.LinkState_LINK_STATE_TROUBLE:
+				how = "in trouble"
+			case s == v1.LinkState_LINK_STATE_CONNECTING && up > 0: // its addresses are new, and may be wrong
+				how = "not up yet"
+			default:
+				continue
 			}
+			text := fmt.Sprintf("link %s to %s is %s", n.GetLinks()[i].GetName(), n.GetName(), how)
+			found = append(found, finding{text: text})
 		}
 	}
 	return found
