@@ -92,6 +92,7 @@ func TestSitesDemo(t *testing.T) {
 	})
 	refused(east, "needs the vote of site west", "group", "online", databaseGroup)
 	try("the way back", l.heal, l.synchronous, east.settled, east.dropBranches, l.ready, l.moveTo(east, west))
+	try("a move over IPv6", l.moveToIPv6, l.commits, l.synchronous, l.ready, l.moveTo(west, west))
 	l.client.stop()
 	if _, err := l.client.check(t.Context()); err != nil {
 		t.Fatal(err)

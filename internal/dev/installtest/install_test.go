@@ -36,8 +36,23 @@ func TestDatabase(t *testing.T) {
 	s.n1.run("journalctl -b -1 -o cat", "Stopped holdfast.service…", "Stopping holdfast-volumes.service…")
 	s.n2.await("holdfast status", "healthy: …")
 
+	s.moveToIPv6()
+	load.goesOn()
+
 	s.follow("install.md", "Remove")
 	load.verify()
+}
+
+func (s *site) moveToIPv6() {
+	const page = "addresses.md"
+	s.follow(page, "Add the new addresses", "Move the links")
+	arbiter := steps(s.t, page, "Move the arbiter")
+	onNode := slices.IndexFunc(arbiter, func(s *step) bool { return s.on == "n1" })
+	s.take(arbiter[:onNode])
+	s.n1.run("umask 077; echo " + s.n3.run("cat new.token") + " >new.token")
+	s.take(arbiter[onNode:])
+	s.follow(page, "Remove the old addresses")
+	s.n3.run("ss -Htn state established 'sport = :7947'", "…[fd00:1::1]:…")
 }
 
 func TestUnattended(t *testing.T) {
