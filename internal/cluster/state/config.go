@@ -108,7 +108,7 @@ func (a *applier) mayReplace(nodes map[string]*v1.Node, types map[string]*v1.Res
 			if err := formKept(s.Groups[name], groups[name], node); err != nil {
 				return err
 			}
-			if err := resourcesKept(s.Groups[name], groups[name], on, node); err != nil {
+			if err := resourcesKept(s, s.Groups[name], groups[name], on, node); err != nil {
 				return err
 			}
 		}
@@ -129,7 +129,7 @@ func (a *applier) mayReplace(nodes map[string]*v1.Node, types map[string]*v1.Res
 }
 
 // resourcesKept: a resource that is not offline keeps its name and its type.
-func resourcesKept(old, now *v1.Group, on *pb.GroupOnNode, node string) *Refused {
+func resourcesKept(s *pb.State, old, now *v1.Group, on *pb.GroupOnNode, node string) *Refused {
 	for _, r := range old.GetResources() {
 		st := on.GetResources()[r.GetName()].GetState()
 		if st != v1.ResourceState_RESOURCE_STATE_ONLINE {
@@ -139,10 +139,15 @@ func resourcesKept(old, now *v1.Group, on *pb.GroupOnNode, node string) *Refused
 		for _, n := range now.GetResources() {
 			kept = kept || n.GetName() == r.GetName() && n.GetType() == r.GetType()
 		}
-		if !kept {
-			return refuse(CodeConflict, "resource %s of group %s can't be removed or change its type while it is online on %s: take it offline first with holdfast resource offline %s",
-				r.GetName(), old.GetName(), node, r.GetName())
+		if kept {
+			continue
 		}
+		advice := "take it offline first with holdfast resource offline " + r.GetName()
+		if s.GetTypes()[r.GetType()].GetOperations() == v1.Operations_OPERATIONS_NONE {
+			advice = "it is only watched, so run holdfast group offline " + old.GetName() + " first"
+		}
+		return refuse(CodeConflict, "resource %s of group %s can't be removed or change its type while it is online "+
+			"on %s: %s", r.GetName(), old.GetName(), node, advice)
 	}
 	return nil
 }
