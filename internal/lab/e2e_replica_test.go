@@ -46,6 +46,7 @@ func TestReplicaDemo(t *testing.T) {
 		return steps(ctx, west.settled, west.run("group", "offline", databaseGroup),
 			west.run("group", "clear", databaseGroup))
 	})
+	try("a fire drill", b.fireDrill)
 	for _, f := range siteFaults[2:4] {
 		try(f.what, func(ctx context.Context) error { return b.round(ctx, f) })
 	}

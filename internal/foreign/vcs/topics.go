@@ -171,7 +171,10 @@ var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 	"AWSIP AWSRoute53 EBSVol AzureIP AzureDNSZone AzureDisk AzureAuth GoogleIP GoogleDisk": severe("This cloud "+
 		"resource is left out, and its group is frozen", "The agent moved an address or a disk by the provider's API",
 		"Use the provider's OCF agent (holdfast type import-ocf). Then run holdfast group unfreeze"),
-	"VolumeSet DiskGroupSnap DiskReservation Disk SFCache RVGSnapshot CSSD " +
+	"RVGSnapshot": severe("This snapshot resource is left out, and its group is frozen",
+		"It took snapshots for a fire drill, and named them PREFIX-VOLUME",
+		"Add a ReplicaSnapshot, and use its names VOLUME.LABEL above it. Then run holdfast group unfreeze"),
+	"VolumeSet DiskGroupSnap DiskReservation Disk SFCache CSSD " +
 		"PrivNIC MultiPrivNIC CRSResource": severe("This storage or RAC resource is left out, and its group is frozen",
 		"It managed a feature of InfoScale that has no agent here",
 		"See docs/reference/types.md for what there is. Then run holdfast group unfreeze"),

@@ -69,8 +69,8 @@ func appendNew(list []string, text string) []string {
 }
 
 // deviceTypes make block devices appear.
-var deviceTypes = []string{"DiskGroup", "Volume", "CVMVolDg", "Replica", "ReplicaPrimary", "LVMVolumeGroup",
-	"MDArray", "ISCSISession"}
+var deviceTypes = []string{"DiskGroup", "Volume", "CVMVolDg", "Replica", "ReplicaPrimary", "ReplicaSnapshot",
+	"LVMVolumeGroup", "MDArray", "ISCSISession"}
 
 // Provider names the pending resource that brings a path; empty: none does.
 func (d *Findings) Provider(path string) string {

@@ -11,12 +11,17 @@ import (
 const containerProtocol = 2
 
 // unknownContainers refuses containers while a member could not probe them, and would ignore the attribute Inside.
-func (l *look) unknownContainers(cfg *v1.Configuration) (faults []config.Fault) {
-	isContainer := func(r *v1.Resource) bool { return r.GetType() == "Container" }
+func (l *look) unknownContainers(cfg *v1.Configuration) []config.Fault {
+	return l.unknownType(cfg, "Container", containerProtocol, "containers")
+}
+
+// unknownType refuses resources of a bundled type until all members speak the protocol that has brought it.
+func (l *look) unknownType(cfg *v1.Configuration, name string, protocol uint32, what string) (faults []config.Fault) {
+	isOfType := func(r *v1.Resource) bool { return r.GetType() == name }
 	for _, g := range cfg.GetGroups() {
-		if l.GetProtocol() < containerProtocol && slices.ContainsFunc(g.GetResources(), isContainer) {
+		if l.GetProtocol() < protocol && slices.ContainsFunc(g.GetResources(), isOfType) {
 			faults = append(faults, config.Fault{Path: "group " + g.GetName(),
-				Problem: "a member runs an older release without containers",
+				Problem: "a member runs an older release without " + what,
 				Fix:     "upgrade all nodes; holdfast cluster security shows their versions"})
 		}
 	}

@@ -17,6 +17,7 @@ var Family = host.Family{
 		gfs2MountKind,
 		replicaKind,
 		replicaPrimaryKind,
+		replicaSnapshotKind,
 		nfsSetting.Kind(),
 		nfsRestartSetting.Kind(),
 		shareSetting.Kind(),

@@ -20,10 +20,11 @@ import (
 
 // volumes are the services of this node's vold.
 type volumes struct {
-	groups   v1.DiskGroupServiceClient
-	volumes  v1.VolumeServiceClient
-	replicas v1.ReplicaServiceClient
-	disks    v1.DiskServiceClient
+	groups    v1.DiskGroupServiceClient
+	volumes   v1.VolumeServiceClient
+	replicas  v1.ReplicaServiceClient
+	disks     v1.DiskServiceClient
+	snapshots v1.SnapshotServiceClient
 	// atMaster asks as a person does: vold answers an agent itself, and passes other questions to the group's master.
 	atMaster v1.VolumeServiceClient
 	// replicasAtMaster does the same.
@@ -40,7 +41,7 @@ func VolumeManager(h *host.Host) volumes {
 	o := connect.WithOptions(audit.AsAgent, connect.WithInterceptors(connect.UnaryInterceptorFunc(repeat)))
 	return volumes{
 		v1.NewDiskGroupServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url, o),
-		v1.NewReplicaServiceClient(c, url, o), v1.NewDiskServiceClient(c, url, o),
+		v1.NewReplicaServiceClient(c, url, o), v1.NewDiskServiceClient(c, url, o), v1.NewSnapshotServiceClient(c, url, o),
 		v1.NewVolumeServiceClient(c, url), v1.NewReplicaServiceClient(c, url),
 	}
 }
