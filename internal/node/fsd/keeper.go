@@ -175,9 +175,9 @@ func (k *keeper) attach(mount int) (err error) {
 	close(k.attached)
 	if device, err := fuse.DeviceOf(k.tree); err == nil {
 		_ = k.dir.Note(mountdir.Device, strconv.FormatUint(device, 10)) // for an unmount by hand
-		// The default of 128 KiB would halve the speed of reading.
+		// The default of 128 KiB would halve the speed of reading. With 8 MiB, disk, server and client all stay busy.
 		bdi := fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", unix.Major(device), unix.Minor(device))
-		_ = os.WriteFile(bdi, []byte("4096"), 0)
+		_ = os.WriteFile(bdi, []byte("8192"), 0)
 	}
 	return nil
 }
