@@ -41,7 +41,8 @@ func VolumeManager(h *host.Host) volumes {
 	o := connect.WithOptions(audit.AsAgent, connect.WithInterceptors(connect.UnaryInterceptorFunc(repeat)))
 	return volumes{
 		v1.NewDiskGroupServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url, o),
-		v1.NewReplicaServiceClient(c, url, o), v1.NewDiskServiceClient(c, url, o), v1.NewSnapshotServiceClient(c, url, o),
+		v1.NewReplicaServiceClient(c, url, o), v1.NewDiskServiceClient(c, url, o),
+		v1.NewSnapshotServiceClient(c, url, o),
 		v1.NewVolumeServiceClient(c, url), v1.NewReplicaServiceClient(c, url),
 	}
 }
