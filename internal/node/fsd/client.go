@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"slices"
 	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
