@@ -351,11 +351,12 @@ func cutFirstLink(n1, n2 *directed) {
 	f := beginFault("link", n1, n2)
 	n2.run("ip route add blackhole 10.9.0.1/32")
 	f.awaitReset("lost contact with n2")
-	n2.run("ip route del blackhole 10.9.0.1/32")
 	f.awaitRecovery(onVolume)
 	f.confirmDown()
 	f.end()
 	boot(n1)
+	n1.await("holdfast fs show "+sanDisk, "does not reach n2 on the first link") // a mount would reset it again
+	n2.run("ip route del blackhole 10.9.0.1/32")
 	awaitMounts(n1, n2)
 }
 

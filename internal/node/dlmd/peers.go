@@ -20,13 +20,12 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/lockspace"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/plockpb"
 )
 
 const (
-	// Port is the TCP port at which the daemons reach each other.
-	Port = 7949
 	// peerLimit ends a connection that makes no progress. It leaves time for another before a node has to go.
 	peerLimit = lockspace.Patience / 4
 	redial    = 100 * time.Millisecond
@@ -60,7 +59,7 @@ type outbox struct {
 }
 
 func listen(ctx context.Context, stateDir string, steps chan<- func(), node *lockspace.Node) (*peers, error) {
-	l, err := net.Listen("tcp", ":"+strconv.Itoa(Port))
+	l, err := net.Listen("tcp", ":"+strconv.Itoa(gfs2.Port))
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +138,7 @@ func (p *peers) setPeers(addresses map[string]string) {
 // talk sends to a node for as long as one connection lasts.
 func (p *peers) talk(ctx context.Context, node string, to *peer) error {
 	dialer := net.Dialer{Timeout: peerLimit, Control: giveUpAfter(peerLimit)}
-	raw, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(to.address, strconv.Itoa(Port)))
+	raw, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(to.address, strconv.Itoa(gfs2.Port)))
 	if err != nil {
 		return err
 	}

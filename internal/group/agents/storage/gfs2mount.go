@@ -164,6 +164,9 @@ func (m gfs2Mount) online(ctx context.Context) error {
 	if err == nil {
 		err = m.endMembership(ctx)
 	}
+	if err == nil {
+		err = m.awaitFirstLink(ctx)
+	}
 	if err != nil {
 		return err
 	}
