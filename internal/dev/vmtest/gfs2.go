@@ -355,7 +355,8 @@ func cutFirstLink(n1, n2 *directed) {
 	f.confirmDown()
 	f.end()
 	boot(n1)
-	n1.await("holdfast fs show "+sanDisk, "does not reach n2 on the first link") // a mount would reset it again
+	// A mount would reset it again.
+	n1.await("holdfast resource show fs-vdd", "does not reach n2 on the first link")
 	n2.run("ip route del blackhole 10.9.0.1/32")
 	awaitMounts(n1, n2)
 }
