@@ -38,6 +38,7 @@ var gfs2Steps = []struct {
 	{"n2 loses its power", killNode},
 	{"n1 is paused beyond its lease", pauseNode},
 	{"the lock manager's link fails", cutFirstLink},
+	{"of two mounts without that link, one waits", mountWithoutLink},
 	{"dlmd is killed", killDaemon},
 	{"fsck finds no damage, and both are adopted again", checkAndAdopt},
 }
@@ -358,6 +359,18 @@ func cutFirstLink(n1, n2 *directed) {
 	// A mount would reset it again.
 	n1.await("holdfast resource show fs-vdd", "does not reach n2 on the first link")
 	n2.run("ip route del blackhole 10.9.0.1/32")
+	awaitMounts(n1, n2)
+}
+
+func mountWithoutLink(n1, n2 *directed) {
+	n1.run("holdfast fs unmount " + onVolume + " && holdfast fs unmount " + onSAN)
+	n2.run("ip route add blackhole 10.9.0.1/32")
+	n1.start("holdfast group online fs-vdd --node n1")
+	n2.start("holdfast group online fs-vdd --node n2")
+	n1.await("holdfast fs show "+onSAN, "online", "mounting", "on the first link")
+	n2.run("ip route del blackhole 10.9.0.1/32")
+	n1.await("holdfast fs list | grep vdd", "n1 n2")
+	n1.run("holdfast fs mount " + onVolume)
 	awaitMounts(n1, n2)
 }
 

@@ -13,37 +13,37 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
-// awaitFirstLink waits until this node reaches the dlmd of each node that has a GFS2 mounted. A mount without that link
-// would stall the others, and end in this node's reset.
-func (m gfs2Mount) awaitFirstLink(ctx context.Context) error {
-	if m.Host.Cluster == nil {
-		return nil // the announcement says so
-	}
+// awaitFirstLink waits until this node reaches the dlmd of each node that is in a lockspace, or is ahead of this one
+// on the way there. A mount without that link would stall the others, and end in a reset. This node has announced its
+// mount already, so of two nodes that mount at once, the later one sees the other.
+func (m gfs2Mount) awaitFirstLink(ctx context.Context, lockspace string) error {
 	for {
 		var addresses map[string]string
-		if err := m.Host.Cluster.Read(ctx, func(s *statepb.State) { addresses = lockingNodes(s) }); err != nil {
+		read := func(s *statepb.State) { addresses = nodesAhead(s, lockspace, m.Host.Node) }
+		if err := m.Host.Cluster.Read(ctx, read); err != nil {
 			return err
 		}
-		delete(addresses, m.Host.Node)
 		unreached := reachLockDaemons(ctx, addresses)
 		if unreached == nil {
 			return nil
 		}
 		m.Progress(unreached.Error())
-		if !host.Rest(ctx, time.Second) {
+		if !host.Rest(ctx, 250*time.Millisecond) {
 			return unreached
 		}
 	}
 }
 
-// lockingNodes returns the addresses of the cluster's members that have entered a lockspace.
-func lockingNodes(s *statepb.State) map[string]string {
+// nodesAhead returns the addresses of the members that have entered a lockspace, or have announced that before a node.
+func nodesAhead(s *statepb.State, lockspace, node string) map[string]string {
 	addresses := map[string]string{}
-	for _, space := range s.GetLockspaces().GetSpaces() {
-		for _, member := range space.GetMembers() {
-			if node := member.GetNode(); member.GetPhase() == state.Entered && state.MemberOf(s, node) != nil {
-				addresses[node] = s.GetLockspaces().GetNodes()[node].GetAddress()
-			}
+	space := s.GetLockspaces().GetSpaces()[lockspace]
+	own := state.MemberOn(space, node)
+	for _, member := range space.GetMembers() {
+		isAhead := member.GetPhase() == state.Entered ||
+			member.GetPhase() == state.Announced && member.GetNumber() < own.GetNumber()
+		if other := member.GetNode(); isAhead && other != node && state.MemberOf(s, other) != nil {
+			addresses[other] = s.GetLockspaces().GetNodes()[other].GetAddress()
 		}
 	}
 	return addresses

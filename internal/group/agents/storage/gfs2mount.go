@@ -164,9 +164,6 @@ func (m gfs2Mount) online(ctx context.Context) error {
 	if err == nil {
 		err = m.endMembership(ctx)
 	}
-	if err == nil {
-		err = m.awaitFirstLink(ctx)
-	}
 	if err != nil {
 		return err
 	}
@@ -186,6 +183,9 @@ func (m gfs2Mount) join(ctx context.Context) error {
 		return err
 	}
 	if err := m.announce(ctx, name); err != nil {
+		return err
+	}
+	if err := m.awaitFirstLink(ctx, name); err != nil {
 		return err
 	}
 	// A repair marks the disk, and then asks the log. So it has seen the announcement, or this sees its mark.
