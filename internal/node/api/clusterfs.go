@@ -116,6 +116,9 @@ func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume 
 	if state.MemberOf(l.State, node) != nil {
 		mount.Mounted = status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && mount.Session != 0
 		mount.State = strings.ToLower(strings.TrimPrefix(status.GetState().String(), "RESOURCE_STATE_"))
+		if mount.State == "offline" && status.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE {
+			mount.State = "mounting"
+		}
 		if failing(status) {
 			mount.Mounted, mount.State = false, "faulted"
 		}
