@@ -72,6 +72,8 @@ type Out struct {
 	Record *Record
 	// Stop begins now, and is answered by [Core.Stopped].
 	Stop *Stop
+	// StopGroups is a Stop of the groups whose deadline has passed, and is answered by [Core.GroupsStopped].
+	StopGroups *Stop
 	// KillEngine, if not empty: the engine's process is to be killed, for this reason.
 	// The driver starts another one in any case when one has ended.
 	KillEngine string
@@ -132,6 +134,8 @@ type Core struct {
 	change change
 	bye    goodbye
 	pace   pace
+
+	deadlines deadlines
 
 	// The engine.
 	engineUp    bool
@@ -195,6 +199,9 @@ func (c *Core) restore(s *Saved) {
 		c.detached = append(c.detached, proto.CloneOf(p))
 	}
 	c.remains = slices.Clone(s.GetRemains())
+	for _, d := range s.GetDeadlines() {
+		c.deadlines.all = append(c.deadlines.all, &deadline{Deadline: proto.CloneOf(d)})
+	}
 	if s.GetConfigured() != nil {
 		conf := proto.CloneOf(s.GetConfigured())
 		conf.MayAcknowledge = false // this guard is not committed yet
@@ -250,6 +257,7 @@ func (c *Core) begin(now time.Duration) {
 			c.endLease(c.whyNoLease())
 		}
 	}
+	c.expire()
 }
 
 // Tick lets time pass. It is due at Out.Wake.
@@ -280,10 +288,13 @@ func (c *Core) settle() {
 	}
 	c.finishStop()
 	c.finishWaiting()
+	c.expire()
+	c.stopExpired()
 }
 
 // Take returns what is to be done since the last Take.
 func (c *Core) Take() Out {
+	c.tellDeadlines()
 	if c.peersDirty && c.engineUp {
 		c.toEngine(&guardpb.FromGuard{Body: &guardpb.FromGuard_Peers{Peers: c.peerTable()}})
 	}
@@ -341,6 +352,7 @@ func (c *Core) schedule() {
 	if c.stop.takenBy > c.now {
 		sooner(c.stop.takenBy)
 	}
+	c.deadlines.wake(sooner)
 	if len(c.change.calls) > 0 {
 		sooner(c.change.leaseEnd)
 	}
@@ -446,6 +458,7 @@ func (c *Core) saved() *Saved {
 		Rebooted: c.rebooted,
 		Appended: c.appended, Identity: c.identity, ExtendNumber: c.lease.extendNumber, ExtendedUntil: durationpb.New(c.lease.extended),
 		Protected: slices.Clone(c.protected), Detached: slices.Clone(c.detached), Remains: slices.Clone(c.remains),
+		Deadlines: c.deadlines.table(),
 	}
 	if c.conf != nil {
 		s.Configured = proto.CloneOf(c.conf)

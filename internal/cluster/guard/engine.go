@@ -37,6 +37,8 @@ func (c *Core) EngineConn(now time.Duration, up bool) {
 			w.Configured = proto.CloneOf(c.conf)
 		}
 		c.toEngine(&guardpb.FromGuard{Body: &guardpb.FromGuard_Welcome{Welcome: w}})
+		c.deadlines.meetEngine()
+		c.tellDeadlines()
 		c.tellLease()
 		c.wantLeave()
 		c.stateAll()
@@ -114,6 +116,10 @@ func (c *Core) Engine(now time.Duration, m *guardpb.ToGuard) {
 		err = c.stopDetached(b.StopDetached.GetReason())
 	case *guardpb.ToGuard_TakenDown:
 		c.takenDown(b.TakenDown.GetGroups())
+	case *guardpb.ToGuard_Deadlines:
+		c.setDeadlines(b.Deadlines.GetDeadlines())
+	case *guardpb.ToGuard_QuietGroup:
+		c.quietGroup(b.QuietGroup)
 	case *guardpb.ToGuard_LeaveProgress: // the caller of Leave keeps the time
 	case *guardpb.ToGuard_WitnessAcked:
 		c.witnessAcked(b.WitnessAcked)

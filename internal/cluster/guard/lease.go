@@ -173,6 +173,7 @@ func (c *Core) endLease(reason string) {
 	c.lease.state, c.lease.reason, c.stop.unconfirmed = leaseStopping, reason, true
 	c.lease.until, c.lease.inherited, c.lease.carried, c.lease.extended, c.lease.sent = 0, 0, 0, 0, 0
 	c.saveDue = true
+	c.deadlines.drop()
 	for _, p := range c.protected {
 		c.mayRemain(p)
 	}

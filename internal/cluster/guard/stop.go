@@ -267,13 +267,11 @@ func (c *Core) finishLeaving() {
 	c.out.Exit, c.out.Restart = true, c.stop.restart
 }
 
+// Protects says whether a group would be stopped at the end of the lease.
+func (c *Core) Protects(group string) bool { return c.protectedAt(group) >= 0 }
+
 // protect records what runs for a group, and refuses it without a lease: it is
 // recorded all the same, and stopped, since it may run already.
-// Protects says whether a group would be stopped at the end of the lease.
-func (c *Core) Protects(group string) bool {
-	return slices.ContainsFunc(c.protected, func(p *guardpb.Protect) bool { return p.GetGroup() == group })
-}
-
 func (c *Core) protect(m *guardpb.Protect) error {
 	if m.GetGroup() == "" {
 		return fmt.Errorf("guard: a protected group needs a name")
@@ -292,7 +290,7 @@ func (c *Core) protect(m *guardpb.Protect) error {
 	c.protected = append(c.protected, proto.CloneOf(m))
 	c.sortProtected()
 	if c.lease.state == leaseHeld {
-		return nil
+		return c.refuseExpired(m.GetGroup())
 	}
 	if c.lease.state == leaseNone {
 		c.endLease(fmt.Sprintf("group %s is to be started without a lease", m.GetGroup()))

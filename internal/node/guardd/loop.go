@@ -310,6 +310,9 @@ func (l *loop) carryOut() {
 	if out.Stop != nil {
 		l.stop(out.Stop)
 	}
+	if out.StopGroups != nil {
+		l.stopGroups(out.StopGroups)
+	}
 	if out.KillEngine != "" {
 		l.log.Error("clusterd is killed", "reason", out.KillEngine)
 		l.engines.kill()
@@ -418,6 +421,8 @@ func (l *loop) saveDetached(s *guard.Saved) error {
 // tell the engine, and the log what is worth it.
 func (l *loop) tell(f *guardpb.FromGuard) {
 	switch b := f.Body.(type) {
+	case *guardpb.FromGuard_Deadlines:
+		l.logStops(b.Deadlines)
 	case *guardpb.FromGuard_Lease:
 		l.log.Info("lease", "held", b.Lease.Held, "stopped", b.Lease.Stopped, "reason", b.Lease.Reason)
 	case *guardpb.FromGuard_Suspect:

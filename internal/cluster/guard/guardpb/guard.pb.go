@@ -106,6 +106,8 @@ type ToGuard struct {
 	//	*ToGuard_StopDetached
 	//	*ToGuard_TakenDown
 	//	*ToGuard_LeaveProgress
+	//	*ToGuard_Deadlines
+	//	*ToGuard_QuietGroup
 	Body isToGuard_Body `protobuf_oneof:"body"`
 	// Not 0: guard answers with Done of this number once it has acted.
 	Call          uint64 `protobuf:"varint,15,opt,name=call,proto3" json:"call,omitempty"`
@@ -276,6 +278,24 @@ func (x *ToGuard) GetLeaveProgress() *LeaveProgress {
 	return nil
 }
 
+func (x *ToGuard) GetDeadlines() *Deadlines {
+	if x != nil {
+		if x, ok := x.Body.(*ToGuard_Deadlines); ok {
+			return x.Deadlines
+		}
+	}
+	return nil
+}
+
+func (x *ToGuard) GetQuietGroup() string {
+	if x != nil {
+		if x, ok := x.Body.(*ToGuard_QuietGroup); ok {
+			return x.QuietGroup
+		}
+	}
+	return ""
+}
+
 func (x *ToGuard) GetCall() uint64 {
 	if x != nil {
 		return x.Call
@@ -343,6 +363,15 @@ type ToGuard_LeaveProgress struct {
 	LeaveProgress *LeaveProgress `protobuf:"bytes,13,opt,name=leave_progress,json=leaveProgress,proto3,oneof"`
 }
 
+type ToGuard_Deadlines struct {
+	Deadlines *Deadlines `protobuf:"bytes,14,opt,name=deadlines,proto3,oneof"`
+}
+
+type ToGuard_QuietGroup struct {
+	// Answers Deadline.stopping: no call is under way that may start something of this group, and none begins.
+	QuietGroup string `protobuf:"bytes,16,opt,name=quiet_group,json=quietGroup,proto3,oneof"`
+}
+
 func (*ToGuard_Configure) isToGuard_Body() {}
 
 func (*ToGuard_Tick) isToGuard_Body() {}
@@ -371,6 +400,10 @@ func (*ToGuard_TakenDown) isToGuard_Body() {}
 
 func (*ToGuard_LeaveProgress) isToGuard_Body() {}
 
+func (*ToGuard_Deadlines) isToGuard_Body() {}
+
+func (*ToGuard_QuietGroup) isToGuard_Body() {}
+
 // FromGuard is a frame to the engine.
 type FromGuard struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -385,6 +418,7 @@ type FromGuard struct {
 	//	*FromGuard_Stats
 	//	*FromGuard_WitnessWanted
 	//	*FromGuard_LeaveWanted
+	//	*FromGuard_Deadlines
 	Body          isFromGuard_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -508,6 +542,15 @@ func (x *FromGuard) GetLeaveWanted() *LeaveWanted {
 	return nil
 }
 
+func (x *FromGuard) GetDeadlines() *Deadlines {
+	if x != nil {
+		if x, ok := x.Body.(*FromGuard_Deadlines); ok {
+			return x.Deadlines
+		}
+	}
+	return nil
+}
+
 type isFromGuard_Body interface {
 	isFromGuard_Body()
 }
@@ -548,6 +591,10 @@ type FromGuard_LeaveWanted struct {
 	LeaveWanted *LeaveWanted `protobuf:"bytes,9,opt,name=leave_wanted,json=leaveWanted,proto3,oneof"`
 }
 
+type FromGuard_Deadlines struct {
+	Deadlines *Deadlines `protobuf:"bytes,10,opt,name=deadlines,proto3,oneof"`
+}
+
 func (*FromGuard_Welcome) isFromGuard_Body() {}
 
 func (*FromGuard_Peers) isFromGuard_Body() {}
@@ -566,6 +613,143 @@ func (*FromGuard_WitnessWanted) isFromGuard_Body() {}
 
 func (*FromGuard_LeaveWanted) isFromGuard_Body() {}
 
+func (*FromGuard_Deadlines) isFromGuard_Body() {}
+
+// Deadlines has all tickets that this node's site holds. Guard tells its own table after Welcome, and after each change
+// of anything but a time.
+type Deadlines struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Deadlines     []*Deadline            `protobuf:"bytes,1,rep,name=deadlines,proto3" json:"deadlines,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Deadlines) Reset() {
+	*x = Deadlines{}
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Deadlines) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Deadlines) ProtoMessage() {}
+
+func (x *Deadlines) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Deadlines.ProtoReflect.Descriptor instead.
+func (*Deadlines) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Deadlines) GetDeadlines() []*Deadline {
+	if x != nil {
+		return x.Deadlines
+	}
+	return nil
+}
+
+// Deadline says until when a global group may run on this node.
+type Deadline struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// Of its ticket.
+	Term uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
+	// The serial of the grant that the node confirms once guard has this deadline. 0: none.
+	Confirms uint64 `protobuf:"varint,3,opt,name=confirms,proto3" json:"confirms,omitempty"`
+	// CLOCK_BOOTTIME. Unset: the ticket is pinned, and the node's lease is enough.
+	Until *durationpb.Duration `protobuf:"bytes,4,opt,name=until,proto3" json:"until,omitempty"`
+	// Only guard sets these: the time is over; and the group is not yet certain to have stopped.
+	Expired       bool `protobuf:"varint,5,opt,name=expired,proto3" json:"expired,omitempty"`
+	Stopping      bool `protobuf:"varint,6,opt,name=stopping,proto3" json:"stopping,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Deadline) Reset() {
+	*x = Deadline{}
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Deadline) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Deadline) ProtoMessage() {}
+
+func (x *Deadline) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Deadline.ProtoReflect.Descriptor instead.
+func (*Deadline) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Deadline) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Deadline) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *Deadline) GetConfirms() uint64 {
+	if x != nil {
+		return x.Confirms
+	}
+	return 0
+}
+
+func (x *Deadline) GetUntil() *durationpb.Duration {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+func (x *Deadline) GetExpired() bool {
+	if x != nil {
+		return x.Expired
+	}
+	return false
+}
+
+func (x *Deadline) GetStopping() bool {
+	if x != nil {
+		return x.Stopping
+	}
+	return false
+}
+
 // LeaveProgress follows LeaveWanted, again and again while agents work towards the leave.
 type LeaveProgress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -577,7 +761,7 @@ type LeaveProgress struct {
 
 func (x *LeaveProgress) Reset() {
 	*x = LeaveProgress{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[2]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +773,7 @@ func (x *LeaveProgress) String() string {
 func (*LeaveProgress) ProtoMessage() {}
 
 func (x *LeaveProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[2]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +786,7 @@ func (x *LeaveProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveProgress.ProtoReflect.Descriptor instead.
 func (*LeaveProgress) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{2}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LeaveProgress) GetWork() string {
@@ -632,7 +816,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[3]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -644,7 +828,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[3]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -657,7 +841,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{3}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Welcome) GetGuardIncarnation() uint64 {
@@ -717,7 +901,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[4]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +913,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[4]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +926,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{4}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Condition) GetCode() string {
@@ -799,7 +983,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[5]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +995,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[5]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +1008,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{5}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Configure) GetNode() string {
@@ -953,7 +1137,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[6]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -965,7 +1149,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[6]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -978,7 +1162,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Peer) GetNode() string {
@@ -1050,7 +1234,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[7]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1246,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[7]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1259,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Tick) GetCounter() uint64 {
@@ -1109,7 +1293,7 @@ type Appended struct {
 
 func (x *Appended) Reset() {
 	*x = Appended{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[8]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1121,7 +1305,7 @@ func (x *Appended) String() string {
 func (*Appended) ProtoMessage() {}
 
 func (x *Appended) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[8]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1134,7 +1318,7 @@ func (x *Appended) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Appended.ProtoReflect.Descriptor instead.
 func (*Appended) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Appended) GetEpoch() uint64 {
@@ -1166,7 +1350,7 @@ type Protect struct {
 
 func (x *Protect) Reset() {
 	*x = Protect{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[9]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1178,7 +1362,7 @@ func (x *Protect) String() string {
 func (*Protect) ProtoMessage() {}
 
 func (x *Protect) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[9]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1191,7 +1375,7 @@ func (x *Protect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Protect.ProtoReflect.Descriptor instead.
 func (*Protect) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Protect) GetGroup() string {
@@ -1257,7 +1441,7 @@ type Leaving struct {
 
 func (x *Leaving) Reset() {
 	*x = Leaving{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[10]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1453,7 @@ func (x *Leaving) String() string {
 func (*Leaving) ProtoMessage() {}
 
 func (x *Leaving) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[10]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1466,7 @@ func (x *Leaving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leaving.ProtoReflect.Descriptor instead.
 func (*Leaving) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Leaving) GetReason() string {
@@ -1311,7 +1495,7 @@ type Reset struct {
 
 func (x *Reset) Reset() {
 	*x = Reset{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[11]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1323,7 +1507,7 @@ func (x *Reset) String() string {
 func (*Reset) ProtoMessage() {}
 
 func (x *Reset) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[11]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1336,7 +1520,7 @@ func (x *Reset) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reset.ProtoReflect.Descriptor instead.
 func (*Reset) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Reset) GetReason() string {
@@ -1363,7 +1547,7 @@ type StopDetached struct {
 
 func (x *StopDetached) Reset() {
 	*x = StopDetached{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[12]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1559,7 @@ func (x *StopDetached) String() string {
 func (*StopDetached) ProtoMessage() {}
 
 func (x *StopDetached) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[12]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1572,7 @@ func (x *StopDetached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopDetached.ProtoReflect.Descriptor instead.
 func (*StopDetached) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *StopDetached) GetReason() string {
@@ -1411,7 +1595,7 @@ type Extend struct {
 
 func (x *Extend) Reset() {
 	*x = Extend{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[13]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1423,7 +1607,7 @@ func (x *Extend) String() string {
 func (*Extend) ProtoMessage() {}
 
 func (x *Extend) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[13]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1436,7 +1620,7 @@ func (x *Extend) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extend.ProtoReflect.Descriptor instead.
 func (*Extend) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Extend) GetNumber() uint64 {
@@ -1479,7 +1663,7 @@ type WitnessWanted struct {
 
 func (x *WitnessWanted) Reset() {
 	*x = WitnessWanted{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[14]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1491,7 +1675,7 @@ func (x *WitnessWanted) String() string {
 func (*WitnessWanted) ProtoMessage() {}
 
 func (x *WitnessWanted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[14]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1504,7 +1688,7 @@ func (x *WitnessWanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessWanted.ProtoReflect.Descriptor instead.
 func (*WitnessWanted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WitnessWanted) GetNumber() uint64 {
@@ -1562,7 +1746,7 @@ type WitnessAcked struct {
 
 func (x *WitnessAcked) Reset() {
 	*x = WitnessAcked{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[15]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1758,7 @@ func (x *WitnessAcked) String() string {
 func (*WitnessAcked) ProtoMessage() {}
 
 func (x *WitnessAcked) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[15]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1771,7 @@ func (x *WitnessAcked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessAcked.ProtoReflect.Descriptor instead.
 func (*WitnessAcked) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{15}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *WitnessAcked) GetNumber() uint64 {
@@ -1638,7 +1822,7 @@ type Peers struct {
 
 func (x *Peers) Reset() {
 	*x = Peers{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[16]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1834,7 @@ func (x *Peers) String() string {
 func (*Peers) ProtoMessage() {}
 
 func (x *Peers) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[16]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1847,7 @@ func (x *Peers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peers.ProtoReflect.Descriptor instead.
 func (*Peers) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{16}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Peers) GetPeers() []*PeerState {
@@ -1730,7 +1914,7 @@ type PeerState struct {
 
 func (x *PeerState) Reset() {
 	*x = PeerState{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[17]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1742,7 +1926,7 @@ func (x *PeerState) String() string {
 func (*PeerState) ProtoMessage() {}
 
 func (x *PeerState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[17]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1755,7 +1939,7 @@ func (x *PeerState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerState.ProtoReflect.Descriptor instead.
 func (*PeerState) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{17}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PeerState) GetNode() string {
@@ -1855,7 +2039,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[18]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1867,7 +2051,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[18]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1880,7 +2064,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{18}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Lease) GetHeld() bool {
@@ -1937,7 +2121,7 @@ type Suspect struct {
 
 func (x *Suspect) Reset() {
 	*x = Suspect{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[19]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1949,7 +2133,7 @@ func (x *Suspect) String() string {
 func (*Suspect) ProtoMessage() {}
 
 func (x *Suspect) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[19]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1962,7 +2146,7 @@ func (x *Suspect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspect.ProtoReflect.Descriptor instead.
 func (*Suspect) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{19}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Suspect) GetStatement() *statepb.Statement {
@@ -1990,7 +2174,7 @@ type HeardAgain struct {
 
 func (x *HeardAgain) Reset() {
 	*x = HeardAgain{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[20]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2186,7 @@ func (x *HeardAgain) String() string {
 func (*HeardAgain) ProtoMessage() {}
 
 func (x *HeardAgain) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[20]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2199,7 @@ func (x *HeardAgain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeardAgain.ProtoReflect.Descriptor instead.
 func (*HeardAgain) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{20}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *HeardAgain) GetNode() string {
@@ -2042,7 +2226,7 @@ type Done struct {
 
 func (x *Done) Reset() {
 	*x = Done{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[21]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2054,7 +2238,7 @@ func (x *Done) String() string {
 func (*Done) ProtoMessage() {}
 
 func (x *Done) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[21]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2067,7 +2251,7 @@ func (x *Done) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Done.ProtoReflect.Descriptor instead.
 func (*Done) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{21}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Done) GetCall() uint64 {
@@ -2095,7 +2279,7 @@ type Quiet struct {
 
 func (x *Quiet) Reset() {
 	*x = Quiet{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[22]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2291,7 @@ func (x *Quiet) String() string {
 func (*Quiet) ProtoMessage() {}
 
 func (x *Quiet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[22]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2304,7 @@ func (x *Quiet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quiet.ProtoReflect.Descriptor instead.
 func (*Quiet) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{22}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{24}
 }
 
 // ReloadKeys: the heartbeat keys in the state directory have changed. Answered
@@ -2133,7 +2317,7 @@ type ReloadKeys struct {
 
 func (x *ReloadKeys) Reset() {
 	*x = ReloadKeys{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[23]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2329,7 @@ func (x *ReloadKeys) String() string {
 func (*ReloadKeys) ProtoMessage() {}
 
 func (x *ReloadKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[23]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2342,7 @@ func (x *ReloadKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReloadKeys.ProtoReflect.Descriptor instead.
 func (*ReloadKeys) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{23}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{25}
 }
 
 // TakenDown: of these groups nothing is up any more, whether it has processes or not.
@@ -2171,7 +2355,7 @@ type TakenDown struct {
 
 func (x *TakenDown) Reset() {
 	*x = TakenDown{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[24]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2183,7 +2367,7 @@ func (x *TakenDown) String() string {
 func (*TakenDown) ProtoMessage() {}
 
 func (x *TakenDown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[24]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2196,7 +2380,7 @@ func (x *TakenDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakenDown.ProtoReflect.Descriptor instead.
 func (*TakenDown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{24}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TakenDown) GetGroups() []string {
@@ -2216,7 +2400,7 @@ type LeaveWanted struct {
 
 func (x *LeaveWanted) Reset() {
 	*x = LeaveWanted{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[25]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2412,7 @@ func (x *LeaveWanted) String() string {
 func (*LeaveWanted) ProtoMessage() {}
 
 func (x *LeaveWanted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[25]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2425,7 @@ func (x *LeaveWanted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaveWanted.ProtoReflect.Descriptor instead.
 func (*LeaveWanted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{25}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{27}
 }
 
 type StatsRequest struct {
@@ -2252,7 +2436,7 @@ type StatsRequest struct {
 
 func (x *StatsRequest) Reset() {
 	*x = StatsRequest{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[26]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2448,7 @@ func (x *StatsRequest) String() string {
 func (*StatsRequest) ProtoMessage() {}
 
 func (x *StatsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[26]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2461,7 @@ func (x *StatsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatsRequest.ProtoReflect.Descriptor instead.
 func (*StatsRequest) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{26}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{28}
 }
 
 // Stats of all links.
@@ -2292,7 +2476,7 @@ type Stats struct {
 
 func (x *Stats) Reset() {
 	*x = Stats{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[27]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2304,7 +2488,7 @@ func (x *Stats) String() string {
 func (*Stats) ProtoMessage() {}
 
 func (x *Stats) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[27]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2317,7 +2501,7 @@ func (x *Stats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stats.ProtoReflect.Descriptor instead.
 func (*Stats) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{27}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Stats) GetLinks() []*LinkStats {
@@ -2368,7 +2552,7 @@ type LinkStats struct {
 
 func (x *LinkStats) Reset() {
 	*x = LinkStats{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[28]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2564,7 @@ func (x *LinkStats) String() string {
 func (*LinkStats) ProtoMessage() {}
 
 func (x *LinkStats) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[28]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2577,7 @@ func (x *LinkStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkStats.ProtoReflect.Descriptor instead.
 func (*LinkStats) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{28}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LinkStats) GetNode() string {
@@ -2560,7 +2744,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[29]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2572,7 +2756,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[29]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2585,7 +2769,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{29}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Record) GetHours() []*Hour {
@@ -2632,7 +2816,7 @@ type Hour struct {
 
 func (x *Hour) Reset() {
 	*x = Hour{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[30]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2644,7 +2828,7 @@ func (x *Hour) String() string {
 func (*Hour) ProtoMessage() {}
 
 func (x *Hour) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[30]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2657,7 +2841,7 @@ func (x *Hour) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hour.ProtoReflect.Descriptor instead.
 func (*Hour) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{30}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Hour) GetLease() *durationpb.Duration {
@@ -2711,14 +2895,15 @@ type Saved struct {
 	// Groups that go on without a lease since this node was detached.
 	Detached []*Protect `protobuf:"bytes,15,rep,name=detached,proto3" json:"detached,omitempty"`
 	// Groups of which the engine has yet to take down what is up without a process.
-	Remains       []string `protobuf:"bytes,16,rep,name=remains,proto3" json:"remains,omitempty"`
+	Remains       []string    `protobuf:"bytes,16,rep,name=remains,proto3" json:"remains,omitempty"`
+	Deadlines     []*Deadline `protobuf:"bytes,17,rep,name=deadlines,proto3" json:"deadlines,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Saved) Reset() {
 	*x = Saved{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[31]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2730,7 +2915,7 @@ func (x *Saved) String() string {
 func (*Saved) ProtoMessage() {}
 
 func (x *Saved) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[31]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2743,7 +2928,7 @@ func (x *Saved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Saved.ProtoReflect.Descriptor instead.
 func (*Saved) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{31}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Saved) GetIncarnation() uint64 {
@@ -2844,6 +3029,13 @@ func (x *Saved) GetRemains() []string {
 	return nil
 }
 
+func (x *Saved) GetDeadlines() []*Deadline {
+	if x != nil {
+		return x.Deadlines
+	}
+	return nil
+}
+
 // Suspicion of a peer: it is not acknowledged until that has ended.
 type Suspicion struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
@@ -2864,7 +3056,7 @@ type Suspicion struct {
 
 func (x *Suspicion) Reset() {
 	*x = Suspicion{}
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[32]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2876,7 +3068,7 @@ func (x *Suspicion) String() string {
 func (*Suspicion) ProtoMessage() {}
 
 func (x *Suspicion) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[32]
+	mi := &file_internal_cluster_guard_guardpb_guard_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2889,7 +3081,7 @@ func (x *Suspicion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Suspicion.ProtoReflect.Descriptor instead.
 func (*Suspicion) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{32}
+	return file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Suspicion) GetNode() string {
@@ -2959,7 +3151,7 @@ var File_internal_cluster_guard_guardpb_guard_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/guard/guardpb/guard.proto\x12\x11holdfast.guard.v1\x1a\x1egoogle/protobuf/duration.proto\x1a*internal/cluster/state/statepb/state.proto\"\xfa\x06\n" +
+	"*internal/cluster/guard/guardpb/guard.proto\x12\x11holdfast.guard.v1\x1a\x1egoogle/protobuf/duration.proto\x1a*internal/cluster/state/statepb/state.proto\"\xdb\a\n" +
 	"\aToGuard\x12<\n" +
 	"\tconfigure\x18\x01 \x01(\v2\x1c.holdfast.guard.v1.ConfigureH\x00R\tconfigure\x12-\n" +
 	"\x04tick\x18\x02 \x01(\v2\x17.holdfast.guard.v1.TickH\x00R\x04tick\x129\n" +
@@ -2977,9 +3169,12 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\rstop_detached\x18\v \x01(\v2\x1f.holdfast.guard.v1.StopDetachedH\x00R\fstopDetached\x12=\n" +
 	"\n" +
 	"taken_down\x18\f \x01(\v2\x1c.holdfast.guard.v1.TakenDownH\x00R\ttakenDown\x12I\n" +
-	"\x0eleave_progress\x18\r \x01(\v2 .holdfast.guard.v1.LeaveProgressH\x00R\rleaveProgress\x12\x12\n" +
+	"\x0eleave_progress\x18\r \x01(\v2 .holdfast.guard.v1.LeaveProgressH\x00R\rleaveProgress\x12<\n" +
+	"\tdeadlines\x18\x0e \x01(\v2\x1c.holdfast.guard.v1.DeadlinesH\x00R\tdeadlines\x12!\n" +
+	"\vquiet_group\x18\x10 \x01(\tH\x00R\n" +
+	"quietGroup\x12\x12\n" +
 	"\x04call\x18\x0f \x01(\x04R\x04callB\x06\n" +
-	"\x04body\"\x9a\x04\n" +
+	"\x04body\"\xd8\x04\n" +
 	"\tFromGuard\x126\n" +
 	"\awelcome\x18\x01 \x01(\v2\x1a.holdfast.guard.v1.WelcomeH\x00R\awelcome\x120\n" +
 	"\x05peers\x18\x02 \x01(\v2\x18.holdfast.guard.v1.PeersH\x00R\x05peers\x120\n" +
@@ -2990,8 +3185,19 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\x04done\x18\x06 \x01(\v2\x17.holdfast.guard.v1.DoneH\x00R\x04done\x120\n" +
 	"\x05stats\x18\a \x01(\v2\x18.holdfast.guard.v1.StatsH\x00R\x05stats\x12I\n" +
 	"\x0ewitness_wanted\x18\b \x01(\v2 .holdfast.guard.v1.WitnessWantedH\x00R\rwitnessWanted\x12C\n" +
-	"\fleave_wanted\x18\t \x01(\v2\x1e.holdfast.guard.v1.LeaveWantedH\x00R\vleaveWantedB\x06\n" +
-	"\x04body\"#\n" +
+	"\fleave_wanted\x18\t \x01(\v2\x1e.holdfast.guard.v1.LeaveWantedH\x00R\vleaveWanted\x12<\n" +
+	"\tdeadlines\x18\n" +
+	" \x01(\v2\x1c.holdfast.guard.v1.DeadlinesH\x00R\tdeadlinesB\x06\n" +
+	"\x04body\"F\n" +
+	"\tDeadlines\x129\n" +
+	"\tdeadlines\x18\x01 \x03(\v2\x1b.holdfast.guard.v1.DeadlineR\tdeadlines\"\xb7\x01\n" +
+	"\bDeadline\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x1a\n" +
+	"\bconfirms\x18\x03 \x01(\x04R\bconfirms\x12/\n" +
+	"\x05until\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05until\x12\x18\n" +
+	"\aexpired\x18\x05 \x01(\bR\aexpired\x12\x1a\n" +
+	"\bstopping\x18\x06 \x01(\bR\bstopping\"#\n" +
 	"\rLeaveProgress\x12\x12\n" +
 	"\x04work\x18\x01 \x01(\tR\x04work\"\xc6\x02\n" +
 	"\aWelcome\x12+\n" +
@@ -3160,7 +3366,7 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\x05lease\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x123\n" +
 	"\asilence\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\asilence\x12\x16\n" +
 	"\x06silent\x18\x03 \x01(\tR\x06silent\x12-\n" +
-	"\x04stop\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04stop\"\xac\x04\n" +
+	"\x04stop\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04stop\"\xe7\x04\n" +
 	"\x05Saved\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12<\n" +
 	"\n" +
@@ -3180,7 +3386,8 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	" \x01(\bR\x04left\x12\x1a\n" +
 	"\brebooted\x18\v \x01(\bR\brebooted\x126\n" +
 	"\bdetached\x18\x0f \x03(\v2\x1a.holdfast.guard.v1.ProtectR\bdetached\x12\x18\n" +
-	"\aremains\x18\x10 \x03(\tR\aremains\"\xcc\x02\n" +
+	"\aremains\x18\x10 \x03(\tR\aremains\x129\n" +
+	"\tdeadlines\x18\x11 \x03(\v2\x1b.holdfast.guard.v1.DeadlineR\tdeadlines\"\xcc\x02\n" +
 	"\tSuspicion\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\araft_id\x18\x02 \x01(\x04R\x06raftId\x12\x14\n" +
@@ -3213,114 +3420,121 @@ func file_internal_cluster_guard_guardpb_guard_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_guard_guardpb_guard_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_cluster_guard_guardpb_guard_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_internal_cluster_guard_guardpb_guard_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_internal_cluster_guard_guardpb_guard_proto_goTypes = []any{
 	(LinkState)(0),              // 0: holdfast.guard.v1.LinkState
 	(*ToGuard)(nil),             // 1: holdfast.guard.v1.ToGuard
 	(*FromGuard)(nil),           // 2: holdfast.guard.v1.FromGuard
-	(*LeaveProgress)(nil),       // 3: holdfast.guard.v1.LeaveProgress
-	(*Welcome)(nil),             // 4: holdfast.guard.v1.Welcome
-	(*Condition)(nil),           // 5: holdfast.guard.v1.Condition
-	(*Configure)(nil),           // 6: holdfast.guard.v1.Configure
-	(*Peer)(nil),                // 7: holdfast.guard.v1.Peer
-	(*Tick)(nil),                // 8: holdfast.guard.v1.Tick
-	(*Appended)(nil),            // 9: holdfast.guard.v1.Appended
-	(*Protect)(nil),             // 10: holdfast.guard.v1.Protect
-	(*Leaving)(nil),             // 11: holdfast.guard.v1.Leaving
-	(*Reset)(nil),               // 12: holdfast.guard.v1.Reset
-	(*StopDetached)(nil),        // 13: holdfast.guard.v1.StopDetached
-	(*Extend)(nil),              // 14: holdfast.guard.v1.Extend
-	(*WitnessWanted)(nil),       // 15: holdfast.guard.v1.WitnessWanted
-	(*WitnessAcked)(nil),        // 16: holdfast.guard.v1.WitnessAcked
-	(*Peers)(nil),               // 17: holdfast.guard.v1.Peers
-	(*PeerState)(nil),           // 18: holdfast.guard.v1.PeerState
-	(*Lease)(nil),               // 19: holdfast.guard.v1.Lease
-	(*Suspect)(nil),             // 20: holdfast.guard.v1.Suspect
-	(*HeardAgain)(nil),          // 21: holdfast.guard.v1.HeardAgain
-	(*Done)(nil),                // 22: holdfast.guard.v1.Done
-	(*Quiet)(nil),               // 23: holdfast.guard.v1.Quiet
-	(*ReloadKeys)(nil),          // 24: holdfast.guard.v1.ReloadKeys
-	(*TakenDown)(nil),           // 25: holdfast.guard.v1.TakenDown
-	(*LeaveWanted)(nil),         // 26: holdfast.guard.v1.LeaveWanted
-	(*StatsRequest)(nil),        // 27: holdfast.guard.v1.StatsRequest
-	(*Stats)(nil),               // 28: holdfast.guard.v1.Stats
-	(*LinkStats)(nil),           // 29: holdfast.guard.v1.LinkStats
-	(*Record)(nil),              // 30: holdfast.guard.v1.Record
-	(*Hour)(nil),                // 31: holdfast.guard.v1.Hour
-	(*Saved)(nil),               // 32: holdfast.guard.v1.Saved
-	(*Suspicion)(nil),           // 33: holdfast.guard.v1.Suspicion
-	(*durationpb.Duration)(nil), // 34: google.protobuf.Duration
-	(*statepb.Pace)(nil),        // 35: holdfast.state.v1.Pace
-	(*statepb.Statement)(nil),   // 36: holdfast.state.v1.Statement
+	(*Deadlines)(nil),           // 3: holdfast.guard.v1.Deadlines
+	(*Deadline)(nil),            // 4: holdfast.guard.v1.Deadline
+	(*LeaveProgress)(nil),       // 5: holdfast.guard.v1.LeaveProgress
+	(*Welcome)(nil),             // 6: holdfast.guard.v1.Welcome
+	(*Condition)(nil),           // 7: holdfast.guard.v1.Condition
+	(*Configure)(nil),           // 8: holdfast.guard.v1.Configure
+	(*Peer)(nil),                // 9: holdfast.guard.v1.Peer
+	(*Tick)(nil),                // 10: holdfast.guard.v1.Tick
+	(*Appended)(nil),            // 11: holdfast.guard.v1.Appended
+	(*Protect)(nil),             // 12: holdfast.guard.v1.Protect
+	(*Leaving)(nil),             // 13: holdfast.guard.v1.Leaving
+	(*Reset)(nil),               // 14: holdfast.guard.v1.Reset
+	(*StopDetached)(nil),        // 15: holdfast.guard.v1.StopDetached
+	(*Extend)(nil),              // 16: holdfast.guard.v1.Extend
+	(*WitnessWanted)(nil),       // 17: holdfast.guard.v1.WitnessWanted
+	(*WitnessAcked)(nil),        // 18: holdfast.guard.v1.WitnessAcked
+	(*Peers)(nil),               // 19: holdfast.guard.v1.Peers
+	(*PeerState)(nil),           // 20: holdfast.guard.v1.PeerState
+	(*Lease)(nil),               // 21: holdfast.guard.v1.Lease
+	(*Suspect)(nil),             // 22: holdfast.guard.v1.Suspect
+	(*HeardAgain)(nil),          // 23: holdfast.guard.v1.HeardAgain
+	(*Done)(nil),                // 24: holdfast.guard.v1.Done
+	(*Quiet)(nil),               // 25: holdfast.guard.v1.Quiet
+	(*ReloadKeys)(nil),          // 26: holdfast.guard.v1.ReloadKeys
+	(*TakenDown)(nil),           // 27: holdfast.guard.v1.TakenDown
+	(*LeaveWanted)(nil),         // 28: holdfast.guard.v1.LeaveWanted
+	(*StatsRequest)(nil),        // 29: holdfast.guard.v1.StatsRequest
+	(*Stats)(nil),               // 30: holdfast.guard.v1.Stats
+	(*LinkStats)(nil),           // 31: holdfast.guard.v1.LinkStats
+	(*Record)(nil),              // 32: holdfast.guard.v1.Record
+	(*Hour)(nil),                // 33: holdfast.guard.v1.Hour
+	(*Saved)(nil),               // 34: holdfast.guard.v1.Saved
+	(*Suspicion)(nil),           // 35: holdfast.guard.v1.Suspicion
+	(*durationpb.Duration)(nil), // 36: google.protobuf.Duration
+	(*statepb.Pace)(nil),        // 37: holdfast.state.v1.Pace
+	(*statepb.Statement)(nil),   // 38: holdfast.state.v1.Statement
 }
 var file_internal_cluster_guard_guardpb_guard_proto_depIdxs = []int32{
-	6,  // 0: holdfast.guard.v1.ToGuard.configure:type_name -> holdfast.guard.v1.Configure
-	8,  // 1: holdfast.guard.v1.ToGuard.tick:type_name -> holdfast.guard.v1.Tick
-	9,  // 2: holdfast.guard.v1.ToGuard.appended:type_name -> holdfast.guard.v1.Appended
-	10, // 3: holdfast.guard.v1.ToGuard.protect:type_name -> holdfast.guard.v1.Protect
-	11, // 4: holdfast.guard.v1.ToGuard.leaving:type_name -> holdfast.guard.v1.Leaving
-	14, // 5: holdfast.guard.v1.ToGuard.extend:type_name -> holdfast.guard.v1.Extend
-	27, // 6: holdfast.guard.v1.ToGuard.stats_request:type_name -> holdfast.guard.v1.StatsRequest
-	23, // 7: holdfast.guard.v1.ToGuard.quiet:type_name -> holdfast.guard.v1.Quiet
-	24, // 8: holdfast.guard.v1.ToGuard.reload_keys:type_name -> holdfast.guard.v1.ReloadKeys
-	16, // 9: holdfast.guard.v1.ToGuard.witness_acked:type_name -> holdfast.guard.v1.WitnessAcked
-	12, // 10: holdfast.guard.v1.ToGuard.reset:type_name -> holdfast.guard.v1.Reset
-	13, // 11: holdfast.guard.v1.ToGuard.stop_detached:type_name -> holdfast.guard.v1.StopDetached
-	25, // 12: holdfast.guard.v1.ToGuard.taken_down:type_name -> holdfast.guard.v1.TakenDown
-	3,  // 13: holdfast.guard.v1.ToGuard.leave_progress:type_name -> holdfast.guard.v1.LeaveProgress
-	4,  // 14: holdfast.guard.v1.FromGuard.welcome:type_name -> holdfast.guard.v1.Welcome
-	17, // 15: holdfast.guard.v1.FromGuard.peers:type_name -> holdfast.guard.v1.Peers
-	19, // 16: holdfast.guard.v1.FromGuard.lease:type_name -> holdfast.guard.v1.Lease
-	20, // 17: holdfast.guard.v1.FromGuard.suspect:type_name -> holdfast.guard.v1.Suspect
-	21, // 18: holdfast.guard.v1.FromGuard.heard_again:type_name -> holdfast.guard.v1.HeardAgain
-	22, // 19: holdfast.guard.v1.FromGuard.done:type_name -> holdfast.guard.v1.Done
-	28, // 20: holdfast.guard.v1.FromGuard.stats:type_name -> holdfast.guard.v1.Stats
-	15, // 21: holdfast.guard.v1.FromGuard.witness_wanted:type_name -> holdfast.guard.v1.WitnessWanted
-	26, // 22: holdfast.guard.v1.FromGuard.leave_wanted:type_name -> holdfast.guard.v1.LeaveWanted
-	10, // 23: holdfast.guard.v1.Welcome.protected:type_name -> holdfast.guard.v1.Protect
-	6,  // 24: holdfast.guard.v1.Welcome.configured:type_name -> holdfast.guard.v1.Configure
-	5,  // 25: holdfast.guard.v1.Welcome.conditions:type_name -> holdfast.guard.v1.Condition
-	10, // 26: holdfast.guard.v1.Welcome.detached:type_name -> holdfast.guard.v1.Protect
-	34, // 27: holdfast.guard.v1.Configure.heartbeat:type_name -> google.protobuf.Duration
-	34, // 28: holdfast.guard.v1.Configure.peertrouble:type_name -> google.protobuf.Duration
-	34, // 29: holdfast.guard.v1.Configure.peerinact:type_name -> google.protobuf.Duration
-	34, // 30: holdfast.guard.v1.Configure.engine_down_limit:type_name -> google.protobuf.Duration
-	7,  // 31: holdfast.guard.v1.Configure.peers:type_name -> holdfast.guard.v1.Peer
-	34, // 32: holdfast.guard.v1.Configure.watchdog:type_name -> google.protobuf.Duration
-	34, // 33: holdfast.guard.v1.Peer.silence:type_name -> google.protobuf.Duration
-	34, // 34: holdfast.guard.v1.Extend.since:type_name -> google.protobuf.Duration
-	34, // 35: holdfast.guard.v1.Extend.length:type_name -> google.protobuf.Duration
-	18, // 36: holdfast.guard.v1.Peers.peers:type_name -> holdfast.guard.v1.PeerState
-	5,  // 37: holdfast.guard.v1.Peers.conditions:type_name -> holdfast.guard.v1.Condition
-	34, // 38: holdfast.guard.v1.Peers.watchdog:type_name -> google.protobuf.Duration
-	35, // 39: holdfast.guard.v1.Peers.pace:type_name -> holdfast.state.v1.Pace
-	0,  // 40: holdfast.guard.v1.PeerState.state:type_name -> holdfast.guard.v1.LinkState
-	0,  // 41: holdfast.guard.v1.PeerState.links:type_name -> holdfast.guard.v1.LinkState
-	34, // 42: holdfast.guard.v1.Lease.until:type_name -> google.protobuf.Duration
-	36, // 43: holdfast.guard.v1.Suspect.statement:type_name -> holdfast.state.v1.Statement
-	29, // 44: holdfast.guard.v1.Stats.links:type_name -> holdfast.guard.v1.LinkStats
-	0,  // 45: holdfast.guard.v1.LinkStats.state:type_name -> holdfast.guard.v1.LinkState
-	34, // 46: holdfast.guard.v1.LinkStats.since_heard:type_name -> google.protobuf.Duration
-	34, // 47: holdfast.guard.v1.LinkStats.round_trip_p50:type_name -> google.protobuf.Duration
-	34, // 48: holdfast.guard.v1.LinkStats.round_trip_p99:type_name -> google.protobuf.Duration
-	34, // 49: holdfast.guard.v1.LinkStats.arrival_bounds:type_name -> google.protobuf.Duration
-	34, // 50: holdfast.guard.v1.LinkStats.probation:type_name -> google.protobuf.Duration
-	31, // 51: holdfast.guard.v1.Record.hours:type_name -> holdfast.guard.v1.Hour
-	34, // 52: holdfast.guard.v1.Record.running:type_name -> google.protobuf.Duration
-	34, // 53: holdfast.guard.v1.Hour.lease:type_name -> google.protobuf.Duration
-	34, // 54: holdfast.guard.v1.Hour.silence:type_name -> google.protobuf.Duration
-	34, // 55: holdfast.guard.v1.Hour.stop:type_name -> google.protobuf.Duration
-	6,  // 56: holdfast.guard.v1.Saved.configured:type_name -> holdfast.guard.v1.Configure
-	10, // 57: holdfast.guard.v1.Saved.protected:type_name -> holdfast.guard.v1.Protect
-	33, // 58: holdfast.guard.v1.Saved.suspicions:type_name -> holdfast.guard.v1.Suspicion
-	34, // 59: holdfast.guard.v1.Saved.extended_until:type_name -> google.protobuf.Duration
-	10, // 60: holdfast.guard.v1.Saved.detached:type_name -> holdfast.guard.v1.Protect
-	34, // 61: holdfast.guard.v1.Suspicion.youngest_at:type_name -> google.protobuf.Duration
-	62, // [62:62] is the sub-list for method output_type
-	62, // [62:62] is the sub-list for method input_type
-	62, // [62:62] is the sub-list for extension type_name
-	62, // [62:62] is the sub-list for extension extendee
-	0,  // [0:62] is the sub-list for field type_name
+	8,  // 0: holdfast.guard.v1.ToGuard.configure:type_name -> holdfast.guard.v1.Configure
+	10, // 1: holdfast.guard.v1.ToGuard.tick:type_name -> holdfast.guard.v1.Tick
+	11, // 2: holdfast.guard.v1.ToGuard.appended:type_name -> holdfast.guard.v1.Appended
+	12, // 3: holdfast.guard.v1.ToGuard.protect:type_name -> holdfast.guard.v1.Protect
+	13, // 4: holdfast.guard.v1.ToGuard.leaving:type_name -> holdfast.guard.v1.Leaving
+	16, // 5: holdfast.guard.v1.ToGuard.extend:type_name -> holdfast.guard.v1.Extend
+	29, // 6: holdfast.guard.v1.ToGuard.stats_request:type_name -> holdfast.guard.v1.StatsRequest
+	25, // 7: holdfast.guard.v1.ToGuard.quiet:type_name -> holdfast.guard.v1.Quiet
+	26, // 8: holdfast.guard.v1.ToGuard.reload_keys:type_name -> holdfast.guard.v1.ReloadKeys
+	18, // 9: holdfast.guard.v1.ToGuard.witness_acked:type_name -> holdfast.guard.v1.WitnessAcked
+	14, // 10: holdfast.guard.v1.ToGuard.reset:type_name -> holdfast.guard.v1.Reset
+	15, // 11: holdfast.guard.v1.ToGuard.stop_detached:type_name -> holdfast.guard.v1.StopDetached
+	27, // 12: holdfast.guard.v1.ToGuard.taken_down:type_name -> holdfast.guard.v1.TakenDown
+	5,  // 13: holdfast.guard.v1.ToGuard.leave_progress:type_name -> holdfast.guard.v1.LeaveProgress
+	3,  // 14: holdfast.guard.v1.ToGuard.deadlines:type_name -> holdfast.guard.v1.Deadlines
+	6,  // 15: holdfast.guard.v1.FromGuard.welcome:type_name -> holdfast.guard.v1.Welcome
+	19, // 16: holdfast.guard.v1.FromGuard.peers:type_name -> holdfast.guard.v1.Peers
+	21, // 17: holdfast.guard.v1.FromGuard.lease:type_name -> holdfast.guard.v1.Lease
+	22, // 18: holdfast.guard.v1.FromGuard.suspect:type_name -> holdfast.guard.v1.Suspect
+	23, // 19: holdfast.guard.v1.FromGuard.heard_again:type_name -> holdfast.guard.v1.HeardAgain
+	24, // 20: holdfast.guard.v1.FromGuard.done:type_name -> holdfast.guard.v1.Done
+	30, // 21: holdfast.guard.v1.FromGuard.stats:type_name -> holdfast.guard.v1.Stats
+	17, // 22: holdfast.guard.v1.FromGuard.witness_wanted:type_name -> holdfast.guard.v1.WitnessWanted
+	28, // 23: holdfast.guard.v1.FromGuard.leave_wanted:type_name -> holdfast.guard.v1.LeaveWanted
+	3,  // 24: holdfast.guard.v1.FromGuard.deadlines:type_name -> holdfast.guard.v1.Deadlines
+	4,  // 25: holdfast.guard.v1.Deadlines.deadlines:type_name -> holdfast.guard.v1.Deadline
+	36, // 26: holdfast.guard.v1.Deadline.until:type_name -> google.protobuf.Duration
+	12, // 27: holdfast.guard.v1.Welcome.protected:type_name -> holdfast.guard.v1.Protect
+	8,  // 28: holdfast.guard.v1.Welcome.configured:type_name -> holdfast.guard.v1.Configure
+	7,  // 29: holdfast.guard.v1.Welcome.conditions:type_name -> holdfast.guard.v1.Condition
+	12, // 30: holdfast.guard.v1.Welcome.detached:type_name -> holdfast.guard.v1.Protect
+	36, // 31: holdfast.guard.v1.Configure.heartbeat:type_name -> google.protobuf.Duration
+	36, // 32: holdfast.guard.v1.Configure.peertrouble:type_name -> google.protobuf.Duration
+	36, // 33: holdfast.guard.v1.Configure.peerinact:type_name -> google.protobuf.Duration
+	36, // 34: holdfast.guard.v1.Configure.engine_down_limit:type_name -> google.protobuf.Duration
+	9,  // 35: holdfast.guard.v1.Configure.peers:type_name -> holdfast.guard.v1.Peer
+	36, // 36: holdfast.guard.v1.Configure.watchdog:type_name -> google.protobuf.Duration
+	36, // 37: holdfast.guard.v1.Peer.silence:type_name -> google.protobuf.Duration
+	36, // 38: holdfast.guard.v1.Extend.since:type_name -> google.protobuf.Duration
+	36, // 39: holdfast.guard.v1.Extend.length:type_name -> google.protobuf.Duration
+	20, // 40: holdfast.guard.v1.Peers.peers:type_name -> holdfast.guard.v1.PeerState
+	7,  // 41: holdfast.guard.v1.Peers.conditions:type_name -> holdfast.guard.v1.Condition
+	36, // 42: holdfast.guard.v1.Peers.watchdog:type_name -> google.protobuf.Duration
+	37, // 43: holdfast.guard.v1.Peers.pace:type_name -> holdfast.state.v1.Pace
+	0,  // 44: holdfast.guard.v1.PeerState.state:type_name -> holdfast.guard.v1.LinkState
+	0,  // 45: holdfast.guard.v1.PeerState.links:type_name -> holdfast.guard.v1.LinkState
+	36, // 46: holdfast.guard.v1.Lease.until:type_name -> google.protobuf.Duration
+	38, // 47: holdfast.guard.v1.Suspect.statement:type_name -> holdfast.state.v1.Statement
+	31, // 48: holdfast.guard.v1.Stats.links:type_name -> holdfast.guard.v1.LinkStats
+	0,  // 49: holdfast.guard.v1.LinkStats.state:type_name -> holdfast.guard.v1.LinkState
+	36, // 50: holdfast.guard.v1.LinkStats.since_heard:type_name -> google.protobuf.Duration
+	36, // 51: holdfast.guard.v1.LinkStats.round_trip_p50:type_name -> google.protobuf.Duration
+	36, // 52: holdfast.guard.v1.LinkStats.round_trip_p99:type_name -> google.protobuf.Duration
+	36, // 53: holdfast.guard.v1.LinkStats.arrival_bounds:type_name -> google.protobuf.Duration
+	36, // 54: holdfast.guard.v1.LinkStats.probation:type_name -> google.protobuf.Duration
+	33, // 55: holdfast.guard.v1.Record.hours:type_name -> holdfast.guard.v1.Hour
+	36, // 56: holdfast.guard.v1.Record.running:type_name -> google.protobuf.Duration
+	36, // 57: holdfast.guard.v1.Hour.lease:type_name -> google.protobuf.Duration
+	36, // 58: holdfast.guard.v1.Hour.silence:type_name -> google.protobuf.Duration
+	36, // 59: holdfast.guard.v1.Hour.stop:type_name -> google.protobuf.Duration
+	8,  // 60: holdfast.guard.v1.Saved.configured:type_name -> holdfast.guard.v1.Configure
+	12, // 61: holdfast.guard.v1.Saved.protected:type_name -> holdfast.guard.v1.Protect
+	35, // 62: holdfast.guard.v1.Saved.suspicions:type_name -> holdfast.guard.v1.Suspicion
+	36, // 63: holdfast.guard.v1.Saved.extended_until:type_name -> google.protobuf.Duration
+	12, // 64: holdfast.guard.v1.Saved.detached:type_name -> holdfast.guard.v1.Protect
+	4,  // 65: holdfast.guard.v1.Saved.deadlines:type_name -> holdfast.guard.v1.Deadline
+	36, // 66: holdfast.guard.v1.Suspicion.youngest_at:type_name -> google.protobuf.Duration
+	67, // [67:67] is the sub-list for method output_type
+	67, // [67:67] is the sub-list for method input_type
+	67, // [67:67] is the sub-list for extension type_name
+	67, // [67:67] is the sub-list for extension extendee
+	0,  // [0:67] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_guard_guardpb_guard_proto_init() }
@@ -3343,6 +3557,8 @@ func file_internal_cluster_guard_guardpb_guard_proto_init() {
 		(*ToGuard_StopDetached)(nil),
 		(*ToGuard_TakenDown)(nil),
 		(*ToGuard_LeaveProgress)(nil),
+		(*ToGuard_Deadlines)(nil),
+		(*ToGuard_QuietGroup)(nil),
 	}
 	file_internal_cluster_guard_guardpb_guard_proto_msgTypes[1].OneofWrappers = []any{
 		(*FromGuard_Welcome)(nil),
@@ -3354,6 +3570,7 @@ func file_internal_cluster_guard_guardpb_guard_proto_init() {
 		(*FromGuard_Stats)(nil),
 		(*FromGuard_WitnessWanted)(nil),
 		(*FromGuard_LeaveWanted)(nil),
+		(*FromGuard_Deadlines)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3361,7 +3578,7 @@ func file_internal_cluster_guard_guardpb_guard_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_guard_guardpb_guard_proto_rawDesc), len(file_internal_cluster_guard_guardpb_guard_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   33,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
