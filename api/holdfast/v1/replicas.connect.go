@@ -99,6 +99,8 @@ const (
 	ReplicaServiceResyncProcedure = "/holdfast.v1.ReplicaService/Resync"
 	// ReplicaServiceAcceptProcedure is the fully-qualified name of the ReplicaService's Accept RPC.
 	ReplicaServiceAcceptProcedure = "/holdfast.v1.ReplicaService/Accept"
+	// ReplicaServicePledgeProcedure is the fully-qualified name of the ReplicaService's Pledge RPC.
+	ReplicaServicePledgeProcedure = "/holdfast.v1.ReplicaService/Pledge"
 	// MessageServiceRegisterProcedure is the fully-qualified name of the MessageService's Register RPC.
 	MessageServiceRegisterProcedure = "/holdfast.v1.MessageService/Register"
 	// MessageServiceUnregisterProcedure is the fully-qualified name of the MessageService's Unregister
@@ -343,6 +345,8 @@ type ReplicaServiceClient interface {
 	Resync(context.Context, *connect.Request[ResyncReplicaRequest]) (*connect.Response[ResyncReplicaResponse], error)
 	// Accept ends the warnings about volumes that a forced takeover has left torn or incomplete, at the Primary.
 	Accept(context.Context, *connect.Request[AcceptReplicaRequest]) (*connect.Response[AcceptReplicaResponse], error)
+	// Pledge is for clusterd. It keeps a replica in step with the ticket of its global group.
+	Pledge(context.Context, *connect.Request[PledgeReplicaRequest]) (*connect.Response[PledgeReplicaResponse], error)
 }
 
 // NewReplicaServiceClient constructs a client for the holdfast.v1.ReplicaService service. By
@@ -490,6 +494,12 @@ func NewReplicaServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(replicaServiceMethods.ByName("Accept")),
 			connect.WithClientOptions(opts...),
 		),
+		pledge: connect.NewClient[PledgeReplicaRequest, PledgeReplicaResponse](
+			httpClient,
+			baseURL+ReplicaServicePledgeProcedure,
+			connect.WithSchema(replicaServiceMethods.ByName("Pledge")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -517,6 +527,7 @@ type replicaServiceClient struct {
 	repair           *connect.Client[RepairReplicaRequest, RepairReplicaResponse]
 	resync           *connect.Client[ResyncReplicaRequest, ResyncReplicaResponse]
 	accept           *connect.Client[AcceptReplicaRequest, AcceptReplicaResponse]
+	pledge           *connect.Client[PledgeReplicaRequest, PledgeReplicaResponse]
 }
 
 // List calls holdfast.v1.ReplicaService.List.
@@ -629,6 +640,11 @@ func (c *replicaServiceClient) Accept(ctx context.Context, req *connect.Request[
 	return c.accept.CallUnary(ctx, req)
 }
 
+// Pledge calls holdfast.v1.ReplicaService.Pledge.
+func (c *replicaServiceClient) Pledge(ctx context.Context, req *connect.Request[PledgeReplicaRequest]) (*connect.Response[PledgeReplicaResponse], error) {
+	return c.pledge.CallUnary(ctx, req)
+}
+
 // ReplicaServiceHandler is an implementation of the holdfast.v1.ReplicaService service.
 type ReplicaServiceHandler interface {
 	List(context.Context, *connect.Request[ListReplicasRequest]) (*connect.Response[ListReplicasResponse], error)
@@ -670,6 +686,8 @@ type ReplicaServiceHandler interface {
 	Resync(context.Context, *connect.Request[ResyncReplicaRequest]) (*connect.Response[ResyncReplicaResponse], error)
 	// Accept ends the warnings about volumes that a forced takeover has left torn or incomplete, at the Primary.
 	Accept(context.Context, *connect.Request[AcceptReplicaRequest]) (*connect.Response[AcceptReplicaResponse], error)
+	// Pledge is for clusterd. It keeps a replica in step with the ticket of its global group.
+	Pledge(context.Context, *connect.Request[PledgeReplicaRequest]) (*connect.Response[PledgeReplicaResponse], error)
 }
 
 // NewReplicaServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -813,6 +831,12 @@ func NewReplicaServiceHandler(svc ReplicaServiceHandler, opts ...connect.Handler
 		connect.WithSchema(replicaServiceMethods.ByName("Accept")),
 		connect.WithHandlerOptions(opts...),
 	)
+	replicaServicePledgeHandler := connect.NewUnaryHandler(
+		ReplicaServicePledgeProcedure,
+		svc.Pledge,
+		connect.WithSchema(replicaServiceMethods.ByName("Pledge")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.ReplicaService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ReplicaServiceListProcedure:
@@ -859,6 +883,8 @@ func NewReplicaServiceHandler(svc ReplicaServiceHandler, opts ...connect.Handler
 			replicaServiceResyncHandler.ServeHTTP(w, r)
 		case ReplicaServiceAcceptProcedure:
 			replicaServiceAcceptHandler.ServeHTTP(w, r)
+		case ReplicaServicePledgeProcedure:
+			replicaServicePledgeHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -954,6 +980,10 @@ func (UnimplementedReplicaServiceHandler) Resync(context.Context, *connect.Reque
 
 func (UnimplementedReplicaServiceHandler) Accept(context.Context, *connect.Request[AcceptReplicaRequest]) (*connect.Response[AcceptReplicaResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ReplicaService.Accept is not implemented"))
+}
+
+func (UnimplementedReplicaServiceHandler) Pledge(context.Context, *connect.Request[PledgeReplicaRequest]) (*connect.Response[PledgeReplicaResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ReplicaService.Pledge is not implemented"))
 }
 
 // MessageServiceClient is a client for the holdfast.v1.MessageService service.

@@ -779,6 +779,173 @@ func (x *SetSiteResponse) GetNotes() []string {
 	return nil
 }
 
+type PledgeReplicaRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Group   string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Replica string                 `protobuf:"bytes,2,opt,name=replica,proto3" json:"replica,omitempty"`
+	// A Primary is to answer no flush without its synchronous members until the ticket has dropped them.
+	Wanted bool `protobuf:"varint,3,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	// A pledge whose sites the ticket has for certain, and no others.
+	Confirmed uint64 `protobuf:"fixed64,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	// This site has taken a ticket that lists it, and is to become the Primary.
+	TakeOver      bool `protobuf:"varint,5,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PledgeReplicaRequest) Reset() {
+	*x = PledgeReplicaRequest{}
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PledgeReplicaRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PledgeReplicaRequest) ProtoMessage() {}
+
+func (x *PledgeReplicaRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PledgeReplicaRequest.ProtoReflect.Descriptor instead.
+func (*PledgeReplicaRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *PledgeReplicaRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *PledgeReplicaRequest) GetReplica() string {
+	if x != nil {
+		return x.Replica
+	}
+	return ""
+}
+
+func (x *PledgeReplicaRequest) GetWanted() bool {
+	if x != nil {
+		return x.Wanted
+	}
+	return false
+}
+
+func (x *PledgeReplicaRequest) GetConfirmed() uint64 {
+	if x != nil {
+		return x.Confirmed
+	}
+	return 0
+}
+
+func (x *PledgeReplicaRequest) GetTakeOver() bool {
+	if x != nil {
+		return x.TakeOver
+	}
+	return false
+}
+
+type PledgeReplicaResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of the replica, in hexadecimal digits.
+	Identity string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
+	// The name of this member.
+	Site    string `protobuf:"bytes,2,opt,name=site,proto3" json:"site,omitempty"`
+	Primary bool   `protobuf:"varint,3,opt,name=primary,proto3" json:"primary,omitempty"`
+	// Of a Primary: a number that changes with the sites, which the ticket is to list. 0: it has no pledge.
+	Pledge uint64   `protobuf:"fixed64,4,opt,name=pledge,proto3" json:"pledge,omitempty"`
+	Sites  []string `protobuf:"bytes,5,rep,name=sites,proto3" json:"sites,omitempty"`
+	// Of a Secondary: why it could not take over.
+	Unfit         string `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PledgeReplicaResponse) Reset() {
+	*x = PledgeReplicaResponse{}
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PledgeReplicaResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PledgeReplicaResponse) ProtoMessage() {}
+
+func (x *PledgeReplicaResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PledgeReplicaResponse.ProtoReflect.Descriptor instead.
+func (*PledgeReplicaResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *PledgeReplicaResponse) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *PledgeReplicaResponse) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *PledgeReplicaResponse) GetPrimary() bool {
+	if x != nil {
+		return x.Primary
+	}
+	return false
+}
+
+func (x *PledgeReplicaResponse) GetPledge() uint64 {
+	if x != nil {
+		return x.Pledge
+	}
+	return 0
+}
+
+func (x *PledgeReplicaResponse) GetSites() []string {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+func (x *PledgeReplicaResponse) GetUnfit() string {
+	if x != nil {
+		return x.Unfit
+	}
+	return ""
+}
+
 type ReplicaInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -840,7 +1007,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +1019,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +1032,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReplicaInfo) GetGroup() string {
@@ -1110,7 +1277,7 @@ type ReplicaFitness struct {
 
 func (x *ReplicaFitness) Reset() {
 	*x = ReplicaFitness{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1122,7 +1289,7 @@ func (x *ReplicaFitness) String() string {
 func (*ReplicaFitness) ProtoMessage() {}
 
 func (x *ReplicaFitness) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1135,7 +1302,7 @@ func (x *ReplicaFitness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFitness.ProtoReflect.Descriptor instead.
 func (*ReplicaFitness) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ReplicaFitness) GetVerdict() string {
@@ -1184,7 +1351,7 @@ type ReplicaVolume struct {
 
 func (x *ReplicaVolume) Reset() {
 	*x = ReplicaVolume{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1196,7 +1363,7 @@ func (x *ReplicaVolume) String() string {
 func (*ReplicaVolume) ProtoMessage() {}
 
 func (x *ReplicaVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1209,7 +1376,7 @@ func (x *ReplicaVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVolume.ProtoReflect.Descriptor instead.
 func (*ReplicaVolume) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReplicaVolume) GetName() string {
@@ -1301,7 +1468,7 @@ type ReplicaMember struct {
 
 func (x *ReplicaMember) Reset() {
 	*x = ReplicaMember{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1313,7 +1480,7 @@ func (x *ReplicaMember) String() string {
 func (*ReplicaMember) ProtoMessage() {}
 
 func (x *ReplicaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1326,7 +1493,7 @@ func (x *ReplicaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMember.ProtoReflect.Descriptor instead.
 func (*ReplicaMember) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplicaMember) GetSite() string {
@@ -1538,7 +1705,7 @@ type ReplicaSettings struct {
 
 func (x *ReplicaSettings) Reset() {
 	*x = ReplicaSettings{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1717,7 @@ func (x *ReplicaSettings) String() string {
 func (*ReplicaSettings) ProtoMessage() {}
 
 func (x *ReplicaSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1730,7 @@ func (x *ReplicaSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaSettings.ProtoReflect.Descriptor instead.
 func (*ReplicaSettings) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReplicaSettings) GetSynchronous() string {
@@ -1684,7 +1851,7 @@ type BandwidthWindow struct {
 
 func (x *BandwidthWindow) Reset() {
 	*x = BandwidthWindow{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1863,7 @@ func (x *BandwidthWindow) String() string {
 func (*BandwidthWindow) ProtoMessage() {}
 
 func (x *BandwidthWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1876,7 @@ func (x *BandwidthWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthWindow.ProtoReflect.Descriptor instead.
 func (*BandwidthWindow) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BandwidthWindow) GetFrom() string {
@@ -1757,7 +1924,7 @@ type ReplicaTraffic struct {
 
 func (x *ReplicaTraffic) Reset() {
 	*x = ReplicaTraffic{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1936,7 @@ func (x *ReplicaTraffic) String() string {
 func (*ReplicaTraffic) ProtoMessage() {}
 
 func (x *ReplicaTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1949,7 @@ func (x *ReplicaTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTraffic.ProtoReflect.Descriptor instead.
 func (*ReplicaTraffic) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReplicaTraffic) GetAddress() string {
@@ -1882,7 +2049,7 @@ type ReplicaCheckpoint struct {
 
 func (x *ReplicaCheckpoint) Reset() {
 	*x = ReplicaCheckpoint{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1894,7 +2061,7 @@ func (x *ReplicaCheckpoint) String() string {
 func (*ReplicaCheckpoint) ProtoMessage() {}
 
 func (x *ReplicaCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1907,7 +2074,7 @@ func (x *ReplicaCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheckpoint.ProtoReflect.Descriptor instead.
 func (*ReplicaCheckpoint) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReplicaCheckpoint) GetName() string {
@@ -1952,7 +2119,7 @@ type ReplicaBranch struct {
 
 func (x *ReplicaBranch) Reset() {
 	*x = ReplicaBranch{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2131,7 @@ func (x *ReplicaBranch) String() string {
 func (*ReplicaBranch) ProtoMessage() {}
 
 func (x *ReplicaBranch) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2144,7 @@ func (x *ReplicaBranch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaBranch.ProtoReflect.Descriptor instead.
 func (*ReplicaBranch) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReplicaBranch) GetSnapshots() []string {
@@ -2028,7 +2195,7 @@ type ReplicaVerification struct {
 
 func (x *ReplicaVerification) Reset() {
 	*x = ReplicaVerification{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2040,7 +2207,7 @@ func (x *ReplicaVerification) String() string {
 func (*ReplicaVerification) ProtoMessage() {}
 
 func (x *ReplicaVerification) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2053,7 +2220,7 @@ func (x *ReplicaVerification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVerification.ProtoReflect.Descriptor instead.
 func (*ReplicaVerification) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReplicaVerification) GetState() string {
@@ -2130,7 +2297,7 @@ type ReplicaDifference struct {
 
 func (x *ReplicaDifference) Reset() {
 	*x = ReplicaDifference{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2142,7 +2309,7 @@ func (x *ReplicaDifference) String() string {
 func (*ReplicaDifference) ProtoMessage() {}
 
 func (x *ReplicaDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2155,7 +2322,7 @@ func (x *ReplicaDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDifference.ProtoReflect.Descriptor instead.
 func (*ReplicaDifference) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReplicaDifference) GetVolume() string {
@@ -2191,7 +2358,7 @@ type ListReplicasRequest struct {
 
 func (x *ListReplicasRequest) Reset() {
 	*x = ListReplicasRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2203,7 +2370,7 @@ func (x *ListReplicasRequest) String() string {
 func (*ListReplicasRequest) ProtoMessage() {}
 
 func (x *ListReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2216,7 +2383,7 @@ func (x *ListReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReplicasRequest.ProtoReflect.Descriptor instead.
 func (*ListReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListReplicasRequest) GetGroup() string {
@@ -2242,7 +2409,7 @@ type ListReplicasResponse struct {
 
 func (x *ListReplicasResponse) Reset() {
 	*x = ListReplicasResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2254,7 +2421,7 @@ func (x *ListReplicasResponse) String() string {
 func (*ListReplicasResponse) ProtoMessage() {}
 
 func (x *ListReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2267,7 +2434,7 @@ func (x *ListReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReplicasResponse.ProtoReflect.Descriptor instead.
 func (*ListReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{24}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ListReplicasResponse) GetReplicas() []*ReplicaInfo {
@@ -2287,7 +2454,7 @@ type ShowReplicaRequest struct {
 
 func (x *ShowReplicaRequest) Reset() {
 	*x = ShowReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2299,7 +2466,7 @@ func (x *ShowReplicaRequest) String() string {
 func (*ShowReplicaRequest) ProtoMessage() {}
 
 func (x *ShowReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2312,7 +2479,7 @@ func (x *ShowReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ShowReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{25}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ShowReplicaRequest) GetGroup() string {
@@ -2338,7 +2505,7 @@ type ShowReplicaResponse struct {
 
 func (x *ShowReplicaResponse) Reset() {
 	*x = ShowReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2350,7 +2517,7 @@ func (x *ShowReplicaResponse) String() string {
 func (*ShowReplicaResponse) ProtoMessage() {}
 
 func (x *ShowReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2363,7 +2530,7 @@ func (x *ShowReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowReplicaResponse.ProtoReflect.Descriptor instead.
 func (*ShowReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{26}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ShowReplicaResponse) GetReplica() *ReplicaInfo {
@@ -2396,7 +2563,7 @@ type NewSecondary struct {
 
 func (x *NewSecondary) Reset() {
 	*x = NewSecondary{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2408,7 +2575,7 @@ func (x *NewSecondary) String() string {
 func (*NewSecondary) ProtoMessage() {}
 
 func (x *NewSecondary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2421,7 +2588,7 @@ func (x *NewSecondary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewSecondary.ProtoReflect.Descriptor instead.
 func (*NewSecondary) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{27}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *NewSecondary) GetSite() string {
@@ -2502,7 +2669,7 @@ type CreateReplicaRequest struct {
 
 func (x *CreateReplicaRequest) Reset() {
 	*x = CreateReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2514,7 +2681,7 @@ func (x *CreateReplicaRequest) String() string {
 func (*CreateReplicaRequest) ProtoMessage() {}
 
 func (x *CreateReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2527,7 +2694,7 @@ func (x *CreateReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateReplicaRequest.ProtoReflect.Descriptor instead.
 func (*CreateReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{28}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *CreateReplicaRequest) GetGroup() string {
@@ -2606,7 +2773,7 @@ type CreateReplicaResponse struct {
 
 func (x *CreateReplicaResponse) Reset() {
 	*x = CreateReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2618,7 +2785,7 @@ func (x *CreateReplicaResponse) String() string {
 func (*CreateReplicaResponse) ProtoMessage() {}
 
 func (x *CreateReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2631,7 +2798,7 @@ func (x *CreateReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateReplicaResponse.ProtoReflect.Descriptor instead.
 func (*CreateReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{29}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *CreateReplicaResponse) GetReplica() *ReplicaInfo {
@@ -2669,7 +2836,7 @@ type DeleteReplicaRequest struct {
 
 func (x *DeleteReplicaRequest) Reset() {
 	*x = DeleteReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2681,7 +2848,7 @@ func (x *DeleteReplicaRequest) String() string {
 func (*DeleteReplicaRequest) ProtoMessage() {}
 
 func (x *DeleteReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2694,7 +2861,7 @@ func (x *DeleteReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReplicaRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{30}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DeleteReplicaRequest) GetGroup() string {
@@ -2734,7 +2901,7 @@ type DeleteReplicaResponse struct {
 
 func (x *DeleteReplicaResponse) Reset() {
 	*x = DeleteReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +2913,7 @@ func (x *DeleteReplicaResponse) String() string {
 func (*DeleteReplicaResponse) ProtoMessage() {}
 
 func (x *DeleteReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +2926,7 @@ func (x *DeleteReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReplicaResponse.ProtoReflect.Descriptor instead.
 func (*DeleteReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{31}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DeleteReplicaResponse) GetNotes() []string {
@@ -2781,7 +2948,7 @@ type AddSecondaryRequest struct {
 
 func (x *AddSecondaryRequest) Reset() {
 	*x = AddSecondaryRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2793,7 +2960,7 @@ func (x *AddSecondaryRequest) String() string {
 func (*AddSecondaryRequest) ProtoMessage() {}
 
 func (x *AddSecondaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2806,7 +2973,7 @@ func (x *AddSecondaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSecondaryRequest.ProtoReflect.Descriptor instead.
 func (*AddSecondaryRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{32}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AddSecondaryRequest) GetGroup() string {
@@ -2848,7 +3015,7 @@ type AddSecondaryResponse struct {
 
 func (x *AddSecondaryResponse) Reset() {
 	*x = AddSecondaryResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2860,7 +3027,7 @@ func (x *AddSecondaryResponse) String() string {
 func (*AddSecondaryResponse) ProtoMessage() {}
 
 func (x *AddSecondaryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2873,7 +3040,7 @@ func (x *AddSecondaryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSecondaryResponse.ProtoReflect.Descriptor instead.
 func (*AddSecondaryResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{33}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AddSecondaryResponse) GetReplica() *ReplicaInfo {
@@ -2910,7 +3077,7 @@ type RemoveSecondaryRequest struct {
 
 func (x *RemoveSecondaryRequest) Reset() {
 	*x = RemoveSecondaryRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2922,7 +3089,7 @@ func (x *RemoveSecondaryRequest) String() string {
 func (*RemoveSecondaryRequest) ProtoMessage() {}
 
 func (x *RemoveSecondaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2935,7 +3102,7 @@ func (x *RemoveSecondaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecondaryRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecondaryRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{34}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RemoveSecondaryRequest) GetGroup() string {
@@ -2975,7 +3142,7 @@ type RemoveSecondaryResponse struct {
 
 func (x *RemoveSecondaryResponse) Reset() {
 	*x = RemoveSecondaryResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2987,7 +3154,7 @@ func (x *RemoveSecondaryResponse) String() string {
 func (*RemoveSecondaryResponse) ProtoMessage() {}
 
 func (x *RemoveSecondaryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3000,7 +3167,7 @@ func (x *RemoveSecondaryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecondaryResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecondaryResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{35}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveSecondaryResponse) GetNotes() []string {
@@ -3025,7 +3192,7 @@ type AddReplicaVolumesRequest struct {
 
 func (x *AddReplicaVolumesRequest) Reset() {
 	*x = AddReplicaVolumesRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3037,7 +3204,7 @@ func (x *AddReplicaVolumesRequest) String() string {
 func (*AddReplicaVolumesRequest) ProtoMessage() {}
 
 func (x *AddReplicaVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3050,7 +3217,7 @@ func (x *AddReplicaVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddReplicaVolumesRequest.ProtoReflect.Descriptor instead.
 func (*AddReplicaVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{36}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AddReplicaVolumesRequest) GetGroup() string {
@@ -3097,7 +3264,7 @@ type AddReplicaVolumesResponse struct {
 
 func (x *AddReplicaVolumesResponse) Reset() {
 	*x = AddReplicaVolumesResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3109,7 +3276,7 @@ func (x *AddReplicaVolumesResponse) String() string {
 func (*AddReplicaVolumesResponse) ProtoMessage() {}
 
 func (x *AddReplicaVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3122,7 +3289,7 @@ func (x *AddReplicaVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddReplicaVolumesResponse.ProtoReflect.Descriptor instead.
 func (*AddReplicaVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{37}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AddReplicaVolumesResponse) GetReplica() *ReplicaInfo {
@@ -3143,7 +3310,7 @@ type RemoveReplicaVolumesRequest struct {
 
 func (x *RemoveReplicaVolumesRequest) Reset() {
 	*x = RemoveReplicaVolumesRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3155,7 +3322,7 @@ func (x *RemoveReplicaVolumesRequest) String() string {
 func (*RemoveReplicaVolumesRequest) ProtoMessage() {}
 
 func (x *RemoveReplicaVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3168,7 +3335,7 @@ func (x *RemoveReplicaVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveReplicaVolumesRequest.ProtoReflect.Descriptor instead.
 func (*RemoveReplicaVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{38}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RemoveReplicaVolumesRequest) GetGroup() string {
@@ -3201,7 +3368,7 @@ type RemoveReplicaVolumesResponse struct {
 
 func (x *RemoveReplicaVolumesResponse) Reset() {
 	*x = RemoveReplicaVolumesResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3380,7 @@ func (x *RemoveReplicaVolumesResponse) String() string {
 func (*RemoveReplicaVolumesResponse) ProtoMessage() {}
 
 func (x *RemoveReplicaVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3393,7 @@ func (x *RemoveReplicaVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveReplicaVolumesResponse.ProtoReflect.Descriptor instead.
 func (*RemoveReplicaVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{39}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RemoveReplicaVolumesResponse) GetReplica() *ReplicaInfo {
@@ -3252,7 +3419,7 @@ type ResizeReplicaRequest struct {
 
 func (x *ResizeReplicaRequest) Reset() {
 	*x = ResizeReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3264,7 +3431,7 @@ func (x *ResizeReplicaRequest) String() string {
 func (*ResizeReplicaRequest) ProtoMessage() {}
 
 func (x *ResizeReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3277,7 +3444,7 @@ func (x *ResizeReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ResizeReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{40}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ResizeReplicaRequest) GetGroup() string {
@@ -3324,7 +3491,7 @@ type ResizeReplicaResponse struct {
 
 func (x *ResizeReplicaResponse) Reset() {
 	*x = ResizeReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3336,7 +3503,7 @@ func (x *ResizeReplicaResponse) String() string {
 func (*ResizeReplicaResponse) ProtoMessage() {}
 
 func (x *ResizeReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3349,7 +3516,7 @@ func (x *ResizeReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeReplicaResponse.ProtoReflect.Descriptor instead.
 func (*ResizeReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{41}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ResizeReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3372,7 +3539,7 @@ type SetReplicaRequest struct {
 
 func (x *SetReplicaRequest) Reset() {
 	*x = SetReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3384,7 +3551,7 @@ func (x *SetReplicaRequest) String() string {
 func (*SetReplicaRequest) ProtoMessage() {}
 
 func (x *SetReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3397,7 +3564,7 @@ func (x *SetReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicaRequest.ProtoReflect.Descriptor instead.
 func (*SetReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{42}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetReplicaRequest) GetGroup() string {
@@ -3437,7 +3604,7 @@ type SetReplicaResponse struct {
 
 func (x *SetReplicaResponse) Reset() {
 	*x = SetReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3449,7 +3616,7 @@ func (x *SetReplicaResponse) String() string {
 func (*SetReplicaResponse) ProtoMessage() {}
 
 func (x *SetReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3462,7 +3629,7 @@ func (x *SetReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicaResponse.ProtoReflect.Descriptor instead.
 func (*SetReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{43}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3484,7 +3651,7 @@ type PauseReplicaRequest struct {
 
 func (x *PauseReplicaRequest) Reset() {
 	*x = PauseReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3496,7 +3663,7 @@ func (x *PauseReplicaRequest) String() string {
 func (*PauseReplicaRequest) ProtoMessage() {}
 
 func (x *PauseReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3509,7 +3676,7 @@ func (x *PauseReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseReplicaRequest.ProtoReflect.Descriptor instead.
 func (*PauseReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{44}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PauseReplicaRequest) GetGroup() string {
@@ -3542,7 +3709,7 @@ type PauseReplicaResponse struct {
 
 func (x *PauseReplicaResponse) Reset() {
 	*x = PauseReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3554,7 +3721,7 @@ func (x *PauseReplicaResponse) String() string {
 func (*PauseReplicaResponse) ProtoMessage() {}
 
 func (x *PauseReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3567,7 +3734,7 @@ func (x *PauseReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseReplicaResponse.ProtoReflect.Descriptor instead.
 func (*PauseReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{45}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PauseReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3588,7 +3755,7 @@ type ResumeReplicaRequest struct {
 
 func (x *ResumeReplicaRequest) Reset() {
 	*x = ResumeReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3600,7 +3767,7 @@ func (x *ResumeReplicaRequest) String() string {
 func (*ResumeReplicaRequest) ProtoMessage() {}
 
 func (x *ResumeReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3613,7 +3780,7 @@ func (x *ResumeReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ResumeReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{46}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ResumeReplicaRequest) GetGroup() string {
@@ -3646,7 +3813,7 @@ type ResumeReplicaResponse struct {
 
 func (x *ResumeReplicaResponse) Reset() {
 	*x = ResumeReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3658,7 +3825,7 @@ func (x *ResumeReplicaResponse) String() string {
 func (*ResumeReplicaResponse) ProtoMessage() {}
 
 func (x *ResumeReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3671,7 +3838,7 @@ func (x *ResumeReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeReplicaResponse.ProtoReflect.Descriptor instead.
 func (*ResumeReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{47}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ResumeReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3692,7 +3859,7 @@ type StopReplicaRequest struct {
 
 func (x *StopReplicaRequest) Reset() {
 	*x = StopReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3704,7 +3871,7 @@ func (x *StopReplicaRequest) String() string {
 func (*StopReplicaRequest) ProtoMessage() {}
 
 func (x *StopReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3717,7 +3884,7 @@ func (x *StopReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReplicaRequest.ProtoReflect.Descriptor instead.
 func (*StopReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{48}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *StopReplicaRequest) GetGroup() string {
@@ -3750,7 +3917,7 @@ type StopReplicaResponse struct {
 
 func (x *StopReplicaResponse) Reset() {
 	*x = StopReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3762,7 +3929,7 @@ func (x *StopReplicaResponse) String() string {
 func (*StopReplicaResponse) ProtoMessage() {}
 
 func (x *StopReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3775,7 +3942,7 @@ func (x *StopReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReplicaResponse.ProtoReflect.Descriptor instead.
 func (*StopReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{49}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *StopReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3796,7 +3963,7 @@ type CreateCheckpointRequest struct {
 
 func (x *CreateCheckpointRequest) Reset() {
 	*x = CreateCheckpointRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3808,7 +3975,7 @@ func (x *CreateCheckpointRequest) String() string {
 func (*CreateCheckpointRequest) ProtoMessage() {}
 
 func (x *CreateCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3821,7 +3988,7 @@ func (x *CreateCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CreateCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{50}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *CreateCheckpointRequest) GetGroup() string {
@@ -3854,7 +4021,7 @@ type CreateCheckpointResponse struct {
 
 func (x *CreateCheckpointResponse) Reset() {
 	*x = CreateCheckpointResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3866,7 +4033,7 @@ func (x *CreateCheckpointResponse) String() string {
 func (*CreateCheckpointResponse) ProtoMessage() {}
 
 func (x *CreateCheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3879,7 +4046,7 @@ func (x *CreateCheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateCheckpointResponse.ProtoReflect.Descriptor instead.
 func (*CreateCheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{51}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *CreateCheckpointResponse) GetCheckpoint() *ReplicaCheckpoint {
@@ -3900,7 +4067,7 @@ type DeleteCheckpointRequest struct {
 
 func (x *DeleteCheckpointRequest) Reset() {
 	*x = DeleteCheckpointRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3912,7 +4079,7 @@ func (x *DeleteCheckpointRequest) String() string {
 func (*DeleteCheckpointRequest) ProtoMessage() {}
 
 func (x *DeleteCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3925,7 +4092,7 @@ func (x *DeleteCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{52}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DeleteCheckpointRequest) GetGroup() string {
@@ -3957,7 +4124,7 @@ type DeleteCheckpointResponse struct {
 
 func (x *DeleteCheckpointResponse) Reset() {
 	*x = DeleteCheckpointResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3969,7 +4136,7 @@ func (x *DeleteCheckpointResponse) String() string {
 func (*DeleteCheckpointResponse) ProtoMessage() {}
 
 func (x *DeleteCheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3982,7 +4149,7 @@ func (x *DeleteCheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCheckpointResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{53}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{55}
 }
 
 type MigrateReplicaRequest struct {
@@ -3999,7 +4166,7 @@ type MigrateReplicaRequest struct {
 
 func (x *MigrateReplicaRequest) Reset() {
 	*x = MigrateReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4011,7 +4178,7 @@ func (x *MigrateReplicaRequest) String() string {
 func (*MigrateReplicaRequest) ProtoMessage() {}
 
 func (x *MigrateReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4024,7 +4191,7 @@ func (x *MigrateReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MigrateReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{54}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MigrateReplicaRequest) GetGroup() string {
@@ -4066,7 +4233,7 @@ type MigrateReplicaResponse struct {
 
 func (x *MigrateReplicaResponse) Reset() {
 	*x = MigrateReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4078,7 +4245,7 @@ func (x *MigrateReplicaResponse) String() string {
 func (*MigrateReplicaResponse) ProtoMessage() {}
 
 func (x *MigrateReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4091,7 +4258,7 @@ func (x *MigrateReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MigrateReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{55}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *MigrateReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4122,7 +4289,7 @@ type TakeoverReplicaRequest struct {
 
 func (x *TakeoverReplicaRequest) Reset() {
 	*x = TakeoverReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4134,7 +4301,7 @@ func (x *TakeoverReplicaRequest) String() string {
 func (*TakeoverReplicaRequest) ProtoMessage() {}
 
 func (x *TakeoverReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4147,7 +4314,7 @@ func (x *TakeoverReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverReplicaRequest.ProtoReflect.Descriptor instead.
 func (*TakeoverReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{56}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TakeoverReplicaRequest) GetGroup() string {
@@ -4195,7 +4362,7 @@ type TakeoverReplicaResponse struct {
 
 func (x *TakeoverReplicaResponse) Reset() {
 	*x = TakeoverReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4207,7 +4374,7 @@ func (x *TakeoverReplicaResponse) String() string {
 func (*TakeoverReplicaResponse) ProtoMessage() {}
 
 func (x *TakeoverReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4220,7 +4387,7 @@ func (x *TakeoverReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverReplicaResponse.ProtoReflect.Descriptor instead.
 func (*TakeoverReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *TakeoverReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4277,7 +4444,7 @@ type SnapshotReplicaRequest struct {
 
 func (x *SnapshotReplicaRequest) Reset() {
 	*x = SnapshotReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4456,7 @@ func (x *SnapshotReplicaRequest) String() string {
 func (*SnapshotReplicaRequest) ProtoMessage() {}
 
 func (x *SnapshotReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4469,7 @@ func (x *SnapshotReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotReplicaRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SnapshotReplicaRequest) GetGroup() string {
@@ -4370,7 +4537,7 @@ type SnapshotReplicaResponse struct {
 
 func (x *SnapshotReplicaResponse) Reset() {
 	*x = SnapshotReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4382,7 +4549,7 @@ func (x *SnapshotReplicaResponse) String() string {
 func (*SnapshotReplicaResponse) ProtoMessage() {}
 
 func (x *SnapshotReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4395,7 +4562,7 @@ func (x *SnapshotReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotReplicaResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SnapshotReplicaResponse) GetSnapshots() []*SnapshotInfo {
@@ -4418,7 +4585,7 @@ type VerifyReplicaRequest struct {
 
 func (x *VerifyReplicaRequest) Reset() {
 	*x = VerifyReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4430,7 +4597,7 @@ func (x *VerifyReplicaRequest) String() string {
 func (*VerifyReplicaRequest) ProtoMessage() {}
 
 func (x *VerifyReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4443,7 +4610,7 @@ func (x *VerifyReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyReplicaRequest.ProtoReflect.Descriptor instead.
 func (*VerifyReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *VerifyReplicaRequest) GetGroup() string {
@@ -4483,7 +4650,7 @@ type VerifyReplicaResponse struct {
 
 func (x *VerifyReplicaResponse) Reset() {
 	*x = VerifyReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4495,7 +4662,7 @@ func (x *VerifyReplicaResponse) String() string {
 func (*VerifyReplicaResponse) ProtoMessage() {}
 
 func (x *VerifyReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4508,7 +4675,7 @@ func (x *VerifyReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyReplicaResponse.ProtoReflect.Descriptor instead.
 func (*VerifyReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *VerifyReplicaResponse) GetMember() *ReplicaMember {
@@ -4535,7 +4702,7 @@ type RepairReplicaRequest struct {
 
 func (x *RepairReplicaRequest) Reset() {
 	*x = RepairReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4547,7 +4714,7 @@ func (x *RepairReplicaRequest) String() string {
 func (*RepairReplicaRequest) ProtoMessage() {}
 
 func (x *RepairReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4560,7 +4727,7 @@ func (x *RepairReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairReplicaRequest.ProtoReflect.Descriptor instead.
 func (*RepairReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RepairReplicaRequest) GetGroup() string {
@@ -4619,7 +4786,7 @@ type RepairReplicaResponse struct {
 
 func (x *RepairReplicaResponse) Reset() {
 	*x = RepairReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4631,7 +4798,7 @@ func (x *RepairReplicaResponse) String() string {
 func (*RepairReplicaResponse) ProtoMessage() {}
 
 func (x *RepairReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4644,7 +4811,7 @@ func (x *RepairReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairReplicaResponse.ProtoReflect.Descriptor instead.
 func (*RepairReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RepairReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4687,7 +4854,7 @@ type AcceptReplicaRequest struct {
 
 func (x *AcceptReplicaRequest) Reset() {
 	*x = AcceptReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +4866,7 @@ func (x *AcceptReplicaRequest) String() string {
 func (*AcceptReplicaRequest) ProtoMessage() {}
 
 func (x *AcceptReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +4879,7 @@ func (x *AcceptReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptReplicaRequest.ProtoReflect.Descriptor instead.
 func (*AcceptReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *AcceptReplicaRequest) GetGroup() string {
@@ -4745,7 +4912,7 @@ type AcceptReplicaResponse struct {
 
 func (x *AcceptReplicaResponse) Reset() {
 	*x = AcceptReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4757,7 +4924,7 @@ func (x *AcceptReplicaResponse) String() string {
 func (*AcceptReplicaResponse) ProtoMessage() {}
 
 func (x *AcceptReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4770,7 +4937,7 @@ func (x *AcceptReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptReplicaResponse.ProtoReflect.Descriptor instead.
 func (*AcceptReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *AcceptReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4793,7 +4960,7 @@ type ResyncReplicaRequest struct {
 
 func (x *ResyncReplicaRequest) Reset() {
 	*x = ResyncReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4805,7 +4972,7 @@ func (x *ResyncReplicaRequest) String() string {
 func (*ResyncReplicaRequest) ProtoMessage() {}
 
 func (x *ResyncReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4818,7 +4985,7 @@ func (x *ResyncReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ResyncReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ResyncReplicaRequest) GetGroup() string {
@@ -4860,7 +5027,7 @@ type ResyncReplicaResponse struct {
 
 func (x *ResyncReplicaResponse) Reset() {
 	*x = ResyncReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4872,7 +5039,7 @@ func (x *ResyncReplicaResponse) String() string {
 func (*ResyncReplicaResponse) ProtoMessage() {}
 
 func (x *ResyncReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4885,7 +5052,7 @@ func (x *ResyncReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncReplicaResponse.ProtoReflect.Descriptor instead.
 func (*ResyncReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ResyncReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4915,7 +5082,7 @@ type RegisterApplicationRequest struct {
 
 func (x *RegisterApplicationRequest) Reset() {
 	*x = RegisterApplicationRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4927,7 +5094,7 @@ func (x *RegisterApplicationRequest) String() string {
 func (*RegisterApplicationRequest) ProtoMessage() {}
 
 func (x *RegisterApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4940,7 +5107,7 @@ func (x *RegisterApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterApplicationRequest.ProtoReflect.Descriptor instead.
 func (*RegisterApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RegisterApplicationRequest) GetGroup() string {
@@ -4979,7 +5146,7 @@ type RegisterApplicationResponse struct {
 
 func (x *RegisterApplicationResponse) Reset() {
 	*x = RegisterApplicationResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4991,7 +5158,7 @@ func (x *RegisterApplicationResponse) String() string {
 func (*RegisterApplicationResponse) ProtoMessage() {}
 
 func (x *RegisterApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5004,7 +5171,7 @@ func (x *RegisterApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterApplicationResponse.ProtoReflect.Descriptor instead.
 func (*RegisterApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{71}
 }
 
 type UnregisterApplicationRequest struct {
@@ -5018,7 +5185,7 @@ type UnregisterApplicationRequest struct {
 
 func (x *UnregisterApplicationRequest) Reset() {
 	*x = UnregisterApplicationRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5030,7 +5197,7 @@ func (x *UnregisterApplicationRequest) String() string {
 func (*UnregisterApplicationRequest) ProtoMessage() {}
 
 func (x *UnregisterApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5043,7 +5210,7 @@ func (x *UnregisterApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterApplicationRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *UnregisterApplicationRequest) GetGroup() string {
@@ -5075,7 +5242,7 @@ type UnregisterApplicationResponse struct {
 
 func (x *UnregisterApplicationResponse) Reset() {
 	*x = UnregisterApplicationResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5087,7 +5254,7 @@ func (x *UnregisterApplicationResponse) String() string {
 func (*UnregisterApplicationResponse) ProtoMessage() {}
 
 func (x *UnregisterApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5100,7 +5267,7 @@ func (x *UnregisterApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterApplicationResponse.ProtoReflect.Descriptor instead.
 func (*UnregisterApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{73}
 }
 
 type SendMessageRequest struct {
@@ -5124,7 +5291,7 @@ type SendMessageRequest struct {
 
 func (x *SendMessageRequest) Reset() {
 	*x = SendMessageRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5303,7 @@ func (x *SendMessageRequest) String() string {
 func (*SendMessageRequest) ProtoMessage() {}
 
 func (x *SendMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5316,7 @@ func (x *SendMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendMessageRequest.ProtoReflect.Descriptor instead.
 func (*SendMessageRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *SendMessageRequest) GetGroup() string {
@@ -5226,7 +5393,7 @@ type SendMessageResponse struct {
 
 func (x *SendMessageResponse) Reset() {
 	*x = SendMessageResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5238,7 +5405,7 @@ func (x *SendMessageResponse) String() string {
 func (*SendMessageResponse) ProtoMessage() {}
 
 func (x *SendMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5251,7 +5418,7 @@ func (x *SendMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendMessageResponse.ProtoReflect.Descriptor instead.
 func (*SendMessageResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SendMessageResponse) GetPosition() int64 {
@@ -5281,7 +5448,7 @@ type ReceiveMessageRequest struct {
 
 func (x *ReceiveMessageRequest) Reset() {
 	*x = ReceiveMessageRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5293,7 +5460,7 @@ func (x *ReceiveMessageRequest) String() string {
 func (*ReceiveMessageRequest) ProtoMessage() {}
 
 func (x *ReceiveMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5306,7 +5473,7 @@ func (x *ReceiveMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveMessageRequest.ProtoReflect.Descriptor instead.
 func (*ReceiveMessageRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *ReceiveMessageRequest) GetGroup() string {
@@ -5354,7 +5521,7 @@ type ReceiveMessageResponse struct {
 
 func (x *ReceiveMessageResponse) Reset() {
 	*x = ReceiveMessageResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5366,7 +5533,7 @@ func (x *ReceiveMessageResponse) String() string {
 func (*ReceiveMessageResponse) ProtoMessage() {}
 
 func (x *ReceiveMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5379,7 +5546,7 @@ func (x *ReceiveMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveMessageResponse.ProtoReflect.Descriptor instead.
 func (*ReceiveMessageResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ReceiveMessageResponse) GetBody() []byte {
@@ -5435,7 +5602,7 @@ type UnfreezeReplicaRequest struct {
 
 func (x *UnfreezeReplicaRequest) Reset() {
 	*x = UnfreezeReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5447,7 +5614,7 @@ func (x *UnfreezeReplicaRequest) String() string {
 func (*UnfreezeReplicaRequest) ProtoMessage() {}
 
 func (x *UnfreezeReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5460,7 +5627,7 @@ func (x *UnfreezeReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeReplicaRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *UnfreezeReplicaRequest) GetGroup() string {
@@ -5492,7 +5659,7 @@ type UnfreezeReplicaResponse struct {
 
 func (x *UnfreezeReplicaResponse) Reset() {
 	*x = UnfreezeReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5504,7 +5671,7 @@ func (x *UnfreezeReplicaResponse) String() string {
 func (*UnfreezeReplicaResponse) ProtoMessage() {}
 
 func (x *UnfreezeReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5517,7 +5684,7 @@ func (x *UnfreezeReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeReplicaResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{79}
 }
 
 type MessageStatusRequest struct {
@@ -5530,7 +5697,7 @@ type MessageStatusRequest struct {
 
 func (x *MessageStatusRequest) Reset() {
 	*x = MessageStatusRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5709,7 @@ func (x *MessageStatusRequest) String() string {
 func (*MessageStatusRequest) ProtoMessage() {}
 
 func (x *MessageStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5722,7 @@ func (x *MessageStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageStatusRequest.ProtoReflect.Descriptor instead.
 func (*MessageStatusRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *MessageStatusRequest) GetGroup() string {
@@ -5583,7 +5750,7 @@ type MessageStatusResponse struct {
 
 func (x *MessageStatusResponse) Reset() {
 	*x = MessageStatusResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5595,7 +5762,7 @@ func (x *MessageStatusResponse) String() string {
 func (*MessageStatusResponse) ProtoMessage() {}
 
 func (x *MessageStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5608,7 +5775,7 @@ func (x *MessageStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageStatusResponse.ProtoReflect.Descriptor instead.
 func (*MessageStatusResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *MessageStatusResponse) GetApplications() []*MessageApplication {
@@ -5638,7 +5805,7 @@ type MessageApplication struct {
 
 func (x *MessageApplication) Reset() {
 	*x = MessageApplication{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +5817,7 @@ func (x *MessageApplication) String() string {
 func (*MessageApplication) ProtoMessage() {}
 
 func (x *MessageApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +5830,7 @@ func (x *MessageApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageApplication.ProtoReflect.Descriptor instead.
 func (*MessageApplication) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *MessageApplication) GetName() string {
@@ -5706,7 +5873,7 @@ type CollectLoadRequest struct {
 
 func (x *CollectLoadRequest) Reset() {
 	*x = CollectLoadRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +5885,7 @@ func (x *CollectLoadRequest) String() string {
 func (*CollectLoadRequest) ProtoMessage() {}
 
 func (x *CollectLoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +5898,7 @@ func (x *CollectLoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectLoadRequest.ProtoReflect.Descriptor instead.
 func (*CollectLoadRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *CollectLoadRequest) GetGroup() string {
@@ -5763,7 +5930,7 @@ type CollectLoadResponse struct {
 
 func (x *CollectLoadResponse) Reset() {
 	*x = CollectLoadResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5775,7 +5942,7 @@ func (x *CollectLoadResponse) String() string {
 func (*CollectLoadResponse) ProtoMessage() {}
 
 func (x *CollectLoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5788,7 +5955,7 @@ func (x *CollectLoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectLoadResponse.ProtoReflect.Descriptor instead.
 func (*CollectLoadResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{84}
 }
 
 type AdviseRequest struct {
@@ -5805,7 +5972,7 @@ type AdviseRequest struct {
 
 func (x *AdviseRequest) Reset() {
 	*x = AdviseRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5817,7 +5984,7 @@ func (x *AdviseRequest) String() string {
 func (*AdviseRequest) ProtoMessage() {}
 
 func (x *AdviseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5830,7 +5997,7 @@ func (x *AdviseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdviseRequest.ProtoReflect.Descriptor instead.
 func (*AdviseRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AdviseRequest) GetGroup() string {
@@ -5874,7 +6041,7 @@ type AdviseResponse struct {
 
 func (x *AdviseResponse) Reset() {
 	*x = AdviseResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5886,7 +6053,7 @@ func (x *AdviseResponse) String() string {
 func (*AdviseResponse) ProtoMessage() {}
 
 func (x *AdviseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5899,7 +6066,7 @@ func (x *AdviseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdviseResponse.ProtoReflect.Descriptor instead.
 func (*AdviseResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AdviseResponse) GetSamples() []*LoadSample {
@@ -5940,7 +6107,7 @@ type LoadSample struct {
 
 func (x *LoadSample) Reset() {
 	*x = LoadSample{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5952,7 +6119,7 @@ func (x *LoadSample) String() string {
 func (*LoadSample) ProtoMessage() {}
 
 func (x *LoadSample) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5965,7 +6132,7 @@ func (x *LoadSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadSample.ProtoReflect.Descriptor instead.
 func (*LoadSample) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *LoadSample) GetTime() *timestamppb.Timestamp {
@@ -6066,7 +6233,20 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\a_listen\"R\n" +
 	"\x0fSetSiteResponse\x12)\n" +
 	"\x04site\x18\x01 \x01(\v2\x15.holdfast.v1.SiteInfoR\x04site\x12\x14\n" +
-	"\x05notes\x18\x02 \x03(\tR\x05notes\"\xbb\b\n" +
+	"\x05notes\x18\x02 \x03(\tR\x05notes\"\x99\x01\n" +
+	"\x14PledgeReplicaRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
+	"\areplica\x18\x02 \x01(\tR\areplica\x12\x16\n" +
+	"\x06wanted\x18\x03 \x01(\bR\x06wanted\x12\x1c\n" +
+	"\tconfirmed\x18\x04 \x01(\x06R\tconfirmed\x12\x1b\n" +
+	"\ttake_over\x18\x05 \x01(\bR\btakeOver\"\xa5\x01\n" +
+	"\x15PledgeReplicaResponse\x12\x1a\n" +
+	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
+	"\x04site\x18\x02 \x01(\tR\x04site\x12\x18\n" +
+	"\aprimary\x18\x03 \x01(\bR\aprimary\x12\x16\n" +
+	"\x06pledge\x18\x04 \x01(\x06R\x06pledge\x12\x14\n" +
+	"\x05sites\x18\x05 \x03(\tR\x05sites\x12\x14\n" +
+	"\x05unfit\x18\x06 \x01(\tR\x05unfit\"\xbb\b\n" +
 	"\vReplicaInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -6499,7 +6679,7 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x06Invite\x12\x1e.holdfast.v1.InviteSiteRequest\x1a\x1f.holdfast.v1.InviteSiteResponse\x12C\n" +
 	"\x04Pair\x12\x1c.holdfast.v1.PairSiteRequest\x1a\x1d.holdfast.v1.PairSiteResponse\x12I\n" +
 	"\x06Unpair\x12\x1e.holdfast.v1.UnpairSiteRequest\x1a\x1f.holdfast.v1.UnpairSiteResponse\x12@\n" +
-	"\x03Set\x12\x1b.holdfast.v1.SetSiteRequest\x1a\x1c.holdfast.v1.SetSiteResponse2\xd5\x0e\n" +
+	"\x03Set\x12\x1b.holdfast.v1.SetSiteRequest\x1a\x1c.holdfast.v1.SetSiteResponse2\xa6\x0f\n" +
 	"\x0eReplicaService\x12P\n" +
 	"\x04List\x12 .holdfast.v1.ListReplicasRequest\x1a!.holdfast.v1.ListReplicasResponse\"\x03\x90\x02\x01\x12N\n" +
 	"\x04Show\x12\x1f.holdfast.v1.ShowReplicaRequest\x1a .holdfast.v1.ShowReplicaResponse\"\x03\x90\x02\x01\x12O\n" +
@@ -6523,7 +6703,8 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x06Verify\x12!.holdfast.v1.VerifyReplicaRequest\x1a\".holdfast.v1.VerifyReplicaResponse\x12O\n" +
 	"\x06Repair\x12!.holdfast.v1.RepairReplicaRequest\x1a\".holdfast.v1.RepairReplicaResponse\x12O\n" +
 	"\x06Resync\x12!.holdfast.v1.ResyncReplicaRequest\x1a\".holdfast.v1.ResyncReplicaResponse\x12O\n" +
-	"\x06Accept\x12!.holdfast.v1.AcceptReplicaRequest\x1a\".holdfast.v1.AcceptReplicaResponse2\xa0\x04\n" +
+	"\x06Accept\x12!.holdfast.v1.AcceptReplicaRequest\x1a\".holdfast.v1.AcceptReplicaResponse\x12O\n" +
+	"\x06Pledge\x12!.holdfast.v1.PledgeReplicaRequest\x1a\".holdfast.v1.PledgeReplicaResponse2\xa0\x04\n" +
 	"\x0eMessageService\x12]\n" +
 	"\bRegister\x12'.holdfast.v1.RegisterApplicationRequest\x1a(.holdfast.v1.RegisterApplicationResponse\x12c\n" +
 	"\n" +
@@ -6548,7 +6729,7 @@ func file_api_holdfast_v1_replicas_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_replicas_proto_rawDescData
 }
 
-var file_api_holdfast_v1_replicas_proto_msgTypes = make([]protoimpl.MessageInfo, 86)
+var file_api_holdfast_v1_replicas_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_api_holdfast_v1_replicas_proto_goTypes = []any{
 	(*SiteIdentity)(nil),                  // 0: holdfast.v1.SiteIdentity
 	(*SiteInfo)(nil),                      // 1: holdfast.v1.SiteInfo
@@ -6562,229 +6743,233 @@ var file_api_holdfast_v1_replicas_proto_goTypes = []any{
 	(*UnpairSiteResponse)(nil),            // 9: holdfast.v1.UnpairSiteResponse
 	(*SetSiteRequest)(nil),                // 10: holdfast.v1.SetSiteRequest
 	(*SetSiteResponse)(nil),               // 11: holdfast.v1.SetSiteResponse
-	(*ReplicaInfo)(nil),                   // 12: holdfast.v1.ReplicaInfo
-	(*ReplicaFitness)(nil),                // 13: holdfast.v1.ReplicaFitness
-	(*ReplicaVolume)(nil),                 // 14: holdfast.v1.ReplicaVolume
-	(*ReplicaMember)(nil),                 // 15: holdfast.v1.ReplicaMember
-	(*ReplicaSettings)(nil),               // 16: holdfast.v1.ReplicaSettings
-	(*BandwidthWindow)(nil),               // 17: holdfast.v1.BandwidthWindow
-	(*ReplicaTraffic)(nil),                // 18: holdfast.v1.ReplicaTraffic
-	(*ReplicaCheckpoint)(nil),             // 19: holdfast.v1.ReplicaCheckpoint
-	(*ReplicaBranch)(nil),                 // 20: holdfast.v1.ReplicaBranch
-	(*ReplicaVerification)(nil),           // 21: holdfast.v1.ReplicaVerification
-	(*ReplicaDifference)(nil),             // 22: holdfast.v1.ReplicaDifference
-	(*ListReplicasRequest)(nil),           // 23: holdfast.v1.ListReplicasRequest
-	(*ListReplicasResponse)(nil),          // 24: holdfast.v1.ListReplicasResponse
-	(*ShowReplicaRequest)(nil),            // 25: holdfast.v1.ShowReplicaRequest
-	(*ShowReplicaResponse)(nil),           // 26: holdfast.v1.ShowReplicaResponse
-	(*NewSecondary)(nil),                  // 27: holdfast.v1.NewSecondary
-	(*CreateReplicaRequest)(nil),          // 28: holdfast.v1.CreateReplicaRequest
-	(*CreateReplicaResponse)(nil),         // 29: holdfast.v1.CreateReplicaResponse
-	(*DeleteReplicaRequest)(nil),          // 30: holdfast.v1.DeleteReplicaRequest
-	(*DeleteReplicaResponse)(nil),         // 31: holdfast.v1.DeleteReplicaResponse
-	(*AddSecondaryRequest)(nil),           // 32: holdfast.v1.AddSecondaryRequest
-	(*AddSecondaryResponse)(nil),          // 33: holdfast.v1.AddSecondaryResponse
-	(*RemoveSecondaryRequest)(nil),        // 34: holdfast.v1.RemoveSecondaryRequest
-	(*RemoveSecondaryResponse)(nil),       // 35: holdfast.v1.RemoveSecondaryResponse
-	(*AddReplicaVolumesRequest)(nil),      // 36: holdfast.v1.AddReplicaVolumesRequest
-	(*AddReplicaVolumesResponse)(nil),     // 37: holdfast.v1.AddReplicaVolumesResponse
-	(*RemoveReplicaVolumesRequest)(nil),   // 38: holdfast.v1.RemoveReplicaVolumesRequest
-	(*RemoveReplicaVolumesResponse)(nil),  // 39: holdfast.v1.RemoveReplicaVolumesResponse
-	(*ResizeReplicaRequest)(nil),          // 40: holdfast.v1.ResizeReplicaRequest
-	(*ResizeReplicaResponse)(nil),         // 41: holdfast.v1.ResizeReplicaResponse
-	(*SetReplicaRequest)(nil),             // 42: holdfast.v1.SetReplicaRequest
-	(*SetReplicaResponse)(nil),            // 43: holdfast.v1.SetReplicaResponse
-	(*PauseReplicaRequest)(nil),           // 44: holdfast.v1.PauseReplicaRequest
-	(*PauseReplicaResponse)(nil),          // 45: holdfast.v1.PauseReplicaResponse
-	(*ResumeReplicaRequest)(nil),          // 46: holdfast.v1.ResumeReplicaRequest
-	(*ResumeReplicaResponse)(nil),         // 47: holdfast.v1.ResumeReplicaResponse
-	(*StopReplicaRequest)(nil),            // 48: holdfast.v1.StopReplicaRequest
-	(*StopReplicaResponse)(nil),           // 49: holdfast.v1.StopReplicaResponse
-	(*CreateCheckpointRequest)(nil),       // 50: holdfast.v1.CreateCheckpointRequest
-	(*CreateCheckpointResponse)(nil),      // 51: holdfast.v1.CreateCheckpointResponse
-	(*DeleteCheckpointRequest)(nil),       // 52: holdfast.v1.DeleteCheckpointRequest
-	(*DeleteCheckpointResponse)(nil),      // 53: holdfast.v1.DeleteCheckpointResponse
-	(*MigrateReplicaRequest)(nil),         // 54: holdfast.v1.MigrateReplicaRequest
-	(*MigrateReplicaResponse)(nil),        // 55: holdfast.v1.MigrateReplicaResponse
-	(*TakeoverReplicaRequest)(nil),        // 56: holdfast.v1.TakeoverReplicaRequest
-	(*TakeoverReplicaResponse)(nil),       // 57: holdfast.v1.TakeoverReplicaResponse
-	(*SnapshotReplicaRequest)(nil),        // 58: holdfast.v1.SnapshotReplicaRequest
-	(*SnapshotReplicaResponse)(nil),       // 59: holdfast.v1.SnapshotReplicaResponse
-	(*VerifyReplicaRequest)(nil),          // 60: holdfast.v1.VerifyReplicaRequest
-	(*VerifyReplicaResponse)(nil),         // 61: holdfast.v1.VerifyReplicaResponse
-	(*RepairReplicaRequest)(nil),          // 62: holdfast.v1.RepairReplicaRequest
-	(*RepairReplicaResponse)(nil),         // 63: holdfast.v1.RepairReplicaResponse
-	(*AcceptReplicaRequest)(nil),          // 64: holdfast.v1.AcceptReplicaRequest
-	(*AcceptReplicaResponse)(nil),         // 65: holdfast.v1.AcceptReplicaResponse
-	(*ResyncReplicaRequest)(nil),          // 66: holdfast.v1.ResyncReplicaRequest
-	(*ResyncReplicaResponse)(nil),         // 67: holdfast.v1.ResyncReplicaResponse
-	(*RegisterApplicationRequest)(nil),    // 68: holdfast.v1.RegisterApplicationRequest
-	(*RegisterApplicationResponse)(nil),   // 69: holdfast.v1.RegisterApplicationResponse
-	(*UnregisterApplicationRequest)(nil),  // 70: holdfast.v1.UnregisterApplicationRequest
-	(*UnregisterApplicationResponse)(nil), // 71: holdfast.v1.UnregisterApplicationResponse
-	(*SendMessageRequest)(nil),            // 72: holdfast.v1.SendMessageRequest
-	(*SendMessageResponse)(nil),           // 73: holdfast.v1.SendMessageResponse
-	(*ReceiveMessageRequest)(nil),         // 74: holdfast.v1.ReceiveMessageRequest
-	(*ReceiveMessageResponse)(nil),        // 75: holdfast.v1.ReceiveMessageResponse
-	(*UnfreezeReplicaRequest)(nil),        // 76: holdfast.v1.UnfreezeReplicaRequest
-	(*UnfreezeReplicaResponse)(nil),       // 77: holdfast.v1.UnfreezeReplicaResponse
-	(*MessageStatusRequest)(nil),          // 78: holdfast.v1.MessageStatusRequest
-	(*MessageStatusResponse)(nil),         // 79: holdfast.v1.MessageStatusResponse
-	(*MessageApplication)(nil),            // 80: holdfast.v1.MessageApplication
-	(*CollectLoadRequest)(nil),            // 81: holdfast.v1.CollectLoadRequest
-	(*CollectLoadResponse)(nil),           // 82: holdfast.v1.CollectLoadResponse
-	(*AdviseRequest)(nil),                 // 83: holdfast.v1.AdviseRequest
-	(*AdviseResponse)(nil),                // 84: holdfast.v1.AdviseResponse
-	(*LoadSample)(nil),                    // 85: holdfast.v1.LoadSample
-	(*timestamppb.Timestamp)(nil),         // 86: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),           // 87: google.protobuf.Duration
-	(*VolumeRules)(nil),                   // 88: holdfast.v1.VolumeRules
-	(*SnapshotInfo)(nil),                  // 89: holdfast.v1.SnapshotInfo
+	(*PledgeReplicaRequest)(nil),          // 12: holdfast.v1.PledgeReplicaRequest
+	(*PledgeReplicaResponse)(nil),         // 13: holdfast.v1.PledgeReplicaResponse
+	(*ReplicaInfo)(nil),                   // 14: holdfast.v1.ReplicaInfo
+	(*ReplicaFitness)(nil),                // 15: holdfast.v1.ReplicaFitness
+	(*ReplicaVolume)(nil),                 // 16: holdfast.v1.ReplicaVolume
+	(*ReplicaMember)(nil),                 // 17: holdfast.v1.ReplicaMember
+	(*ReplicaSettings)(nil),               // 18: holdfast.v1.ReplicaSettings
+	(*BandwidthWindow)(nil),               // 19: holdfast.v1.BandwidthWindow
+	(*ReplicaTraffic)(nil),                // 20: holdfast.v1.ReplicaTraffic
+	(*ReplicaCheckpoint)(nil),             // 21: holdfast.v1.ReplicaCheckpoint
+	(*ReplicaBranch)(nil),                 // 22: holdfast.v1.ReplicaBranch
+	(*ReplicaVerification)(nil),           // 23: holdfast.v1.ReplicaVerification
+	(*ReplicaDifference)(nil),             // 24: holdfast.v1.ReplicaDifference
+	(*ListReplicasRequest)(nil),           // 25: holdfast.v1.ListReplicasRequest
+	(*ListReplicasResponse)(nil),          // 26: holdfast.v1.ListReplicasResponse
+	(*ShowReplicaRequest)(nil),            // 27: holdfast.v1.ShowReplicaRequest
+	(*ShowReplicaResponse)(nil),           // 28: holdfast.v1.ShowReplicaResponse
+	(*NewSecondary)(nil),                  // 29: holdfast.v1.NewSecondary
+	(*CreateReplicaRequest)(nil),          // 30: holdfast.v1.CreateReplicaRequest
+	(*CreateReplicaResponse)(nil),         // 31: holdfast.v1.CreateReplicaResponse
+	(*DeleteReplicaRequest)(nil),          // 32: holdfast.v1.DeleteReplicaRequest
+	(*DeleteReplicaResponse)(nil),         // 33: holdfast.v1.DeleteReplicaResponse
+	(*AddSecondaryRequest)(nil),           // 34: holdfast.v1.AddSecondaryRequest
+	(*AddSecondaryResponse)(nil),          // 35: holdfast.v1.AddSecondaryResponse
+	(*RemoveSecondaryRequest)(nil),        // 36: holdfast.v1.RemoveSecondaryRequest
+	(*RemoveSecondaryResponse)(nil),       // 37: holdfast.v1.RemoveSecondaryResponse
+	(*AddReplicaVolumesRequest)(nil),      // 38: holdfast.v1.AddReplicaVolumesRequest
+	(*AddReplicaVolumesResponse)(nil),     // 39: holdfast.v1.AddReplicaVolumesResponse
+	(*RemoveReplicaVolumesRequest)(nil),   // 40: holdfast.v1.RemoveReplicaVolumesRequest
+	(*RemoveReplicaVolumesResponse)(nil),  // 41: holdfast.v1.RemoveReplicaVolumesResponse
+	(*ResizeReplicaRequest)(nil),          // 42: holdfast.v1.ResizeReplicaRequest
+	(*ResizeReplicaResponse)(nil),         // 43: holdfast.v1.ResizeReplicaResponse
+	(*SetReplicaRequest)(nil),             // 44: holdfast.v1.SetReplicaRequest
+	(*SetReplicaResponse)(nil),            // 45: holdfast.v1.SetReplicaResponse
+	(*PauseReplicaRequest)(nil),           // 46: holdfast.v1.PauseReplicaRequest
+	(*PauseReplicaResponse)(nil),          // 47: holdfast.v1.PauseReplicaResponse
+	(*ResumeReplicaRequest)(nil),          // 48: holdfast.v1.ResumeReplicaRequest
+	(*ResumeReplicaResponse)(nil),         // 49: holdfast.v1.ResumeReplicaResponse
+	(*StopReplicaRequest)(nil),            // 50: holdfast.v1.StopReplicaRequest
+	(*StopReplicaResponse)(nil),           // 51: holdfast.v1.StopReplicaResponse
+	(*CreateCheckpointRequest)(nil),       // 52: holdfast.v1.CreateCheckpointRequest
+	(*CreateCheckpointResponse)(nil),      // 53: holdfast.v1.CreateCheckpointResponse
+	(*DeleteCheckpointRequest)(nil),       // 54: holdfast.v1.DeleteCheckpointRequest
+	(*DeleteCheckpointResponse)(nil),      // 55: holdfast.v1.DeleteCheckpointResponse
+	(*MigrateReplicaRequest)(nil),         // 56: holdfast.v1.MigrateReplicaRequest
+	(*MigrateReplicaResponse)(nil),        // 57: holdfast.v1.MigrateReplicaResponse
+	(*TakeoverReplicaRequest)(nil),        // 58: holdfast.v1.TakeoverReplicaRequest
+	(*TakeoverReplicaResponse)(nil),       // 59: holdfast.v1.TakeoverReplicaResponse
+	(*SnapshotReplicaRequest)(nil),        // 60: holdfast.v1.SnapshotReplicaRequest
+	(*SnapshotReplicaResponse)(nil),       // 61: holdfast.v1.SnapshotReplicaResponse
+	(*VerifyReplicaRequest)(nil),          // 62: holdfast.v1.VerifyReplicaRequest
+	(*VerifyReplicaResponse)(nil),         // 63: holdfast.v1.VerifyReplicaResponse
+	(*RepairReplicaRequest)(nil),          // 64: holdfast.v1.RepairReplicaRequest
+	(*RepairReplicaResponse)(nil),         // 65: holdfast.v1.RepairReplicaResponse
+	(*AcceptReplicaRequest)(nil),          // 66: holdfast.v1.AcceptReplicaRequest
+	(*AcceptReplicaResponse)(nil),         // 67: holdfast.v1.AcceptReplicaResponse
+	(*ResyncReplicaRequest)(nil),          // 68: holdfast.v1.ResyncReplicaRequest
+	(*ResyncReplicaResponse)(nil),         // 69: holdfast.v1.ResyncReplicaResponse
+	(*RegisterApplicationRequest)(nil),    // 70: holdfast.v1.RegisterApplicationRequest
+	(*RegisterApplicationResponse)(nil),   // 71: holdfast.v1.RegisterApplicationResponse
+	(*UnregisterApplicationRequest)(nil),  // 72: holdfast.v1.UnregisterApplicationRequest
+	(*UnregisterApplicationResponse)(nil), // 73: holdfast.v1.UnregisterApplicationResponse
+	(*SendMessageRequest)(nil),            // 74: holdfast.v1.SendMessageRequest
+	(*SendMessageResponse)(nil),           // 75: holdfast.v1.SendMessageResponse
+	(*ReceiveMessageRequest)(nil),         // 76: holdfast.v1.ReceiveMessageRequest
+	(*ReceiveMessageResponse)(nil),        // 77: holdfast.v1.ReceiveMessageResponse
+	(*UnfreezeReplicaRequest)(nil),        // 78: holdfast.v1.UnfreezeReplicaRequest
+	(*UnfreezeReplicaResponse)(nil),       // 79: holdfast.v1.UnfreezeReplicaResponse
+	(*MessageStatusRequest)(nil),          // 80: holdfast.v1.MessageStatusRequest
+	(*MessageStatusResponse)(nil),         // 81: holdfast.v1.MessageStatusResponse
+	(*MessageApplication)(nil),            // 82: holdfast.v1.MessageApplication
+	(*CollectLoadRequest)(nil),            // 83: holdfast.v1.CollectLoadRequest
+	(*CollectLoadResponse)(nil),           // 84: holdfast.v1.CollectLoadResponse
+	(*AdviseRequest)(nil),                 // 85: holdfast.v1.AdviseRequest
+	(*AdviseResponse)(nil),                // 86: holdfast.v1.AdviseResponse
+	(*LoadSample)(nil),                    // 87: holdfast.v1.LoadSample
+	(*timestamppb.Timestamp)(nil),         // 88: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),           // 89: google.protobuf.Duration
+	(*VolumeRules)(nil),                   // 90: holdfast.v1.VolumeRules
+	(*SnapshotInfo)(nil),                  // 91: holdfast.v1.SnapshotInfo
 }
 var file_api_holdfast_v1_replicas_proto_depIdxs = []int32{
-	86,  // 0: holdfast.v1.SiteInfo.paired:type_name -> google.protobuf.Timestamp
+	88,  // 0: holdfast.v1.SiteInfo.paired:type_name -> google.protobuf.Timestamp
 	1,   // 1: holdfast.v1.ListSitesResponse.sites:type_name -> holdfast.v1.SiteInfo
 	0,   // 2: holdfast.v1.InviteSiteRequest.site:type_name -> holdfast.v1.SiteIdentity
-	87,  // 3: holdfast.v1.InviteSiteRequest.valid:type_name -> google.protobuf.Duration
-	86,  // 4: holdfast.v1.InviteSiteResponse.expires:type_name -> google.protobuf.Timestamp
+	89,  // 3: holdfast.v1.InviteSiteRequest.valid:type_name -> google.protobuf.Duration
+	88,  // 4: holdfast.v1.InviteSiteResponse.expires:type_name -> google.protobuf.Timestamp
 	1,   // 5: holdfast.v1.InviteSiteResponse.site:type_name -> holdfast.v1.SiteInfo
 	0,   // 6: holdfast.v1.PairSiteRequest.site:type_name -> holdfast.v1.SiteIdentity
 	1,   // 7: holdfast.v1.PairSiteResponse.local:type_name -> holdfast.v1.SiteInfo
 	1,   // 8: holdfast.v1.PairSiteResponse.remote:type_name -> holdfast.v1.SiteInfo
 	1,   // 9: holdfast.v1.SetSiteResponse.site:type_name -> holdfast.v1.SiteInfo
-	14,  // 10: holdfast.v1.ReplicaInfo.volumes:type_name -> holdfast.v1.ReplicaVolume
-	87,  // 11: holdfast.v1.ReplicaInfo.log_full_in:type_name -> google.protobuf.Duration
-	86,  // 12: holdfast.v1.ReplicaInfo.last_write:type_name -> google.protobuf.Timestamp
-	15,  // 13: holdfast.v1.ReplicaInfo.members:type_name -> holdfast.v1.ReplicaMember
-	19,  // 14: holdfast.v1.ReplicaInfo.checkpoints:type_name -> holdfast.v1.ReplicaCheckpoint
-	20,  // 15: holdfast.v1.ReplicaInfo.branch:type_name -> holdfast.v1.ReplicaBranch
-	86,  // 16: holdfast.v1.ReplicaInfo.kept:type_name -> google.protobuf.Timestamp
-	16,  // 17: holdfast.v1.ReplicaInfo.settings:type_name -> holdfast.v1.ReplicaSettings
-	13,  // 18: holdfast.v1.ReplicaInfo.fitness:type_name -> holdfast.v1.ReplicaFitness
-	87,  // 19: holdfast.v1.ReplicaFitness.age:type_name -> google.protobuf.Duration
-	16,  // 20: holdfast.v1.ReplicaMember.settings:type_name -> holdfast.v1.ReplicaSettings
-	87,  // 21: holdfast.v1.ReplicaMember.behind:type_name -> google.protobuf.Duration
-	87,  // 22: holdfast.v1.ReplicaMember.remaining:type_name -> google.protobuf.Duration
-	18,  // 23: holdfast.v1.ReplicaMember.traffic:type_name -> holdfast.v1.ReplicaTraffic
-	21,  // 24: holdfast.v1.ReplicaMember.verification:type_name -> holdfast.v1.ReplicaVerification
-	13,  // 25: holdfast.v1.ReplicaMember.fitness:type_name -> holdfast.v1.ReplicaFitness
-	87,  // 26: holdfast.v1.ReplicaSettings.high_lag:type_name -> google.protobuf.Duration
-	17,  // 27: holdfast.v1.ReplicaSettings.windows:type_name -> holdfast.v1.BandwidthWindow
-	87,  // 28: holdfast.v1.ReplicaSettings.timeout:type_name -> google.protobuf.Duration
-	87,  // 29: holdfast.v1.ReplicaTraffic.round_trip:type_name -> google.protobuf.Duration
-	86,  // 30: holdfast.v1.ReplicaCheckpoint.time:type_name -> google.protobuf.Timestamp
-	86,  // 31: holdfast.v1.ReplicaBranch.last_write:type_name -> google.protobuf.Timestamp
-	86,  // 32: holdfast.v1.ReplicaVerification.started:type_name -> google.protobuf.Timestamp
-	86,  // 33: holdfast.v1.ReplicaVerification.ended:type_name -> google.protobuf.Timestamp
-	22,  // 34: holdfast.v1.ReplicaVerification.differences:type_name -> holdfast.v1.ReplicaDifference
-	12,  // 35: holdfast.v1.ListReplicasResponse.replicas:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 36: holdfast.v1.ShowReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	16,  // 37: holdfast.v1.NewSecondary.settings:type_name -> holdfast.v1.ReplicaSettings
-	88,  // 38: holdfast.v1.NewSecondary.rules:type_name -> holdfast.v1.VolumeRules
-	88,  // 39: holdfast.v1.NewSecondary.log_rules:type_name -> holdfast.v1.VolumeRules
-	27,  // 40: holdfast.v1.CreateReplicaRequest.secondaries:type_name -> holdfast.v1.NewSecondary
-	88,  // 41: holdfast.v1.CreateReplicaRequest.log_rules:type_name -> holdfast.v1.VolumeRules
-	12,  // 42: holdfast.v1.CreateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	27,  // 43: holdfast.v1.AddSecondaryRequest.secondary:type_name -> holdfast.v1.NewSecondary
-	12,  // 44: holdfast.v1.AddSecondaryResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 45: holdfast.v1.AddReplicaVolumesResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 46: holdfast.v1.RemoveReplicaVolumesResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 47: holdfast.v1.ResizeReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	16,  // 48: holdfast.v1.SetReplicaRequest.settings:type_name -> holdfast.v1.ReplicaSettings
-	12,  // 49: holdfast.v1.SetReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 50: holdfast.v1.PauseReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 51: holdfast.v1.ResumeReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 52: holdfast.v1.StopReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	19,  // 53: holdfast.v1.CreateCheckpointResponse.checkpoint:type_name -> holdfast.v1.ReplicaCheckpoint
-	12,  // 54: holdfast.v1.MigrateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	87,  // 55: holdfast.v1.MigrateReplicaResponse.held:type_name -> google.protobuf.Duration
-	12,  // 56: holdfast.v1.TakeoverReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	86,  // 57: holdfast.v1.TakeoverReplicaResponse.last_write:type_name -> google.protobuf.Timestamp
-	89,  // 58: holdfast.v1.SnapshotReplicaResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
-	15,  // 59: holdfast.v1.VerifyReplicaResponse.member:type_name -> holdfast.v1.ReplicaMember
-	12,  // 60: holdfast.v1.RepairReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 61: holdfast.v1.AcceptReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	12,  // 62: holdfast.v1.ResyncReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	87,  // 63: holdfast.v1.RegisterApplicationRequest.deliver_timeout:type_name -> google.protobuf.Duration
-	87,  // 64: holdfast.v1.SendMessageRequest.freeze_timeout:type_name -> google.protobuf.Duration
-	87,  // 65: holdfast.v1.ReceiveMessageRequest.wait:type_name -> google.protobuf.Duration
-	80,  // 66: holdfast.v1.MessageStatusResponse.applications:type_name -> holdfast.v1.MessageApplication
-	86,  // 67: holdfast.v1.AdviseRequest.since:type_name -> google.protobuf.Timestamp
-	85,  // 68: holdfast.v1.AdviseResponse.samples:type_name -> holdfast.v1.LoadSample
-	86,  // 69: holdfast.v1.LoadSample.time:type_name -> google.protobuf.Timestamp
-	87,  // 70: holdfast.v1.LoadSample.length:type_name -> google.protobuf.Duration
+	16,  // 10: holdfast.v1.ReplicaInfo.volumes:type_name -> holdfast.v1.ReplicaVolume
+	89,  // 11: holdfast.v1.ReplicaInfo.log_full_in:type_name -> google.protobuf.Duration
+	88,  // 12: holdfast.v1.ReplicaInfo.last_write:type_name -> google.protobuf.Timestamp
+	17,  // 13: holdfast.v1.ReplicaInfo.members:type_name -> holdfast.v1.ReplicaMember
+	21,  // 14: holdfast.v1.ReplicaInfo.checkpoints:type_name -> holdfast.v1.ReplicaCheckpoint
+	22,  // 15: holdfast.v1.ReplicaInfo.branch:type_name -> holdfast.v1.ReplicaBranch
+	88,  // 16: holdfast.v1.ReplicaInfo.kept:type_name -> google.protobuf.Timestamp
+	18,  // 17: holdfast.v1.ReplicaInfo.settings:type_name -> holdfast.v1.ReplicaSettings
+	15,  // 18: holdfast.v1.ReplicaInfo.fitness:type_name -> holdfast.v1.ReplicaFitness
+	89,  // 19: holdfast.v1.ReplicaFitness.age:type_name -> google.protobuf.Duration
+	18,  // 20: holdfast.v1.ReplicaMember.settings:type_name -> holdfast.v1.ReplicaSettings
+	89,  // 21: holdfast.v1.ReplicaMember.behind:type_name -> google.protobuf.Duration
+	89,  // 22: holdfast.v1.ReplicaMember.remaining:type_name -> google.protobuf.Duration
+	20,  // 23: holdfast.v1.ReplicaMember.traffic:type_name -> holdfast.v1.ReplicaTraffic
+	23,  // 24: holdfast.v1.ReplicaMember.verification:type_name -> holdfast.v1.ReplicaVerification
+	15,  // 25: holdfast.v1.ReplicaMember.fitness:type_name -> holdfast.v1.ReplicaFitness
+	89,  // 26: holdfast.v1.ReplicaSettings.high_lag:type_name -> google.protobuf.Duration
+	19,  // 27: holdfast.v1.ReplicaSettings.windows:type_name -> holdfast.v1.BandwidthWindow
+	89,  // 28: holdfast.v1.ReplicaSettings.timeout:type_name -> google.protobuf.Duration
+	89,  // 29: holdfast.v1.ReplicaTraffic.round_trip:type_name -> google.protobuf.Duration
+	88,  // 30: holdfast.v1.ReplicaCheckpoint.time:type_name -> google.protobuf.Timestamp
+	88,  // 31: holdfast.v1.ReplicaBranch.last_write:type_name -> google.protobuf.Timestamp
+	88,  // 32: holdfast.v1.ReplicaVerification.started:type_name -> google.protobuf.Timestamp
+	88,  // 33: holdfast.v1.ReplicaVerification.ended:type_name -> google.protobuf.Timestamp
+	24,  // 34: holdfast.v1.ReplicaVerification.differences:type_name -> holdfast.v1.ReplicaDifference
+	14,  // 35: holdfast.v1.ListReplicasResponse.replicas:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 36: holdfast.v1.ShowReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	18,  // 37: holdfast.v1.NewSecondary.settings:type_name -> holdfast.v1.ReplicaSettings
+	90,  // 38: holdfast.v1.NewSecondary.rules:type_name -> holdfast.v1.VolumeRules
+	90,  // 39: holdfast.v1.NewSecondary.log_rules:type_name -> holdfast.v1.VolumeRules
+	29,  // 40: holdfast.v1.CreateReplicaRequest.secondaries:type_name -> holdfast.v1.NewSecondary
+	90,  // 41: holdfast.v1.CreateReplicaRequest.log_rules:type_name -> holdfast.v1.VolumeRules
+	14,  // 42: holdfast.v1.CreateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	29,  // 43: holdfast.v1.AddSecondaryRequest.secondary:type_name -> holdfast.v1.NewSecondary
+	14,  // 44: holdfast.v1.AddSecondaryResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 45: holdfast.v1.AddReplicaVolumesResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 46: holdfast.v1.RemoveReplicaVolumesResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 47: holdfast.v1.ResizeReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	18,  // 48: holdfast.v1.SetReplicaRequest.settings:type_name -> holdfast.v1.ReplicaSettings
+	14,  // 49: holdfast.v1.SetReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 50: holdfast.v1.PauseReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 51: holdfast.v1.ResumeReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 52: holdfast.v1.StopReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	21,  // 53: holdfast.v1.CreateCheckpointResponse.checkpoint:type_name -> holdfast.v1.ReplicaCheckpoint
+	14,  // 54: holdfast.v1.MigrateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	89,  // 55: holdfast.v1.MigrateReplicaResponse.held:type_name -> google.protobuf.Duration
+	14,  // 56: holdfast.v1.TakeoverReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	88,  // 57: holdfast.v1.TakeoverReplicaResponse.last_write:type_name -> google.protobuf.Timestamp
+	91,  // 58: holdfast.v1.SnapshotReplicaResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
+	17,  // 59: holdfast.v1.VerifyReplicaResponse.member:type_name -> holdfast.v1.ReplicaMember
+	14,  // 60: holdfast.v1.RepairReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 61: holdfast.v1.AcceptReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 62: holdfast.v1.ResyncReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	89,  // 63: holdfast.v1.RegisterApplicationRequest.deliver_timeout:type_name -> google.protobuf.Duration
+	89,  // 64: holdfast.v1.SendMessageRequest.freeze_timeout:type_name -> google.protobuf.Duration
+	89,  // 65: holdfast.v1.ReceiveMessageRequest.wait:type_name -> google.protobuf.Duration
+	82,  // 66: holdfast.v1.MessageStatusResponse.applications:type_name -> holdfast.v1.MessageApplication
+	88,  // 67: holdfast.v1.AdviseRequest.since:type_name -> google.protobuf.Timestamp
+	87,  // 68: holdfast.v1.AdviseResponse.samples:type_name -> holdfast.v1.LoadSample
+	88,  // 69: holdfast.v1.LoadSample.time:type_name -> google.protobuf.Timestamp
+	89,  // 70: holdfast.v1.LoadSample.length:type_name -> google.protobuf.Duration
 	2,   // 71: holdfast.v1.SiteService.List:input_type -> holdfast.v1.ListSitesRequest
 	4,   // 72: holdfast.v1.SiteService.Invite:input_type -> holdfast.v1.InviteSiteRequest
 	6,   // 73: holdfast.v1.SiteService.Pair:input_type -> holdfast.v1.PairSiteRequest
 	8,   // 74: holdfast.v1.SiteService.Unpair:input_type -> holdfast.v1.UnpairSiteRequest
 	10,  // 75: holdfast.v1.SiteService.Set:input_type -> holdfast.v1.SetSiteRequest
-	23,  // 76: holdfast.v1.ReplicaService.List:input_type -> holdfast.v1.ListReplicasRequest
-	25,  // 77: holdfast.v1.ReplicaService.Show:input_type -> holdfast.v1.ShowReplicaRequest
-	28,  // 78: holdfast.v1.ReplicaService.Create:input_type -> holdfast.v1.CreateReplicaRequest
-	30,  // 79: holdfast.v1.ReplicaService.Delete:input_type -> holdfast.v1.DeleteReplicaRequest
-	32,  // 80: holdfast.v1.ReplicaService.AddSecondary:input_type -> holdfast.v1.AddSecondaryRequest
-	34,  // 81: holdfast.v1.ReplicaService.RemoveSecondary:input_type -> holdfast.v1.RemoveSecondaryRequest
-	36,  // 82: holdfast.v1.ReplicaService.AddVolumes:input_type -> holdfast.v1.AddReplicaVolumesRequest
-	38,  // 83: holdfast.v1.ReplicaService.RemoveVolumes:input_type -> holdfast.v1.RemoveReplicaVolumesRequest
-	40,  // 84: holdfast.v1.ReplicaService.Resize:input_type -> holdfast.v1.ResizeReplicaRequest
-	42,  // 85: holdfast.v1.ReplicaService.Set:input_type -> holdfast.v1.SetReplicaRequest
-	44,  // 86: holdfast.v1.ReplicaService.Pause:input_type -> holdfast.v1.PauseReplicaRequest
-	46,  // 87: holdfast.v1.ReplicaService.Resume:input_type -> holdfast.v1.ResumeReplicaRequest
-	48,  // 88: holdfast.v1.ReplicaService.Stop:input_type -> holdfast.v1.StopReplicaRequest
-	50,  // 89: holdfast.v1.ReplicaService.CreateCheckpoint:input_type -> holdfast.v1.CreateCheckpointRequest
-	52,  // 90: holdfast.v1.ReplicaService.DeleteCheckpoint:input_type -> holdfast.v1.DeleteCheckpointRequest
-	54,  // 91: holdfast.v1.ReplicaService.Migrate:input_type -> holdfast.v1.MigrateReplicaRequest
-	56,  // 92: holdfast.v1.ReplicaService.Takeover:input_type -> holdfast.v1.TakeoverReplicaRequest
-	58,  // 93: holdfast.v1.ReplicaService.Snapshot:input_type -> holdfast.v1.SnapshotReplicaRequest
-	60,  // 94: holdfast.v1.ReplicaService.Verify:input_type -> holdfast.v1.VerifyReplicaRequest
-	62,  // 95: holdfast.v1.ReplicaService.Repair:input_type -> holdfast.v1.RepairReplicaRequest
-	66,  // 96: holdfast.v1.ReplicaService.Resync:input_type -> holdfast.v1.ResyncReplicaRequest
-	64,  // 97: holdfast.v1.ReplicaService.Accept:input_type -> holdfast.v1.AcceptReplicaRequest
-	68,  // 98: holdfast.v1.MessageService.Register:input_type -> holdfast.v1.RegisterApplicationRequest
-	70,  // 99: holdfast.v1.MessageService.Unregister:input_type -> holdfast.v1.UnregisterApplicationRequest
-	72,  // 100: holdfast.v1.MessageService.Send:input_type -> holdfast.v1.SendMessageRequest
-	74,  // 101: holdfast.v1.MessageService.Receive:input_type -> holdfast.v1.ReceiveMessageRequest
-	76,  // 102: holdfast.v1.MessageService.Unfreeze:input_type -> holdfast.v1.UnfreezeReplicaRequest
-	78,  // 103: holdfast.v1.MessageService.Status:input_type -> holdfast.v1.MessageStatusRequest
-	81,  // 104: holdfast.v1.LoadService.Collect:input_type -> holdfast.v1.CollectLoadRequest
-	83,  // 105: holdfast.v1.LoadService.Advise:input_type -> holdfast.v1.AdviseRequest
-	3,   // 106: holdfast.v1.SiteService.List:output_type -> holdfast.v1.ListSitesResponse
-	5,   // 107: holdfast.v1.SiteService.Invite:output_type -> holdfast.v1.InviteSiteResponse
-	7,   // 108: holdfast.v1.SiteService.Pair:output_type -> holdfast.v1.PairSiteResponse
-	9,   // 109: holdfast.v1.SiteService.Unpair:output_type -> holdfast.v1.UnpairSiteResponse
-	11,  // 110: holdfast.v1.SiteService.Set:output_type -> holdfast.v1.SetSiteResponse
-	24,  // 111: holdfast.v1.ReplicaService.List:output_type -> holdfast.v1.ListReplicasResponse
-	26,  // 112: holdfast.v1.ReplicaService.Show:output_type -> holdfast.v1.ShowReplicaResponse
-	29,  // 113: holdfast.v1.ReplicaService.Create:output_type -> holdfast.v1.CreateReplicaResponse
-	31,  // 114: holdfast.v1.ReplicaService.Delete:output_type -> holdfast.v1.DeleteReplicaResponse
-	33,  // 115: holdfast.v1.ReplicaService.AddSecondary:output_type -> holdfast.v1.AddSecondaryResponse
-	35,  // 116: holdfast.v1.ReplicaService.RemoveSecondary:output_type -> holdfast.v1.RemoveSecondaryResponse
-	37,  // 117: holdfast.v1.ReplicaService.AddVolumes:output_type -> holdfast.v1.AddReplicaVolumesResponse
-	39,  // 118: holdfast.v1.ReplicaService.RemoveVolumes:output_type -> holdfast.v1.RemoveReplicaVolumesResponse
-	41,  // 119: holdfast.v1.ReplicaService.Resize:output_type -> holdfast.v1.ResizeReplicaResponse
-	43,  // 120: holdfast.v1.ReplicaService.Set:output_type -> holdfast.v1.SetReplicaResponse
-	45,  // 121: holdfast.v1.ReplicaService.Pause:output_type -> holdfast.v1.PauseReplicaResponse
-	47,  // 122: holdfast.v1.ReplicaService.Resume:output_type -> holdfast.v1.ResumeReplicaResponse
-	49,  // 123: holdfast.v1.ReplicaService.Stop:output_type -> holdfast.v1.StopReplicaResponse
-	51,  // 124: holdfast.v1.ReplicaService.CreateCheckpoint:output_type -> holdfast.v1.CreateCheckpointResponse
-	53,  // 125: holdfast.v1.ReplicaService.DeleteCheckpoint:output_type -> holdfast.v1.DeleteCheckpointResponse
-	55,  // 126: holdfast.v1.ReplicaService.Migrate:output_type -> holdfast.v1.MigrateReplicaResponse
-	57,  // 127: holdfast.v1.ReplicaService.Takeover:output_type -> holdfast.v1.TakeoverReplicaResponse
-	59,  // 128: holdfast.v1.ReplicaService.Snapshot:output_type -> holdfast.v1.SnapshotReplicaResponse
-	61,  // 129: holdfast.v1.ReplicaService.Verify:output_type -> holdfast.v1.VerifyReplicaResponse
-	63,  // 130: holdfast.v1.ReplicaService.Repair:output_type -> holdfast.v1.RepairReplicaResponse
-	67,  // 131: holdfast.v1.ReplicaService.Resync:output_type -> holdfast.v1.ResyncReplicaResponse
-	65,  // 132: holdfast.v1.ReplicaService.Accept:output_type -> holdfast.v1.AcceptReplicaResponse
-	69,  // 133: holdfast.v1.MessageService.Register:output_type -> holdfast.v1.RegisterApplicationResponse
-	71,  // 134: holdfast.v1.MessageService.Unregister:output_type -> holdfast.v1.UnregisterApplicationResponse
-	73,  // 135: holdfast.v1.MessageService.Send:output_type -> holdfast.v1.SendMessageResponse
-	75,  // 136: holdfast.v1.MessageService.Receive:output_type -> holdfast.v1.ReceiveMessageResponse
-	77,  // 137: holdfast.v1.MessageService.Unfreeze:output_type -> holdfast.v1.UnfreezeReplicaResponse
-	79,  // 138: holdfast.v1.MessageService.Status:output_type -> holdfast.v1.MessageStatusResponse
-	82,  // 139: holdfast.v1.LoadService.Collect:output_type -> holdfast.v1.CollectLoadResponse
-	84,  // 140: holdfast.v1.LoadService.Advise:output_type -> holdfast.v1.AdviseResponse
-	106, // [106:141] is the sub-list for method output_type
-	71,  // [71:106] is the sub-list for method input_type
+	25,  // 76: holdfast.v1.ReplicaService.List:input_type -> holdfast.v1.ListReplicasRequest
+	27,  // 77: holdfast.v1.ReplicaService.Show:input_type -> holdfast.v1.ShowReplicaRequest
+	30,  // 78: holdfast.v1.ReplicaService.Create:input_type -> holdfast.v1.CreateReplicaRequest
+	32,  // 79: holdfast.v1.ReplicaService.Delete:input_type -> holdfast.v1.DeleteReplicaRequest
+	34,  // 80: holdfast.v1.ReplicaService.AddSecondary:input_type -> holdfast.v1.AddSecondaryRequest
+	36,  // 81: holdfast.v1.ReplicaService.RemoveSecondary:input_type -> holdfast.v1.RemoveSecondaryRequest
+	38,  // 82: holdfast.v1.ReplicaService.AddVolumes:input_type -> holdfast.v1.AddReplicaVolumesRequest
+	40,  // 83: holdfast.v1.ReplicaService.RemoveVolumes:input_type -> holdfast.v1.RemoveReplicaVolumesRequest
+	42,  // 84: holdfast.v1.ReplicaService.Resize:input_type -> holdfast.v1.ResizeReplicaRequest
+	44,  // 85: holdfast.v1.ReplicaService.Set:input_type -> holdfast.v1.SetReplicaRequest
+	46,  // 86: holdfast.v1.ReplicaService.Pause:input_type -> holdfast.v1.PauseReplicaRequest
+	48,  // 87: holdfast.v1.ReplicaService.Resume:input_type -> holdfast.v1.ResumeReplicaRequest
+	50,  // 88: holdfast.v1.ReplicaService.Stop:input_type -> holdfast.v1.StopReplicaRequest
+	52,  // 89: holdfast.v1.ReplicaService.CreateCheckpoint:input_type -> holdfast.v1.CreateCheckpointRequest
+	54,  // 90: holdfast.v1.ReplicaService.DeleteCheckpoint:input_type -> holdfast.v1.DeleteCheckpointRequest
+	56,  // 91: holdfast.v1.ReplicaService.Migrate:input_type -> holdfast.v1.MigrateReplicaRequest
+	58,  // 92: holdfast.v1.ReplicaService.Takeover:input_type -> holdfast.v1.TakeoverReplicaRequest
+	60,  // 93: holdfast.v1.ReplicaService.Snapshot:input_type -> holdfast.v1.SnapshotReplicaRequest
+	62,  // 94: holdfast.v1.ReplicaService.Verify:input_type -> holdfast.v1.VerifyReplicaRequest
+	64,  // 95: holdfast.v1.ReplicaService.Repair:input_type -> holdfast.v1.RepairReplicaRequest
+	68,  // 96: holdfast.v1.ReplicaService.Resync:input_type -> holdfast.v1.ResyncReplicaRequest
+	66,  // 97: holdfast.v1.ReplicaService.Accept:input_type -> holdfast.v1.AcceptReplicaRequest
+	12,  // 98: holdfast.v1.ReplicaService.Pledge:input_type -> holdfast.v1.PledgeReplicaRequest
+	70,  // 99: holdfast.v1.MessageService.Register:input_type -> holdfast.v1.RegisterApplicationRequest
+	72,  // 100: holdfast.v1.MessageService.Unregister:input_type -> holdfast.v1.UnregisterApplicationRequest
+	74,  // 101: holdfast.v1.MessageService.Send:input_type -> holdfast.v1.SendMessageRequest
+	76,  // 102: holdfast.v1.MessageService.Receive:input_type -> holdfast.v1.ReceiveMessageRequest
+	78,  // 103: holdfast.v1.MessageService.Unfreeze:input_type -> holdfast.v1.UnfreezeReplicaRequest
+	80,  // 104: holdfast.v1.MessageService.Status:input_type -> holdfast.v1.MessageStatusRequest
+	83,  // 105: holdfast.v1.LoadService.Collect:input_type -> holdfast.v1.CollectLoadRequest
+	85,  // 106: holdfast.v1.LoadService.Advise:input_type -> holdfast.v1.AdviseRequest
+	3,   // 107: holdfast.v1.SiteService.List:output_type -> holdfast.v1.ListSitesResponse
+	5,   // 108: holdfast.v1.SiteService.Invite:output_type -> holdfast.v1.InviteSiteResponse
+	7,   // 109: holdfast.v1.SiteService.Pair:output_type -> holdfast.v1.PairSiteResponse
+	9,   // 110: holdfast.v1.SiteService.Unpair:output_type -> holdfast.v1.UnpairSiteResponse
+	11,  // 111: holdfast.v1.SiteService.Set:output_type -> holdfast.v1.SetSiteResponse
+	26,  // 112: holdfast.v1.ReplicaService.List:output_type -> holdfast.v1.ListReplicasResponse
+	28,  // 113: holdfast.v1.ReplicaService.Show:output_type -> holdfast.v1.ShowReplicaResponse
+	31,  // 114: holdfast.v1.ReplicaService.Create:output_type -> holdfast.v1.CreateReplicaResponse
+	33,  // 115: holdfast.v1.ReplicaService.Delete:output_type -> holdfast.v1.DeleteReplicaResponse
+	35,  // 116: holdfast.v1.ReplicaService.AddSecondary:output_type -> holdfast.v1.AddSecondaryResponse
+	37,  // 117: holdfast.v1.ReplicaService.RemoveSecondary:output_type -> holdfast.v1.RemoveSecondaryResponse
+	39,  // 118: holdfast.v1.ReplicaService.AddVolumes:output_type -> holdfast.v1.AddReplicaVolumesResponse
+	41,  // 119: holdfast.v1.ReplicaService.RemoveVolumes:output_type -> holdfast.v1.RemoveReplicaVolumesResponse
+	43,  // 120: holdfast.v1.ReplicaService.Resize:output_type -> holdfast.v1.ResizeReplicaResponse
+	45,  // 121: holdfast.v1.ReplicaService.Set:output_type -> holdfast.v1.SetReplicaResponse
+	47,  // 122: holdfast.v1.ReplicaService.Pause:output_type -> holdfast.v1.PauseReplicaResponse
+	49,  // 123: holdfast.v1.ReplicaService.Resume:output_type -> holdfast.v1.ResumeReplicaResponse
+	51,  // 124: holdfast.v1.ReplicaService.Stop:output_type -> holdfast.v1.StopReplicaResponse
+	53,  // 125: holdfast.v1.ReplicaService.CreateCheckpoint:output_type -> holdfast.v1.CreateCheckpointResponse
+	55,  // 126: holdfast.v1.ReplicaService.DeleteCheckpoint:output_type -> holdfast.v1.DeleteCheckpointResponse
+	57,  // 127: holdfast.v1.ReplicaService.Migrate:output_type -> holdfast.v1.MigrateReplicaResponse
+	59,  // 128: holdfast.v1.ReplicaService.Takeover:output_type -> holdfast.v1.TakeoverReplicaResponse
+	61,  // 129: holdfast.v1.ReplicaService.Snapshot:output_type -> holdfast.v1.SnapshotReplicaResponse
+	63,  // 130: holdfast.v1.ReplicaService.Verify:output_type -> holdfast.v1.VerifyReplicaResponse
+	65,  // 131: holdfast.v1.ReplicaService.Repair:output_type -> holdfast.v1.RepairReplicaResponse
+	69,  // 132: holdfast.v1.ReplicaService.Resync:output_type -> holdfast.v1.ResyncReplicaResponse
+	67,  // 133: holdfast.v1.ReplicaService.Accept:output_type -> holdfast.v1.AcceptReplicaResponse
+	13,  // 134: holdfast.v1.ReplicaService.Pledge:output_type -> holdfast.v1.PledgeReplicaResponse
+	71,  // 135: holdfast.v1.MessageService.Register:output_type -> holdfast.v1.RegisterApplicationResponse
+	73,  // 136: holdfast.v1.MessageService.Unregister:output_type -> holdfast.v1.UnregisterApplicationResponse
+	75,  // 137: holdfast.v1.MessageService.Send:output_type -> holdfast.v1.SendMessageResponse
+	77,  // 138: holdfast.v1.MessageService.Receive:output_type -> holdfast.v1.ReceiveMessageResponse
+	79,  // 139: holdfast.v1.MessageService.Unfreeze:output_type -> holdfast.v1.UnfreezeReplicaResponse
+	81,  // 140: holdfast.v1.MessageService.Status:output_type -> holdfast.v1.MessageStatusResponse
+	84,  // 141: holdfast.v1.LoadService.Collect:output_type -> holdfast.v1.CollectLoadResponse
+	86,  // 142: holdfast.v1.LoadService.Advise:output_type -> holdfast.v1.AdviseResponse
+	107, // [107:143] is the sub-list for method output_type
+	71,  // [71:107] is the sub-list for method input_type
 	71,  // [71:71] is the sub-list for extension type_name
 	71,  // [71:71] is the sub-list for extension extendee
 	0,   // [0:71] is the sub-list for field type_name
@@ -6798,14 +6983,14 @@ func file_api_holdfast_v1_replicas_proto_init() {
 	file_api_holdfast_v1_snapshots_proto_init()
 	file_api_holdfast_v1_volumes_proto_init()
 	file_api_holdfast_v1_replicas_proto_msgTypes[10].OneofWrappers = []any{}
-	file_api_holdfast_v1_replicas_proto_msgTypes[16].OneofWrappers = []any{}
+	file_api_holdfast_v1_replicas_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_replicas_proto_rawDesc), len(file_api_holdfast_v1_replicas_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   86,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

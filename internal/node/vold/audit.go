@@ -64,8 +64,11 @@ func audited(log *slog.Logger, event func(*v1.AuditRequest)) connect.Interceptor
 }
 
 // isCommand: somebody on this machine asks for a change. Another node records what it passes on, and what an agent
-// does is the event of its resource.
+// does is the event of its resource. clusterd asks for pledges twice a second, and its ticket has the events.
 func isCommand(r connect.AnyRequest) bool {
+	if r.Spec().Procedure == v1.ReplicaServicePledgeProcedure {
+		return false
+	}
 	return audit.Changes(r) && !strings.Contains(r.Peer().Addr, ":") && r.Header().Get(audit.AgentHeader) == ""
 }
 

@@ -43,7 +43,7 @@ func (s replicaService) commands() []command {
 		once(s.RemoveSecondary), once(s.AddVolumes), once(s.RemoveVolumes), once(s.Resize), repeatable(s.Set),
 		repeatable(s.Pause), repeatable(s.Resume), repeatable(s.Stop), once(s.CreateCheckpoint),
 		once(s.DeleteCheckpoint), once(s.Migrate), once(s.Takeover), once(s.Snapshot), once(s.Verify),
-		once(s.Repair), once(s.Resync), once(s.Accept),
+		once(s.Repair), once(s.Resync), once(s.Accept), repeatable(s.Pledge),
 		once(messages.Register), once(messages.Unregister), once(messages.Send), once(messages.Receive),
 		once(messages.Unfreeze), repeatable(messages.Status))
 }

@@ -39,7 +39,7 @@ func (s replicaService) Takeover(
 	}
 	warnings := append(sites.warnings(), r.mountWarnings(ctx, before, q.Force)...)
 	s.surveyedState(ctx, r.g) // the replica judges by what the manager knows now
-	answer, err := r.takeOver(ctx, q)
+	answer, err := r.takeOverOrForesee(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -76,13 +76,18 @@ func (s replicaService) Takeover(
 	return m, nil
 }
 
-// takeOver gives the order, or its dry run. One order fetches only for some seconds from another Secondary, so it is
-// repeated while its answer names a source.
-func (r replica) takeOver(ctx context.Context, q *v1.TakeoverReplicaRequest) (*replicapb.Answer, error) {
+// takeOverOrForesee gives a person's order, or its dry run.
+func (r replica) takeOverOrForesee(ctx context.Context, q *v1.TakeoverReplicaRequest) (*replicapb.Answer, error) {
 	takeover := &replicapb.Takeover{Force: q.Force}
 	if q.DryRun {
 		return r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Foresee{Foresee: takeover}})
 	}
+	return r.takeOver(ctx, takeover)
+}
+
+// takeOver gives the order. One order fetches only for some seconds from another Secondary, so it is repeated while its
+// answer names a source.
+func (r replica) takeOver(ctx context.Context, takeover *replicapb.Takeover) (*replicapb.Answer, error) {
 	for {
 		answer, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Takeover{Takeover: takeover}})
 		if err != nil || answer.GetSource() == "" {

@@ -27,6 +27,7 @@
 //	    the list to the new Primary.
 //	L13 A member repairs a block from another member only if a checksum or a position in the log proves the data right.
 //	L14 [Judge] alone says whether a member can take the role. Only a person's force overrules it.
+//	L15 The Primary answers no flush without a member that a ticket may list.
 //
 // The caller adds every volume to the [Host], applies their tables, connects members, and meets each replica's need.
 package replica

@@ -17,10 +17,12 @@ const (
 	formatVersion = 1
 	// lostVersion is that of a header with lost blocks. A program that does not know them would serve old data.
 	lostVersion = 2
-	headerMagic = "HFRLOG\r\n"
-	headerFixed = 20
-	headerSlot  = 256 << 10
-	mapStart    = 2 * headerSlot
+	// pledgeVersion is that of a header with a pledge. A program that does not know it would break it.
+	pledgeVersion = 3
+	headerMagic   = "HFRLOG\r\n"
+	headerFixed   = 20
+	headerSlot    = 256 << 10
+	mapStart      = 2 * headerSlot
 
 	entriesPerPage = page/8 - 1
 	maxMapPages    = 1024
@@ -61,6 +63,9 @@ func encodeHeader(log ID, h *replicapb.Header) ([]byte, error) {
 	if len(h.Lost)+len(h.Repair.GetKeptLost()) > 0 {
 		le.PutUint32(b[12:], lostVersion)
 	}
+	if h.Pledge != nil {
+		le.PutUint32(b[12:], pledgeVersion)
+	}
 	le.PutUint32(b[16:], uint32(len(b)))
 	le.PutUint32(b[8:], checksum(checksum(0, log[:]), b[12:]))
 	return b, nil
@@ -74,8 +79,8 @@ func decodeHeader(log ID, b []byte) (*replicapb.Header, error) {
 	if n < headerFixed || n > int64(len(b)) || le.Uint32(b[8:]) != checksum(checksum(0, log[:]), b[12:n]) {
 		return nil, errTorn
 	}
-	if version := le.Uint32(b[12:]); version != formatVersion && version != lostVersion {
-		return nil, fmt.Errorf("the log has format %d, and this program reads %d: upgrade it", version, lostVersion)
+	if version := le.Uint32(b[12:]); version < formatVersion || version > pledgeVersion {
+		return nil, fmt.Errorf("the log has format %d, and this program reads %d: upgrade it", version, pledgeVersion)
 	}
 	h := &replicapb.Header{}
 	if proto.Unmarshal(b[headerFixed:n], h) != nil || h.Applied == nil ||

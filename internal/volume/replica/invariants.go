@@ -31,6 +31,8 @@ func (r *replica) checkFlush(end int64) {
 		// A member that was removed and added again is neither, whatever an old record says.
 		listed := l.listed || l.awaited && r.recordOf(l).GetListed()
 		invariant.Check(!listed || end <= l.acked, "L12: a flush is answered when all listed members have it")
+		invariant.Check(!r.isPledged(l.name) || end <= max(l.acked, r.answeredFlush),
+			"L15: a flush is answered when all pledged members have it")
 	}
 }
 

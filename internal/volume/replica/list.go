@@ -64,6 +64,9 @@ func (r *replica) requestFlushEverywhere(offset int64) {
 // safe is the offset up to which flushes may be answered.
 func (r *replica) safe() int64 {
 	offset := r.durable
+	if r.lacksPledgedMember() {
+		offset = min(offset, r.answeredFlush)
+	}
 	for _, l := range r.links {
 		if l.awaited {
 			offset = min(offset, l.acked)
@@ -130,6 +133,9 @@ func (r *replica) unsynchronised() error {
 			return t.err()
 		}
 	}
+	if t := r.byTicket(); t.fails {
+		return t.err()
+	}
 	return nil
 }
 
@@ -151,7 +157,7 @@ func (l *link) listStep() func(*link) {
 		return func(l *link) { l.slow = true }
 	case l.slow && l.acked >= l.flushTo:
 		return func(l *link) { l.slow = false }
-	case l.awaited && (!wanted || l.flushBlocker() != "" && !l.isRequired()):
+	case l.awaited && (!wanted || l.flushBlocker() != "" && !l.isRequired()) && !r.isPledged(l.name):
 		return (*link).unlist
 	case !l.awaited && wanted && l.streaming() && l.flushBlocker() == "" && r.head.offset-l.acked <= joinUnits*r.unit:
 		return (*link).await
@@ -197,6 +203,10 @@ func (r *replica) keepList() {
 		step = nil
 		if !r.primary() || !r.leading {
 			return false
+		}
+		if r.pledgeIsDue() {
+			step = func(*link) { r.changePledge() }
+			return true
 		}
 		for _, next = range r.links {
 			step = next.listStep()

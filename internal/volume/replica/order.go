@@ -44,9 +44,11 @@ func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
 	case *replicapb.Order_Migrate:
 		return r.migrate(kind.Migrate)
 	case *replicapb.Order_Takeover:
-		return r.takeOver(kind.Takeover.GetForce())
+		return r.takeOver(kind.Takeover)
 	case *replicapb.Order_Foresee:
-		return r.dryRunTakeover(kind.Foresee.GetForce())
+		return r.dryRunTakeover(kind.Foresee)
+	case *replicapb.Order_Pledge:
+		return r.pledge(kind.Pledge), nil
 	case *replicapb.Order_Survey:
 		r.takeSurvey(kind.Survey)
 		return nil, nil

@@ -30,6 +30,7 @@ const (
 	byLatency
 	byLog
 	byVolume
+	byTicket
 )
 
 func (t throttle) String() string {
@@ -46,6 +47,9 @@ func (t throttle) String() string {
 		return fmt.Sprintf("%s: the log is full of writes that %s has not received (log protection)", does, t.subject)
 	case byVolume:
 		return fmt.Sprintf("%s: the log is full, and %s", does, t.subject)
+	case byTicket:
+		return fmt.Sprintf("%s: %s is not accepting them, and may take the global group over; see holdfast status",
+			does, t.subject)
 	}
 	return ""
 }
@@ -56,6 +60,9 @@ func (t throttle) err() error { return fmt.Errorf("%w: %v", block.ErrIO, t) }
 func (r *replica) strictestThrottle() (strictest throttle) {
 	if fault := r.applyFault(); fault != "" && !r.hasRoom() && r.appendHolds == 0 {
 		return throttle{byVolume, fault, true}
+	}
+	if t := r.byTicket(); t.fails {
+		return t
 	}
 	for _, l := range r.links {
 		for _, t := range [...]throttle{l.bySynchronous(), l.byLatency(), l.byLog()} {

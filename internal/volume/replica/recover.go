@@ -97,6 +97,7 @@ func (r *replica) noteDamage(h *replicapb.Header) {
 	h.Bound = h.Applied.Offset
 	h.Offer = nil
 	h.Links = nil
+	h.Pledge = nil
 }
 
 func (r *replica) readHeader() error {

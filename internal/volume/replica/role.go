@@ -50,6 +50,7 @@ func (r *replica) lead(listenUntil time.Duration) {
 	r.configEnd = 0
 	r.inherited = r.head.offset - r.applied.offset
 	r.ages = nil
+	r.pledger = pledger{endingSince: r.Loop.Now()}
 	r.throttle = throttle{}
 	r.rate = meter{} // what the log took as a Secondary says nothing about the application
 	r.restoreLinks()
@@ -90,6 +91,7 @@ func (r *replica) stepDown(edit func(*replicapb.Header)) bool {
 			h.Role = secondary
 			h.Bound = r.head.offset
 			h.Links = nil
+			h.Pledge = nil
 		}
 	})
 	if saved {
@@ -105,6 +107,7 @@ func claim(h *replicapb.Header, t term) {
 	h.Offer = nil
 	h.Refused = nil
 	h.Links = nil
+	h.Pledge = nil
 }
 
 // promote this member with its whole log (L6), and with records of the others. The caller has r.changing.

@@ -8,17 +8,17 @@ import (
 )
 
 // dryRunTakeover answers as a takeover would, and changes nothing.
-func (r *replica) dryRunTakeover(force bool) (*replicapb.Answer, error) {
-	t := r.prepareTakeover(force)
+func (r *replica) dryRunTakeover(o *replicapb.Takeover) (*replicapb.Answer, error) {
+	t := r.prepareTakeover(o)
 	if err := r.failedExamination(); err != nil {
 		return nil, err
 	}
 	return t.decide()
 }
 
-// takeOver makes this member Primary because a person says so: L11. An answer that names a source asks for the same
-// order again.
-func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
+// takeOver makes this member Primary because a person or a ticket says so: L11. An answer that names a source asks for
+// the same order again.
+func (r *replica) takeOver(o *replicapb.Takeover) (*replicapb.Answer, error) {
 	earlier := r.fetch
 	if earlier != nil && earlier.abandoned() {
 		earlier = nil
@@ -26,7 +26,7 @@ func (r *replica) takeOver(force bool) (*replicapb.Answer, error) {
 	if earlier != nil && !earlier.await() {
 		return earlier.answer, r.failure
 	}
-	t := r.prepareTakeover(force)
+	t := r.prepareTakeover(o)
 	if err := r.failedExamination(); err != nil {
 		return nil, err
 	}
@@ -123,9 +123,13 @@ func (r *replica) giveUpHistory() bool {
 	return r.restart(at, func(h *replicapb.Header) { h.Repair.Until, h.Horizon = 0, at.offset })
 }
 
-// raiseTerm lets a Primary win against its rivals.
+// raiseTerm lets a Primary win against its rivals. It also ends a pledge whose cluster is gone.
 func (r *replica) raiseTerm(next term) {
-	if r.save(next.record) {
+	saved := r.save(func(h *replicapb.Header) {
+		next.record(h)
+		h.Pledge = nil
+	})
+	if saved {
 		r.leading = false
 		r.starting = true
 		r.beginEpoch()

@@ -23,6 +23,8 @@ const (
 type takeoverCheck struct {
 	replica *replica
 	force   bool
+	// byTicket is true if this site has taken a ticket that lists it. The Primary then answers no flush without it.
+	byTicket bool
 	// wasPrimary is true if the member had the role when it got the order.
 	wasPrimary bool
 	// before has the hello of each member from before the probe.
@@ -34,8 +36,11 @@ type takeoverCheck struct {
 }
 
 // prepareTakeover asks all connected members how they stand, and examines this one meanwhile.
-func (r *replica) prepareTakeover(force bool) *takeoverCheck {
-	t := &takeoverCheck{replica: r, force: force, wasPrimary: r.primary(), before: map[*link]*replicapb.Hello{}}
+func (r *replica) prepareTakeover(o *replicapb.Takeover) *takeoverCheck {
+	t := &takeoverCheck{
+		replica: r, force: o.GetForce(), byTicket: o.GetByTicket(), wasPrimary: r.primary(),
+		before: map[*link]*replicapb.Hello{},
+	}
 	if r.primary() || r.header.Repair.GetReverting() {
 		return t
 	}
@@ -49,8 +54,10 @@ func (r *replica) prepareTakeover(force bool) *takeoverCheck {
 		pending := func(l *link) bool { return t.pending(l) && from(l) }
 		r.waitFor(began+patience-r.Loop.Now(), func() bool { return !slices.ContainsFunc(r.links, pending) })
 	}
-	awaitAnswers(forcePatience, func(*link) bool { return true })
-	awaitAnswers(probePatience, func(l *link) bool { return !force || l.name != r.header.Primary })
+	awaitAnswers(forcePatience, func(l *link) bool { return !t.byTicket || l.name != r.header.Primary })
+	if !t.byTicket {
+		awaitAnswers(probePatience, func(l *link) bool { return !t.force || l.name != r.header.Primary })
+	}
 	return t
 }
 
@@ -90,7 +97,7 @@ func (t *takeoverCheck) decide() (*replicapb.Answer, error) {
 	case r.header.Repair.GetReverting():
 		return &replicapb.Answer{Reverting: true, Time: r.fallback().time, Fitness: r.fitness()}, nil
 	}
-	if err := t.checkNoPrimary(); err != nil && !t.force {
+	if err := t.checkNoPrimary(); err != nil && !t.force && !t.byTicket {
 		return nil, err
 	}
 	source, passedOver := t.newerMembers()
@@ -102,7 +109,9 @@ func (t *takeoverCheck) decide() (*replicapb.Answer, error) {
 	case answer.Fitness.Verdict == unfit && !t.force:
 		return nil, fmt.Errorf("this copy is not usable: %s; take over at another site, or accept that with --force",
 			reasons)
-	case len(passedOver) > 0 && !t.force:
+	case answer.Fitness.Verdict != fit && t.byTicket:
+		return nil, fmt.Errorf("this copy is not usable: %s", reasons)
+	case len(passedOver) > 0 && !t.force && !t.byTicket:
 		return nil, t.refuseToPassOver(r.link(passedOver[0]))
 	}
 	answer.PassedOver = passedOver
@@ -289,12 +298,13 @@ func flawsAfterFetch(own, theirs []*replicapb.Flaw) (all []*replicapb.Flaw) {
 	return all
 }
 
-// nextTerm succeeds the terms of the members that were asked. With force it ends all that this member has heard of.
+// nextTerm succeeds the terms of the members that were asked. With force or a ticket it ends all that this member has
+// heard of.
 func (t *takeoverCheck) nextTerm() term {
 	var ended []term
 	for _, l := range t.replica.links {
 		ended = append(ended, termOf(l.hello))
-		if t.force {
+		if t.force || t.byTicket {
 			ended = append(ended, termOf(l.known))
 		}
 	}

@@ -56,6 +56,7 @@ type writer struct {
 	// throttle is why writes wait or fail.
 	throttle throttle
 	ages     ages
+	pledger  pledger
 }
 
 // An op is a write, a zeroing or a flush.

@@ -168,6 +168,7 @@ type Order struct {
 	//	*Order_Waive
 	//	*Order_Rescue
 	//	*Order_Accept
+	//	*Order_Pledge
 	Kind          isOrder_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -354,6 +355,15 @@ func (x *Order) GetAccept() uint32 {
 	return 0
 }
 
+func (x *Order) GetPledge() *PledgeOrder {
+	if x != nil {
+		if x, ok := x.Kind.(*Order_Pledge); ok {
+			return x.Pledge
+		}
+	}
+	return nil
+}
+
 type isOrder_Kind interface {
 	isOrder_Kind()
 }
@@ -433,6 +443,10 @@ type Order_Accept struct {
 	Accept uint32 `protobuf:"fixed32,63,opt,name=accept,proto3,oneof"`
 }
 
+type Order_Pledge struct {
+	Pledge *PledgeOrder `protobuf:"bytes,13,opt,name=pledge,proto3,oneof"`
+}
+
 func (*Order_Migrate) isOrder_Kind() {}
 
 func (*Order_Takeover) isOrder_Kind() {}
@@ -465,6 +479,62 @@ func (*Order_Rescue) isOrder_Kind() {}
 
 func (*Order_Accept) isOrder_Kind() {}
 
+func (*Order_Pledge) isOrder_Kind() {}
+
+type PledgeOrder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Pledge the listed members. Otherwise all pledges are to end.
+	Wanted bool `protobuf:"varint,1,opt,name=wanted,proto3" json:"wanted,omitempty"`
+	// The id of a pledge whose members the ticket has for certain, and no others.
+	Confirmed     uint64 `protobuf:"fixed64,2,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PledgeOrder) Reset() {
+	*x = PledgeOrder{}
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PledgeOrder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PledgeOrder) ProtoMessage() {}
+
+func (x *PledgeOrder) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PledgeOrder.ProtoReflect.Descriptor instead.
+func (*PledgeOrder) Descriptor() ([]byte, []int) {
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *PledgeOrder) GetWanted() bool {
+	if x != nil {
+		return x.Wanted
+	}
+	return false
+}
+
+func (x *PledgeOrder) GetConfirmed() uint64 {
+	if x != nil {
+		return x.Confirmed
+	}
+	return 0
+}
+
 // Survey is what only the volume manager knows of the copy. It replaces the last one.
 type Survey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -477,7 +547,7 @@ type Survey struct {
 
 func (x *Survey) Reset() {
 	*x = Survey{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[1]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +559,7 @@ func (x *Survey) String() string {
 func (*Survey) ProtoMessage() {}
 
 func (x *Survey) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[1]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +572,7 @@ func (x *Survey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Survey.ProtoReflect.Descriptor instead.
 func (*Survey) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Survey) GetFlaws() []*Flaw {
@@ -522,14 +592,16 @@ func (x *Survey) GetNumber() uint64 {
 type Takeover struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Also from a Primary that answers, against a rival Primary, or with a copy that is not fit.
-	Force         bool `protobuf:"varint,1,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,1,opt,name=force,proto3" json:"force,omitempty"`
+	// This site has taken a ticket that lists it. So it waits for no Primary, but its copy must be fit.
+	ByTicket      bool `protobuf:"varint,2,opt,name=by_ticket,json=byTicket,proto3" json:"by_ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Takeover) Reset() {
 	*x = Takeover{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[2]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -541,7 +613,7 @@ func (x *Takeover) String() string {
 func (*Takeover) ProtoMessage() {}
 
 func (x *Takeover) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[2]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -554,12 +626,19 @@ func (x *Takeover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Takeover.ProtoReflect.Descriptor instead.
 func (*Takeover) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Takeover) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *Takeover) GetByTicket() bool {
+	if x != nil {
+		return x.ByTicket
 	}
 	return false
 }
@@ -575,7 +654,7 @@ type Registration struct {
 
 func (x *Registration) Reset() {
 	*x = Registration{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[3]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -587,7 +666,7 @@ func (x *Registration) String() string {
 func (*Registration) ProtoMessage() {}
 
 func (x *Registration) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[3]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -600,7 +679,7 @@ func (x *Registration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registration.ProtoReflect.Descriptor instead.
 func (*Registration) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Registration) GetApplication() string {
@@ -628,7 +707,7 @@ type Receive struct {
 
 func (x *Receive) Reset() {
 	*x = Receive{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[4]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -640,7 +719,7 @@ func (x *Receive) String() string {
 func (*Receive) ProtoMessage() {}
 
 func (x *Receive) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[4]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -653,7 +732,7 @@ func (x *Receive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Receive.ProtoReflect.Descriptor instead.
 func (*Receive) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{4}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Receive) GetApplication() string {
@@ -692,14 +771,16 @@ type Answer struct {
 	// Of takeover: labels of the snapshots that messages in its log ask for, and that it will not take.
 	Untaken []string `protobuf:"bytes,11,rep,name=untaken,proto3" json:"untaken,omitempty"`
 	// Of rescue.
-	Rescue        uint64 `protobuf:"fixed64,60,opt,name=rescue,proto3" json:"rescue,omitempty"`
+	Rescue uint64 `protobuf:"fixed64,60,opt,name=rescue,proto3" json:"rescue,omitempty"`
+	// Of pledge: as the header durably has it.
+	Pledge        *Pledge `protobuf:"bytes,12,opt,name=pledge,proto3" json:"pledge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[5]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +792,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[5]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +805,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Answer) GetPosition() *Position {
@@ -811,6 +892,13 @@ func (x *Answer) GetRescue() uint64 {
 	return 0
 }
 
+func (x *Answer) GetPledge() *Pledge {
+	if x != nil {
+		return x.Pledge
+	}
+	return nil
+}
+
 // Need is work for the volume manager. Applying waits for it.
 type Need struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -829,7 +917,7 @@ type Need struct {
 
 func (x *Need) Reset() {
 	*x = Need{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[6]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -841,7 +929,7 @@ func (x *Need) String() string {
 func (*Need) ProtoMessage() {}
 
 func (x *Need) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[6]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -854,7 +942,7 @@ func (x *Need) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Need.ProtoReflect.Descriptor instead.
 func (*Need) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Need) GetId() uint64 {
@@ -1020,7 +1108,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[7]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1032,7 +1120,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[7]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1045,7 +1133,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *State) GetRole() Role {
@@ -1350,7 +1438,7 @@ type LinkState struct {
 
 func (x *LinkState) Reset() {
 	*x = LinkState{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[8]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1450,7 @@ func (x *LinkState) String() string {
 func (*LinkState) ProtoMessage() {}
 
 func (x *LinkState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[8]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1463,7 @@ func (x *LinkState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkState.ProtoReflect.Descriptor instead.
 func (*LinkState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LinkState) GetMember() string {
@@ -1552,7 +1640,7 @@ type Traffic struct {
 
 func (x *Traffic) Reset() {
 	*x = Traffic{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[9]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1652,7 @@ func (x *Traffic) String() string {
 func (*Traffic) ProtoMessage() {}
 
 func (x *Traffic) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[9]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1665,7 @@ func (x *Traffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Traffic.ProtoReflect.Descriptor instead.
 func (*Traffic) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Traffic) GetAddress() string {
@@ -1684,7 +1772,7 @@ type Application struct {
 
 func (x *Application) Reset() {
 	*x = Application{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[10]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1696,7 +1784,7 @@ func (x *Application) String() string {
 func (*Application) ProtoMessage() {}
 
 func (x *Application) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[10]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1709,7 +1797,7 @@ func (x *Application) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Application.ProtoReflect.Descriptor instead.
 func (*Application) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Application) GetName() string {
@@ -1752,7 +1840,7 @@ type News struct {
 
 func (x *News) Reset() {
 	*x = News{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[11]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1764,7 +1852,7 @@ func (x *News) String() string {
 func (*News) ProtoMessage() {}
 
 func (x *News) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[11]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1777,7 +1865,7 @@ func (x *News) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use News.ProtoReflect.Descriptor instead.
 func (*News) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *News) GetCode() string {
@@ -1798,7 +1886,7 @@ var File_internal_volume_replicapb_control_proto protoreflect.FileDescriptor
 
 const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\n" +
-	"'internal/volume/replicapb/control.proto\x12\x13holdfast.replica.v1\x1a&internal/volume/replicapb/config.proto\x1a'internal/volume/replicapb/fitness.proto\x1a#internal/volume/replicapb/log.proto\"\x9b\x05\n" +
+	"'internal/volume/replicapb/control.proto\x12\x13holdfast.replica.v1\x1a&internal/volume/replicapb/config.proto\x1a'internal/volume/replicapb/fitness.proto\x1a#internal/volume/replicapb/log.proto\"\xd7\x05\n" +
 	"\x05Order\x12\x1a\n" +
 	"\amigrate\x18\x01 \x01(\tH\x00R\amigrate\x12;\n" +
 	"\btakeover\x18\x02 \x01(\v2\x1d.holdfast.replica.v1.TakeoverH\x00R\btakeover\x12\x1a\n" +
@@ -1818,19 +1906,24 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\x04mend\x18< \x01(\v2\x1a.holdfast.replica.v1.RangeH\x00R\x04mend\x12\x16\n" +
 	"\x05waive\x18= \x01(\tH\x00R\x05waive\x12\x18\n" +
 	"\x06rescue\x18> \x01(\bH\x00R\x06rescue\x12\x18\n" +
-	"\x06accept\x18? \x01(\aH\x00R\x06acceptB\x06\n" +
-	"\x04kind\"Q\n" +
+	"\x06accept\x18? \x01(\aH\x00R\x06accept\x12:\n" +
+	"\x06pledge\x18\r \x01(\v2 .holdfast.replica.v1.PledgeOrderH\x00R\x06pledgeB\x06\n" +
+	"\x04kind\"C\n" +
+	"\vPledgeOrder\x12\x16\n" +
+	"\x06wanted\x18\x01 \x01(\bR\x06wanted\x12\x1c\n" +
+	"\tconfirmed\x18\x02 \x01(\x06R\tconfirmed\"Q\n" +
 	"\x06Survey\x12/\n" +
 	"\x05flaws\x18\x01 \x03(\v2\x19.holdfast.replica.v1.FlawR\x05flaws\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\" \n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"=\n" +
 	"\bTakeover\x12\x14\n" +
-	"\x05force\x18\x01 \x01(\bR\x05force\"Y\n" +
+	"\x05force\x18\x01 \x01(\bR\x05force\x12\x1b\n" +
+	"\tby_ticket\x18\x02 \x01(\bR\bbyTicket\"Y\n" +
 	"\fRegistration\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12'\n" +
 	"\x0fdeliver_timeout\x18\x02 \x01(\x03R\x0edeliverTimeout\"?\n" +
 	"\aReceive\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x12\n" +
-	"\x04wait\x18\x02 \x01(\x03R\x04wait\"\x96\x03\n" +
+	"\x04wait\x18\x02 \x01(\x03R\x04wait\"\xcb\x03\n" +
 	"\x06Answer\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.holdfast.replica.v1.PositionR\bposition\x126\n" +
 	"\amessage\x18\x02 \x01(\v2\x1c.holdfast.replica.v1.MessageR\amessage\x12\x12\n" +
@@ -1845,7 +1938,8 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\adropped\x18\n" +
 	" \x03(\tR\adropped\x12\x18\n" +
 	"\auntaken\x18\v \x03(\tR\auntaken\x12\x16\n" +
-	"\x06rescue\x18< \x01(\x06R\x06rescue\"\xdd\x01\n" +
+	"\x06rescue\x18< \x01(\x06R\x06rescue\x123\n" +
+	"\x06pledge\x18\f \x01(\v2\x1b.holdfast.replica.v1.PledgeR\x06pledge\"\xdd\x01\n" +
 	"\x04Need\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x125\n" +
 	"\x06config\x18\x02 \x01(\v2\x1b.holdfast.replica.v1.ConfigH\x00R\x06config\x12\x1c\n" +
@@ -1983,66 +2077,70 @@ func file_internal_volume_replicapb_control_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_replicapb_control_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_volume_replicapb_control_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_internal_volume_replicapb_control_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_internal_volume_replicapb_control_proto_goTypes = []any{
 	(Purpose)(0),         // 0: holdfast.replica.v1.Purpose
 	(Phase)(0),           // 1: holdfast.replica.v1.Phase
 	(*Order)(nil),        // 2: holdfast.replica.v1.Order
-	(*Survey)(nil),       // 3: holdfast.replica.v1.Survey
-	(*Takeover)(nil),     // 4: holdfast.replica.v1.Takeover
-	(*Registration)(nil), // 5: holdfast.replica.v1.Registration
-	(*Receive)(nil),      // 6: holdfast.replica.v1.Receive
-	(*Answer)(nil),       // 7: holdfast.replica.v1.Answer
-	(*Need)(nil),         // 8: holdfast.replica.v1.Need
-	(*State)(nil),        // 9: holdfast.replica.v1.State
-	(*LinkState)(nil),    // 10: holdfast.replica.v1.LinkState
-	(*Traffic)(nil),      // 11: holdfast.replica.v1.Traffic
-	(*Application)(nil),  // 12: holdfast.replica.v1.Application
-	(*News)(nil),         // 13: holdfast.replica.v1.News
-	(*Message)(nil),      // 14: holdfast.replica.v1.Message
-	(*Range)(nil),        // 15: holdfast.replica.v1.Range
-	(*Flaw)(nil),         // 16: holdfast.replica.v1.Flaw
-	(*Position)(nil),     // 17: holdfast.replica.v1.Position
-	(*Fitness)(nil),      // 18: holdfast.replica.v1.Fitness
-	(*Config)(nil),       // 19: holdfast.replica.v1.Config
-	(Role)(0),            // 20: holdfast.replica.v1.Role
-	(*Branch)(nil),       // 21: holdfast.replica.v1.Branch
-	(Compression)(0),     // 22: holdfast.replica.v1.Compression
+	(*PledgeOrder)(nil),  // 3: holdfast.replica.v1.PledgeOrder
+	(*Survey)(nil),       // 4: holdfast.replica.v1.Survey
+	(*Takeover)(nil),     // 5: holdfast.replica.v1.Takeover
+	(*Registration)(nil), // 6: holdfast.replica.v1.Registration
+	(*Receive)(nil),      // 7: holdfast.replica.v1.Receive
+	(*Answer)(nil),       // 8: holdfast.replica.v1.Answer
+	(*Need)(nil),         // 9: holdfast.replica.v1.Need
+	(*State)(nil),        // 10: holdfast.replica.v1.State
+	(*LinkState)(nil),    // 11: holdfast.replica.v1.LinkState
+	(*Traffic)(nil),      // 12: holdfast.replica.v1.Traffic
+	(*Application)(nil),  // 13: holdfast.replica.v1.Application
+	(*News)(nil),         // 14: holdfast.replica.v1.News
+	(*Message)(nil),      // 15: holdfast.replica.v1.Message
+	(*Range)(nil),        // 16: holdfast.replica.v1.Range
+	(*Flaw)(nil),         // 17: holdfast.replica.v1.Flaw
+	(*Position)(nil),     // 18: holdfast.replica.v1.Position
+	(*Fitness)(nil),      // 19: holdfast.replica.v1.Fitness
+	(*Pledge)(nil),       // 20: holdfast.replica.v1.Pledge
+	(*Config)(nil),       // 21: holdfast.replica.v1.Config
+	(Role)(0),            // 22: holdfast.replica.v1.Role
+	(*Branch)(nil),       // 23: holdfast.replica.v1.Branch
+	(Compression)(0),     // 24: holdfast.replica.v1.Compression
 }
 var file_internal_volume_replicapb_control_proto_depIdxs = []int32{
-	4,  // 0: holdfast.replica.v1.Order.takeover:type_name -> holdfast.replica.v1.Takeover
-	5,  // 1: holdfast.replica.v1.Order.register:type_name -> holdfast.replica.v1.Registration
-	14, // 2: holdfast.replica.v1.Order.send:type_name -> holdfast.replica.v1.Message
-	6,  // 3: holdfast.replica.v1.Order.receive:type_name -> holdfast.replica.v1.Receive
-	4,  // 4: holdfast.replica.v1.Order.foresee:type_name -> holdfast.replica.v1.Takeover
-	3,  // 5: holdfast.replica.v1.Order.survey:type_name -> holdfast.replica.v1.Survey
-	15, // 6: holdfast.replica.v1.Order.mend:type_name -> holdfast.replica.v1.Range
-	16, // 7: holdfast.replica.v1.Survey.flaws:type_name -> holdfast.replica.v1.Flaw
-	17, // 8: holdfast.replica.v1.Answer.position:type_name -> holdfast.replica.v1.Position
-	14, // 9: holdfast.replica.v1.Answer.message:type_name -> holdfast.replica.v1.Message
-	18, // 10: holdfast.replica.v1.Answer.fitness:type_name -> holdfast.replica.v1.Fitness
-	19, // 11: holdfast.replica.v1.Need.config:type_name -> holdfast.replica.v1.Config
-	0,  // 12: holdfast.replica.v1.Need.purpose:type_name -> holdfast.replica.v1.Purpose
-	20, // 13: holdfast.replica.v1.State.role:type_name -> holdfast.replica.v1.Role
-	8,  // 14: holdfast.replica.v1.State.need:type_name -> holdfast.replica.v1.Need
-	17, // 15: holdfast.replica.v1.State.end:type_name -> holdfast.replica.v1.Position
-	10, // 16: holdfast.replica.v1.State.links:type_name -> holdfast.replica.v1.LinkState
-	19, // 17: holdfast.replica.v1.State.config:type_name -> holdfast.replica.v1.Config
-	21, // 18: holdfast.replica.v1.State.branch:type_name -> holdfast.replica.v1.Branch
-	12, // 19: holdfast.replica.v1.State.applications:type_name -> holdfast.replica.v1.Application
-	18, // 20: holdfast.replica.v1.State.fitness:type_name -> holdfast.replica.v1.Fitness
-	3,  // 21: holdfast.replica.v1.State.survey:type_name -> holdfast.replica.v1.Survey
-	15, // 22: holdfast.replica.v1.State.bad:type_name -> holdfast.replica.v1.Range
-	1,  // 23: holdfast.replica.v1.LinkState.phase:type_name -> holdfast.replica.v1.Phase
-	20, // 24: holdfast.replica.v1.LinkState.role:type_name -> holdfast.replica.v1.Role
-	11, // 25: holdfast.replica.v1.LinkState.traffic:type_name -> holdfast.replica.v1.Traffic
-	18, // 26: holdfast.replica.v1.LinkState.fitness:type_name -> holdfast.replica.v1.Fitness
-	22, // 27: holdfast.replica.v1.Traffic.compression:type_name -> holdfast.replica.v1.Compression
-	28, // [28:28] is the sub-list for method output_type
-	28, // [28:28] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	5,  // 0: holdfast.replica.v1.Order.takeover:type_name -> holdfast.replica.v1.Takeover
+	6,  // 1: holdfast.replica.v1.Order.register:type_name -> holdfast.replica.v1.Registration
+	15, // 2: holdfast.replica.v1.Order.send:type_name -> holdfast.replica.v1.Message
+	7,  // 3: holdfast.replica.v1.Order.receive:type_name -> holdfast.replica.v1.Receive
+	5,  // 4: holdfast.replica.v1.Order.foresee:type_name -> holdfast.replica.v1.Takeover
+	4,  // 5: holdfast.replica.v1.Order.survey:type_name -> holdfast.replica.v1.Survey
+	16, // 6: holdfast.replica.v1.Order.mend:type_name -> holdfast.replica.v1.Range
+	3,  // 7: holdfast.replica.v1.Order.pledge:type_name -> holdfast.replica.v1.PledgeOrder
+	17, // 8: holdfast.replica.v1.Survey.flaws:type_name -> holdfast.replica.v1.Flaw
+	18, // 9: holdfast.replica.v1.Answer.position:type_name -> holdfast.replica.v1.Position
+	15, // 10: holdfast.replica.v1.Answer.message:type_name -> holdfast.replica.v1.Message
+	19, // 11: holdfast.replica.v1.Answer.fitness:type_name -> holdfast.replica.v1.Fitness
+	20, // 12: holdfast.replica.v1.Answer.pledge:type_name -> holdfast.replica.v1.Pledge
+	21, // 13: holdfast.replica.v1.Need.config:type_name -> holdfast.replica.v1.Config
+	0,  // 14: holdfast.replica.v1.Need.purpose:type_name -> holdfast.replica.v1.Purpose
+	22, // 15: holdfast.replica.v1.State.role:type_name -> holdfast.replica.v1.Role
+	9,  // 16: holdfast.replica.v1.State.need:type_name -> holdfast.replica.v1.Need
+	18, // 17: holdfast.replica.v1.State.end:type_name -> holdfast.replica.v1.Position
+	11, // 18: holdfast.replica.v1.State.links:type_name -> holdfast.replica.v1.LinkState
+	21, // 19: holdfast.replica.v1.State.config:type_name -> holdfast.replica.v1.Config
+	23, // 20: holdfast.replica.v1.State.branch:type_name -> holdfast.replica.v1.Branch
+	13, // 21: holdfast.replica.v1.State.applications:type_name -> holdfast.replica.v1.Application
+	19, // 22: holdfast.replica.v1.State.fitness:type_name -> holdfast.replica.v1.Fitness
+	4,  // 23: holdfast.replica.v1.State.survey:type_name -> holdfast.replica.v1.Survey
+	16, // 24: holdfast.replica.v1.State.bad:type_name -> holdfast.replica.v1.Range
+	1,  // 25: holdfast.replica.v1.LinkState.phase:type_name -> holdfast.replica.v1.Phase
+	22, // 26: holdfast.replica.v1.LinkState.role:type_name -> holdfast.replica.v1.Role
+	12, // 27: holdfast.replica.v1.LinkState.traffic:type_name -> holdfast.replica.v1.Traffic
+	19, // 28: holdfast.replica.v1.LinkState.fitness:type_name -> holdfast.replica.v1.Fitness
+	24, // 29: holdfast.replica.v1.Traffic.compression:type_name -> holdfast.replica.v1.Compression
+	30, // [30:30] is the sub-list for method output_type
+	30, // [30:30] is the sub-list for method input_type
+	30, // [30:30] is the sub-list for extension type_name
+	30, // [30:30] is the sub-list for extension extendee
+	0,  // [0:30] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_replicapb_control_proto_init() }
@@ -2070,8 +2168,9 @@ func file_internal_volume_replicapb_control_proto_init() {
 		(*Order_Waive)(nil),
 		(*Order_Rescue)(nil),
 		(*Order_Accept)(nil),
+		(*Order_Pledge)(nil),
 	}
-	file_internal_volume_replicapb_control_proto_msgTypes[6].OneofWrappers = []any{
+	file_internal_volume_replicapb_control_proto_msgTypes[7].OneofWrappers = []any{
 		(*Need_Config)(nil),
 		(*Need_Snapshot)(nil),
 		(*Need_Restore)(nil),
@@ -2083,7 +2182,7 @@ func file_internal_volume_replicapb_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_replicapb_control_proto_rawDesc), len(file_internal_volume_replicapb_control_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

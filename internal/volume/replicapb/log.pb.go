@@ -480,7 +480,9 @@ type Header struct {
 	// A Secondary's log had all up to here, and has lost a part of that by damage. 0: it has lost nothing.
 	LostUntil int64 `protobuf:"varint,17,opt,name=lost_until,json=lostUntil,proto3" json:"lost_until,omitempty"`
 	// Blocks of 4 KiB that the volumes lack, whatever they read as. A header with any has version 2.
-	Lost          []*Cursor `protobuf:"bytes,60,rep,name=lost,proto3" json:"lost,omitempty"`
+	Lost []*Cursor `protobuf:"bytes,60,rep,name=lost,proto3" json:"lost,omitempty"`
+	// Of a Primary. A header with one has version 3.
+	Pledge        *Pledge `protobuf:"bytes,18,opt,name=pledge,proto3" json:"pledge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -641,6 +643,77 @@ func (x *Header) GetLost() []*Cursor {
 	return nil
 }
 
+func (x *Header) GetPledge() *Pledge {
+	if x != nil {
+		return x.Pledge
+	}
+	return nil
+}
+
+// A Pledge names the members without which the Primary answers no flush, because a ticket may list them.
+type Pledge struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random, and new whenever members changes.
+	Id uint64 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The ticket is to list these, sorted.
+	Members []string `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
+	// The ticket is to drop these. Flushes wait for them until an order confirms the id.
+	Ending        []string `protobuf:"bytes,3,rep,name=ending,proto3" json:"ending,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Pledge) Reset() {
+	*x = Pledge{}
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Pledge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Pledge) ProtoMessage() {}
+
+func (x *Pledge) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Pledge.ProtoReflect.Descriptor instead.
+func (*Pledge) Descriptor() ([]byte, []int) {
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Pledge) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Pledge) GetMembers() []string {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *Pledge) GetEnding() []string {
+	if x != nil {
+		return x.Ending
+	}
+	return nil
+}
+
 // Lineage names the terms that a term succeeds: those that its Primary knew of, and meant to end.
 type Lineage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -654,7 +727,7 @@ type Lineage struct {
 
 func (x *Lineage) Reset() {
 	*x = Lineage{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[5]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +739,7 @@ func (x *Lineage) String() string {
 func (*Lineage) ProtoMessage() {}
 
 func (x *Lineage) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[5]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +752,7 @@ func (x *Lineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
 func (*Lineage) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Lineage) GetTerms() map[string]uint64 {
@@ -713,7 +786,7 @@ type Circle struct {
 
 func (x *Circle) Reset() {
 	*x = Circle{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[6]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -725,7 +798,7 @@ func (x *Circle) String() string {
 func (*Circle) ProtoMessage() {}
 
 func (x *Circle) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[6]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -738,7 +811,7 @@ func (x *Circle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Circle.ProtoReflect.Descriptor instead.
 func (*Circle) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Circle) GetLap() int64 {
@@ -806,7 +879,7 @@ type Repair struct {
 
 func (x *Repair) Reset() {
 	*x = Repair{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[7]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -818,7 +891,7 @@ func (x *Repair) String() string {
 func (*Repair) ProtoMessage() {}
 
 func (x *Repair) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[7]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -831,7 +904,7 @@ func (x *Repair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Repair.ProtoReflect.Descriptor instead.
 func (*Repair) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Repair) GetBase() int64 {
@@ -929,7 +1002,7 @@ type Cursor struct {
 
 func (x *Cursor) Reset() {
 	*x = Cursor{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[8]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -941,7 +1014,7 @@ func (x *Cursor) String() string {
 func (*Cursor) ProtoMessage() {}
 
 func (x *Cursor) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[8]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -954,7 +1027,7 @@ func (x *Cursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cursor.ProtoReflect.Descriptor instead.
 func (*Cursor) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Cursor) GetVolume() uint32 {
@@ -984,7 +1057,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[9]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -996,7 +1069,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[9]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1009,7 +1082,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Offer) GetTo() string {
@@ -1048,7 +1121,7 @@ type LinkRecord struct {
 
 func (x *LinkRecord) Reset() {
 	*x = LinkRecord{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[10]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1060,7 +1133,7 @@ func (x *LinkRecord) String() string {
 func (*LinkRecord) ProtoMessage() {}
 
 func (x *LinkRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[10]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1073,7 +1146,7 @@ func (x *LinkRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkRecord.ProtoReflect.Descriptor instead.
 func (*LinkRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LinkRecord) GetMember() string {
@@ -1131,7 +1204,7 @@ type Branch struct {
 
 func (x *Branch) Reset() {
 	*x = Branch{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[11]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1143,7 +1216,7 @@ func (x *Branch) String() string {
 func (*Branch) ProtoMessage() {}
 
 func (x *Branch) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[11]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1156,7 +1229,7 @@ func (x *Branch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Branch.ProtoReflect.Descriptor instead.
 func (*Branch) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Branch) GetLabel() string {
@@ -1232,7 +1305,7 @@ const file_internal_volume_replicapb_log_proto_rawDesc = "" +
 	"\bsnapshot\x18\x06 \x01(\tR\bsnapshot\x12.\n" +
 	"\x13snapshot_on_primary\x18\a \x01(\bR\x11snapshotOnPrimary\x12\x12\n" +
 	"\x04from\x18\b \x01(\tR\x04from\x12\x16\n" +
-	"\x06offset\x18\t \x01(\x03R\x06offset\"\xde\x05\n" +
+	"\x06offset\x18\t \x01(\x03R\x06offset\"\x93\x06\n" +
 	"\x06Header\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x123\n" +
@@ -1253,7 +1326,12 @@ const file_internal_volume_replicapb_log_proto_rawDesc = "" +
 	"\arefused\x18\x10 \x01(\v2\x1a.holdfast.replica.v1.OfferR\arefused\x12\x1d\n" +
 	"\n" +
 	"lost_until\x18\x11 \x01(\x03R\tlostUntil\x12/\n" +
-	"\x04lost\x18< \x03(\v2\x1b.holdfast.replica.v1.CursorR\x04lost\"\x98\x01\n" +
+	"\x04lost\x18< \x03(\v2\x1b.holdfast.replica.v1.CursorR\x04lost\x123\n" +
+	"\x06pledge\x18\x12 \x01(\v2\x1b.holdfast.replica.v1.PledgeR\x06pledge\"J\n" +
+	"\x06Pledge\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
+	"\amembers\x18\x02 \x03(\tR\amembers\x12\x16\n" +
+	"\x06ending\x18\x03 \x03(\tR\x06ending\"\x98\x01\n" +
 	"\aLineage\x12=\n" +
 	"\x05terms\x18\x01 \x03(\v2'.holdfast.replica.v1.Lineage.TermsEntryR\x05terms\x12\x14\n" +
 	"\x05floor\x18\x02 \x01(\x04R\x05floor\x1a8\n" +
@@ -1320,7 +1398,7 @@ func file_internal_volume_replicapb_log_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_replicapb_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_volume_replicapb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_internal_volume_replicapb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_internal_volume_replicapb_log_proto_goTypes = []any{
 	(Role)(0),          // 0: holdfast.replica.v1.Role
 	(*Epoch)(nil),      // 1: holdfast.replica.v1.Epoch
@@ -1328,44 +1406,46 @@ var file_internal_volume_replicapb_log_proto_goTypes = []any{
 	(*Note)(nil),       // 3: holdfast.replica.v1.Note
 	(*Message)(nil),    // 4: holdfast.replica.v1.Message
 	(*Header)(nil),     // 5: holdfast.replica.v1.Header
-	(*Lineage)(nil),    // 6: holdfast.replica.v1.Lineage
-	(*Circle)(nil),     // 7: holdfast.replica.v1.Circle
-	(*Repair)(nil),     // 8: holdfast.replica.v1.Repair
-	(*Cursor)(nil),     // 9: holdfast.replica.v1.Cursor
-	(*Offer)(nil),      // 10: holdfast.replica.v1.Offer
-	(*LinkRecord)(nil), // 11: holdfast.replica.v1.LinkRecord
-	(*Branch)(nil),     // 12: holdfast.replica.v1.Branch
-	nil,                // 13: holdfast.replica.v1.Lineage.TermsEntry
-	(*Config)(nil),     // 14: holdfast.replica.v1.Config
-	(*Position)(nil),   // 15: holdfast.replica.v1.Position
+	(*Pledge)(nil),     // 6: holdfast.replica.v1.Pledge
+	(*Lineage)(nil),    // 7: holdfast.replica.v1.Lineage
+	(*Circle)(nil),     // 8: holdfast.replica.v1.Circle
+	(*Repair)(nil),     // 9: holdfast.replica.v1.Repair
+	(*Cursor)(nil),     // 10: holdfast.replica.v1.Cursor
+	(*Offer)(nil),      // 11: holdfast.replica.v1.Offer
+	(*LinkRecord)(nil), // 12: holdfast.replica.v1.LinkRecord
+	(*Branch)(nil),     // 13: holdfast.replica.v1.Branch
+	nil,                // 14: holdfast.replica.v1.Lineage.TermsEntry
+	(*Config)(nil),     // 15: holdfast.replica.v1.Config
+	(*Position)(nil),   // 16: holdfast.replica.v1.Position
 }
 var file_internal_volume_replicapb_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.replica.v1.Mark.epochs:type_name -> holdfast.replica.v1.Epoch
-	14, // 1: holdfast.replica.v1.Mark.config:type_name -> holdfast.replica.v1.Config
+	15, // 1: holdfast.replica.v1.Mark.config:type_name -> holdfast.replica.v1.Config
 	1,  // 2: holdfast.replica.v1.Note.epoch:type_name -> holdfast.replica.v1.Epoch
-	14, // 3: holdfast.replica.v1.Note.config:type_name -> holdfast.replica.v1.Config
+	15, // 3: holdfast.replica.v1.Note.config:type_name -> holdfast.replica.v1.Config
 	4,  // 4: holdfast.replica.v1.Note.message:type_name -> holdfast.replica.v1.Message
-	7,  // 5: holdfast.replica.v1.Header.circle:type_name -> holdfast.replica.v1.Circle
+	8,  // 5: holdfast.replica.v1.Header.circle:type_name -> holdfast.replica.v1.Circle
 	2,  // 6: holdfast.replica.v1.Header.applied:type_name -> holdfast.replica.v1.Mark
 	0,  // 7: holdfast.replica.v1.Header.role:type_name -> holdfast.replica.v1.Role
-	8,  // 8: holdfast.replica.v1.Header.repair:type_name -> holdfast.replica.v1.Repair
-	10, // 9: holdfast.replica.v1.Header.offer:type_name -> holdfast.replica.v1.Offer
-	11, // 10: holdfast.replica.v1.Header.links:type_name -> holdfast.replica.v1.LinkRecord
-	12, // 11: holdfast.replica.v1.Header.branch:type_name -> holdfast.replica.v1.Branch
-	6,  // 12: holdfast.replica.v1.Header.lineage:type_name -> holdfast.replica.v1.Lineage
-	10, // 13: holdfast.replica.v1.Header.refused:type_name -> holdfast.replica.v1.Offer
-	9,  // 14: holdfast.replica.v1.Header.lost:type_name -> holdfast.replica.v1.Cursor
-	13, // 15: holdfast.replica.v1.Lineage.terms:type_name -> holdfast.replica.v1.Lineage.TermsEntry
-	9,  // 16: holdfast.replica.v1.Repair.cursor:type_name -> holdfast.replica.v1.Cursor
-	2,  // 17: holdfast.replica.v1.Repair.kept:type_name -> holdfast.replica.v1.Mark
-	9,  // 18: holdfast.replica.v1.Repair.kept_lost:type_name -> holdfast.replica.v1.Cursor
-	15, // 19: holdfast.replica.v1.Offer.at:type_name -> holdfast.replica.v1.Position
-	11, // 20: holdfast.replica.v1.Offer.links:type_name -> holdfast.replica.v1.LinkRecord
-	21, // [21:21] is the sub-list for method output_type
-	21, // [21:21] is the sub-list for method input_type
-	21, // [21:21] is the sub-list for extension type_name
-	21, // [21:21] is the sub-list for extension extendee
-	0,  // [0:21] is the sub-list for field type_name
+	9,  // 8: holdfast.replica.v1.Header.repair:type_name -> holdfast.replica.v1.Repair
+	11, // 9: holdfast.replica.v1.Header.offer:type_name -> holdfast.replica.v1.Offer
+	12, // 10: holdfast.replica.v1.Header.links:type_name -> holdfast.replica.v1.LinkRecord
+	13, // 11: holdfast.replica.v1.Header.branch:type_name -> holdfast.replica.v1.Branch
+	7,  // 12: holdfast.replica.v1.Header.lineage:type_name -> holdfast.replica.v1.Lineage
+	11, // 13: holdfast.replica.v1.Header.refused:type_name -> holdfast.replica.v1.Offer
+	10, // 14: holdfast.replica.v1.Header.lost:type_name -> holdfast.replica.v1.Cursor
+	6,  // 15: holdfast.replica.v1.Header.pledge:type_name -> holdfast.replica.v1.Pledge
+	14, // 16: holdfast.replica.v1.Lineage.terms:type_name -> holdfast.replica.v1.Lineage.TermsEntry
+	10, // 17: holdfast.replica.v1.Repair.cursor:type_name -> holdfast.replica.v1.Cursor
+	2,  // 18: holdfast.replica.v1.Repair.kept:type_name -> holdfast.replica.v1.Mark
+	10, // 19: holdfast.replica.v1.Repair.kept_lost:type_name -> holdfast.replica.v1.Cursor
+	16, // 20: holdfast.replica.v1.Offer.at:type_name -> holdfast.replica.v1.Position
+	12, // 21: holdfast.replica.v1.Offer.links:type_name -> holdfast.replica.v1.LinkRecord
+	22, // [22:22] is the sub-list for method output_type
+	22, // [22:22] is the sub-list for method input_type
+	22, // [22:22] is the sub-list for extension type_name
+	22, // [22:22] is the sub-list for extension extendee
+	0,  // [0:22] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_replicapb_log_proto_init() }
@@ -1385,7 +1465,7 @@ func file_internal_volume_replicapb_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_replicapb_log_proto_rawDesc), len(file_internal_volume_replicapb_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,57 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// Pledge does not take replicaWork.busy: who has that may wait for a flush, and the flush for the ticket.
+func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) (*v1.PledgeReplicaResponse, error) {
+	r, err := s.replicaFor(q)
+	if err != nil {
+		return nil, err
+	}
+	live, err := r.state(ctx)
+	if err == nil && q.TakeOver && live.Role != rolePrimary {
+		live, err = r.takeOverByTicket(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	m := &v1.PledgeReplicaResponse{
+		Identity: hex.EncodeToString(r.config().GetId()), Site: r.site(), Primary: live.Role == rolePrimary,
+	}
+	if !m.Primary {
+		if live.GetFitness().GetVerdict() != replicapb.Fitness_VERDICT_FIT {
+			m.Unfit = cmp.Or(shortList(live.GetFitness().GetReasons()), "it is not usable")
+		}
+		return m, nil
+	}
+	order := &replicapb.PledgeOrder{Wanted: q.Wanted, Confirmed: q.Confirmed}
+	answer, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Pledge{Pledge: order}})
+	if err != nil {
+		return nil, err
+	}
+	m.Pledge, m.Sites = answer.GetPledge().GetId(), answer.GetPledge().GetMembers()
+	return m, nil
+}
+
+// takeOverByTicket returns when the volumes can be used.
+func (r replica) takeOverByTicket(ctx context.Context) (*replicapb.State, error) {
+	r.g.m.surveyedState(ctx, r.g) // the replica judges by what the manager knows now
+	if _, err := r.takeOver(ctx, &replicapb.Takeover{ByTicket: true}); err != nil {
+		return nil, err
+	}
+	live, ok := r.await(ctx, revertTimeout, func(s *replicapb.State) bool {
+		return s.GetRole() == rolePrimary && len(r.awaitedVolumes(s)) == 0
+	})
+	if !ok {
+		return nil, refused("replica %s has yet to take the role; see holdfast replica show %[1]s", r)
+	}
+	r.g.awaitChange()
+	return live, nil
+}
