@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -82,6 +83,8 @@ type Node struct {
 type Ready struct {
 	// May leave at once.
 	Early []*raftpb.Message
+	// Tokens of [Node.Confirm].
+	Confirmed []uint64
 	// Nil: nothing has to be durable; Persisted may be called at once.
 	Batch *Batch
 	// Entries of the batch, for a caller that has to act before they are acknowledged.
@@ -208,6 +211,14 @@ func (n *Node) Nudge() {
 	}
 }
 
+// Confirm has a leader ask a quorum whether it still leads. If so, a later [Ready] has the token. A successor then
+// begins only after this call.
+func (n *Node) Confirm(token uint64) {
+	if n.IsLeader() { // a follower would pass the question on
+		n.raw.ReadIndex(binary.BigEndian.AppendUint64(nil, token))
+	}
+}
+
 // Propose an entry. An error means that nothing was proposed.
 func (n *Node) Propose(data []byte) error { return n.raw.Propose(data) }
 
@@ -251,6 +262,11 @@ func (n *Node) Ready() (r Ready, ok bool) {
 	n.pending = &rd
 	for _, m := range rd.Messages {
 		n.reads.sent(m)
+	}
+	for _, read := range rd.ReadStates {
+		if len(read.RequestCtx) == 8 {
+			r.Confirmed = append(r.Confirmed, binary.BigEndian.Uint64(read.RequestCtx))
+		}
 	}
 	if n.IsLeader() {
 		// The leader replicates while it writes: its own entry counts only after Persisted.

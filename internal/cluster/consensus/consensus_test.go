@@ -23,6 +23,7 @@ type testNode struct {
 	// hold keeps batches outstanding; held: one is.
 	hold, held bool
 	durable    uint64 // commit index
+	confirmed  []uint64
 }
 
 func newWorld(t testing.TB, n uint64) *world {
@@ -83,6 +84,7 @@ func (w *world) step(n *testNode) bool {
 		return false
 	}
 	w.queue = append(w.queue, r.Early...)
+	n.confirmed = append(n.confirmed, r.Confirmed...)
 	if r.Batch != nil {
 		n.durable = max(n.durable, r.Batch.HardState.GetCommit())
 	}
@@ -338,6 +340,27 @@ func TestTransferLeader(t *testing.T) {
 }
 
 // A leader that no quorum answers steps down (check-quorum).
+func TestOnlyALeaderWithAQuorumIsConfirmed(t *testing.T) {
+	w := newWorld(t, 3)
+	w.elect(1)
+	old, follower := w.nodes[1], w.nodes[2]
+	old.Nudge()
+	old.Confirm(7)
+	follower.Confirm(8)
+	w.run()
+	w.cutOff(1)
+	old.Confirm(9)
+	follower.ForgetLeader()
+	w.nodes[3].ForgetLeader()
+	w.elect(2)
+	clear(w.cut)
+	old.Confirm(10)
+	w.run()
+	if len(old.confirmed) != 1 || old.confirmed[0] != 7 || len(follower.confirmed) > 0 {
+		t.Errorf("confirmed are %v of the old leader, and %v of the follower", old.confirmed, follower.confirmed)
+	}
+}
+
 func TestCheckQuorum(t *testing.T) {
 	w := newWorld(t, 3)
 	w.elect(1)
