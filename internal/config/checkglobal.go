@@ -13,7 +13,7 @@ func (c *checker) globalGroups() {
 	for i, g := range c.cfg.GetGroups() {
 		list, at := g.GetClusterList(), groupPath(c.cfg.Groups, i).Field("clusterList")
 		if len(list) == 0 {
-			if g.GetClusterFailOverPolicy() == "connected" {
+			if state.FailsOverToSites(g) {
 				c.fault(at, "is empty, so clusterFailOverPolicy has no cluster to move it to", "list the clusters")
 			}
 			continue

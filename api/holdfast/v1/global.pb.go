@@ -212,7 +212,11 @@ type GroupAtSite struct {
 	// The nodes on which it is online.
 	Nodes []string `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// Why a move to this site would be refused. Empty: it would not, or the site has the ticket.
-	Unready       string `protobuf:"bytes,5,opt,name=unready,proto3" json:"unready,omitempty"`
+	Unready string `protobuf:"bytes,5,opt,name=unready,proto3" json:"unready,omitempty"`
+	// The site would take the group over by itself if the ticket's site were lost now.
+	TakesOver bool `protobuf:"varint,6,opt,name=takes_over,json=takesOver,proto3" json:"takes_over,omitempty"`
+	// Why it would not, although the policy is auto.
+	NoTakeover    string `protobuf:"bytes,7,opt,name=no_takeover,json=noTakeover,proto3" json:"no_takeover,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -278,6 +282,20 @@ func (x *GroupAtSite) GetNodes() []string {
 func (x *GroupAtSite) GetUnready() string {
 	if x != nil {
 		return x.Unready
+	}
+	return ""
+}
+
+func (x *GroupAtSite) GetTakesOver() bool {
+	if x != nil {
+		return x.TakesOver
+	}
+	return false
+}
+
+func (x *GroupAtSite) GetNoTakeover() string {
+	if x != nil {
+		return x.NoTakeover
 	}
 	return ""
 }
@@ -1001,13 +1019,17 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12.\n" +
-	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\"\x83\x01\n" +
+	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\"\xc3\x01\n" +
 	"\vGroupAtSite\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\bR\acurrent\x12\x16\n" +
 	"\x06active\x18\x03 \x01(\bR\x06active\x12\x14\n" +
 	"\x05nodes\x18\x04 \x03(\tR\x05nodes\x12\x18\n" +
-	"\aunready\x18\x05 \x01(\tR\aunready\"\x13\n" +
+	"\aunready\x18\x05 \x01(\tR\aunready\x12\x1d\n" +
+	"\n" +
+	"takes_over\x18\x06 \x01(\bR\ttakesOver\x12\x1f\n" +
+	"\vno_takeover\x18\a \x01(\tR\n" +
+	"noTakeover\"\x13\n" +
 	"\x11ListGlobalRequest\"u\n" +
 	"\x12ListGlobalResponse\x12-\n" +
 	"\x05sites\x18\x01 \x03(\v2\x17.holdfast.v1.GlobalSiteR\x05sites\x120\n" +

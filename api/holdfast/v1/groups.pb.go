@@ -2106,7 +2106,7 @@ type Group struct {
 	// The clusters that have this group, this one included. It then runs only in the one that has its ticket.
 	ClusterList []string `protobuf:"bytes,48,rep,name=cluster_list,json=clusterList,proto3" json:"cluster_list,omitempty"`
 	// With connected, a group that has failed on all its nodes here moves to the first cluster of cluster_list that is
-	// ready. The loss of a whole cluster always waits for a person.
+	// ready. With auto, another cluster also takes it over when this one is lost, if that loses no flushed write.
 	ClusterFailOverPolicy *string `protobuf:"bytes,49,opt,name=cluster_fail_over_policy,json=clusterFailOverPolicy,proto3,oneof" json:"cluster_fail_over_policy,omitempty"`
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
@@ -3357,7 +3357,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x14RIGIDITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04SOFT\x10\x01\x12\b\n" +
 	"\x04FIRM\x10\x02\x12\b\n" +
-	"\x04HARD\x10\x03\"\x83#\n" +
+	"\x04HARD\x10\x03\"\x8a#\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\vsystem_list\x18\x02 \x03(\tB\x1b\xa2\xbb\x18\x17\n" +
@@ -3458,9 +3458,9 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"R\rpreOnlineVeto\x88\x01\x01\x12K\n" +
 	"\x11trigger_arguments\x18/ \x01(\tB\x19\xa2\xbb\x18\x15\x12\x0412.32\bholdfast2\x03vcsH\vR\x10triggerArguments\x88\x01\x01\x12<\n" +
 	"\fcluster_list\x180 \x03(\tB\x19\xa2\xbb\x18\x15\n" +
-	"\vClusterList\x12\x0416.7X\bR\vclusterList\x12z\n" +
-	"\x18cluster_fail_over_policy\x181 \x01(\tB<\xa2\xbb\x188\n" +
-	"\x15ClusterFailOverPolicy\x12\x0416.7\x1a\x06manual2\x06manual2\tconnectedH\fR\x15clusterFailOverPolicy\x88\x01\x01\x1a>\n" +
+	"\vClusterList\x12\x0416.7X\bR\vclusterList\x12\x80\x01\n" +
+	"\x18cluster_fail_over_policy\x181 \x01(\tBB\xa2\xbb\x18>\n" +
+	"\x15ClusterFailOverPolicy\x12\x0416.7\x1a\x06manual2\x06manual2\tconnected2\x04autoH\fR\x15clusterFailOverPolicy\x88\x01\x01\x1a>\n" +
 	"\x10SystemZonesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a@\n" +

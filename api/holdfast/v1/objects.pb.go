@@ -3653,7 +3653,9 @@ type Operation struct {
 	// For SITE_SWITCH, and for the offline and the online that belong to one: the other site.
 	Site string `protobuf:"bytes,81,opt,name=site,proto3" json:"site,omitempty"`
 	// For SITE_SWITCH: the node at the other site. Empty: that site chooses.
-	SiteNode      string `protobuf:"bytes,82,opt,name=site_node,json=siteNode,proto3" json:"site_node,omitempty"`
+	SiteNode string `protobuf:"bytes,82,opt,name=site_node,json=siteNode,proto3" json:"site_node,omitempty"`
+	// For an online that no administrator of this cluster has asked for: why it has begun.
+	Cause         string `protobuf:"bytes,83,opt,name=cause,proto3" json:"cause,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3810,6 +3812,13 @@ func (x *Operation) GetSite() string {
 func (x *Operation) GetSiteNode() string {
 	if x != nil {
 		return x.SiteNode
+	}
+	return ""
+}
+
+func (x *Operation) GetCause() string {
+	if x != nil {
+		return x.Cause
 	}
 	return ""
 }
@@ -4250,7 +4259,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	" \x03(\tR\vwouldChange\"7\n" +
 	"\tRejection\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x85\x04\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9b\x04\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.holdfast.v1.OperationKindR\x04kind\x12\x14\n" +
@@ -4271,7 +4280,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x05force\x18\x0f \x01(\bR\x05force\x12\x1c\n" +
 	"\tbandwidth\x18P \x01(\x04R\tbandwidth\x12\x12\n" +
 	"\x04site\x18Q \x01(\tR\x04site\x12\x1b\n" +
-	"\tsite_node\x18R \x01(\tR\bsiteNode\"\x9f\x02\n" +
+	"\tsite_node\x18R \x01(\tR\bsiteNode\x12\x14\n" +
+	"\x05cause\x18S \x01(\tR\x05cause\"\x9f\x02\n" +
 	"\x0eFenceOperation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +

@@ -11281,7 +11281,9 @@ type SiteLoss struct {
 	// For people.
 	Outcome string `protobuf:"bytes,5,opt,name=outcome,proto3" json:"outcome,omitempty"`
 	// Its replicas, whose state says what a takeover loses. Each is DISKGROUP or DISKGROUP/REPLICA.
-	Replicas      []string `protobuf:"bytes,6,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Replicas []string `protobuf:"bytes,6,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	// The site that takes it over by itself, and loses no flushed write. Empty: none.
+	TakenOverBy   string `protobuf:"bytes,7,opt,name=taken_over_by,json=takenOverBy,proto3" json:"taken_over_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11356,6 +11358,13 @@ func (x *SiteLoss) GetReplicas() []string {
 		return x.Replicas
 	}
 	return nil
+}
+
+func (x *SiteLoss) GetTakenOverBy() string {
+	if x != nil {
+		return x.TakenOverBy
+	}
+	return ""
 }
 
 type SimulatedStep struct {
@@ -14364,7 +14373,7 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1b.holdfast.v1.SimulatedGroupR\x06groups\x12\x18\n" +
 	"\averdict\x18\x04 \x01(\tR\averdict\x126\n" +
 	"\vsite_losses\x18\x05 \x03(\v2\x15.holdfast.v1.SiteLossR\n" +
-	"siteLosses\"\xa1\x01\n" +
+	"siteLosses\"\xc5\x01\n" +
 	"\bSiteLoss\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x14\n" +
@@ -14372,7 +14381,8 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\vready_sites\x18\x04 \x03(\tR\n" +
 	"readySites\x12\x18\n" +
 	"\aoutcome\x18\x05 \x01(\tR\aoutcome\x12\x1a\n" +
-	"\breplicas\x18\x06 \x03(\tR\breplicas\"\x9f\x01\n" +
+	"\breplicas\x18\x06 \x03(\tR\breplicas\x12\"\n" +
+	"\rtaken_over_by\x18\a \x01(\tR\vtakenOverBy\"\x9f\x01\n" +
 	"\rSimulatedStep\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x123\n" +
 	"\tdecisions\x18\x02 \x03(\v2\x15.holdfast.v1.DecisionR\tdecisions\x12\x12\n" +

@@ -16,6 +16,9 @@ import (
 func WriteLosses(ctx context.Context, a *kit.App, w io.Writer, losses []*v1.SiteLoss, live bool) {
 	for _, loss := range losses {
 		fmt.Fprintf(w, "\nIf site %s is lost, %s.\n", loss.GetSite(), loss.GetOutcome())
+		if loss.GetTakenOverBy() != "" {
+			continue // the ticket knows more than the replica's link
+		}
 		for _, replica := range loss.GetReplicas() {
 			lines := []string{"only a node of the live cluster knows what is lost"}
 			if live {

@@ -2,6 +2,7 @@
 package sitecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -91,6 +92,8 @@ func groupRows(groups []*v1.GlobalGroup) [][]string {
 			note := at.GetUnready()
 			if at.GetSite() == g.GetHolder() {
 				note = "has the ticket"
+			} else if at.GetTakesOver() {
+				note = cmp.Or(note, "takes over by itself")
 			}
 			rows = append(rows, []string{g.GetName(), at.GetSite(), stateAt(at), note})
 		}
@@ -133,7 +136,8 @@ func readyCommand(a *kit.App) *cobra.Command {
 		Use: "ready [GROUP]", Short: "Say whether each global group could move now", Args: kit.Args(0, 1),
 		ValidArgsFunction: a.Complete(kit.GroupNames),
 		Long: `Say whether each global group could move to its other sites now, and why not. It goes by
-the sites' last checks, and starts nothing. It fails if a move would be refused.`,
+the sites' last checks, and starts nothing. It fails if a move would be refused, or if a
+site would not take over by itself although the policy is auto.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			m, err := kit.Call(ctx, c, c.Global.List, &v1.ListGlobalRequest{})
 			if err != nil {
@@ -167,6 +171,10 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 				ready, allReady = "no: "+at.GetUnready(), false
 			} else if g.GetHolder() == "" {
 				ready, allReady = "no site has it: run holdfast group online "+g.GetName()+" there", false
+			} else if at.GetNoTakeover() != "" {
+				ready, allReady = "by command only: "+at.GetNoTakeover(), false
+			} else if at.GetTakesOver() {
+				ready = "yes, also by itself"
 			}
 			rows = append(rows, []string{g.GetName(), g.GetHolder(), at.GetSite(), ready})
 		}

@@ -32,7 +32,7 @@ const (
 	ALPN = "holdfast-arbiter/1"
 	// Protocol versions of frames that this release speaks.
 	ProtocolMin = 1
-	ProtocolMax = 1
+	ProtocolMax = 2
 	// FrameMax bounds a frame in bytes: the largest register several times over.
 	FrameMax = 32 << 10
 	// InFlight is how many requests of a connection an arbiter takes at a time.

@@ -42,7 +42,7 @@ func (a *applier) mayDetach(node string) *Refused {
 	if group, why := unsteady(a.s, node); group != "" {
 		return refuse(CodeConflict, "group %s can't be left running on %s: %s", group, node, why)
 	}
-	return nil
+	return a.refuseWhileLeased()
 }
 
 // unsteady returns a group that is on its way on node, or of which it is not known how it stands there, and why.

@@ -66,6 +66,8 @@ func (a *applier) changeSites(c *pb.ChangeSites) *Refused {
 		refused = a.forceTicket(what.Force)
 	case *pb.ChangeSites_Progress:
 		refused = a.sitesProgress(what.Progress)
+	case *pb.ChangeSites_Node:
+		return a.setNodeTickets(what.Node) // a new revision would restart the leader's waits
 	default:
 		refused = refuse(CodeInvalid, "the command about sites has no change in it")
 	}
@@ -195,7 +197,12 @@ func (a *applier) setTicket(group string, t *pb.Ticket) {
 	}
 	before, after := TicketValue(a.s, group), ValueOf(t)
 	a.s.Sites.Tickets[group] = t
-	if holder := HolderOf(after); holder != "" && after.GetTerm() != before.GetTerm() {
+	switch holder := HolderOf(after); {
+	case holder == "" || after.GetTerm() == before.GetTerm():
+	case HoldsTicket(a.s, group) && t.GetRecord().GetInherited():
+		a.siteEvent(v1.Severity_SEVERITY_WARNING, "site.takeover", group,
+			"this site takes %s over, because site %s no longer renews its ticket", group, HolderOf(before))
+	default:
 		a.siteEvent(v1.Severity_SEVERITY_INFORMATION, "site.ticket", group,
 			"site %s has the ticket of %s", holder, group)
 	}

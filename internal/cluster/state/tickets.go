@@ -15,6 +15,11 @@ import (
 // IsGlobal says whether a group needs a ticket.
 func IsGlobal(g *v1.Group) bool { return len(g.GetClusterList()) > 0 }
 
+// FailsOverToSites says whether a group moves to another site when no node here can run it.
+func FailsOverToSites(g *v1.Group) bool {
+	return g.GetClusterFailOverPolicy() == "connected" || g.GetClusterFailOverPolicy() == "auto"
+}
+
 // HolderOf a ticket is a site's name; empty: none has it.
 func HolderOf(v *pb.TicketValue) string {
 	if v.GetState() == pb.TicketValue_STATE_RELEASED {
@@ -85,6 +90,11 @@ func PermitOf(s *pb.State, g *v1.Group) Permit {
 		return Permit{Lacks: fmt.Sprintf("it is moving to site %s (operation %d)", move.GetSite(), move.GetId())}
 	case holds && activeElsewhere(s, group) != "":
 		return Permit{Lacks: "it has yet to stop at site " + activeElsewhere(s, group), Awaited: true}
+	case holds && NeedsDeadline(t.GetRecord().GetGrant()) && expiredEverywhere(s, g):
+		return Permit{Lacks: "its ticket has expired, because this site reaches too few of the other sites and " +
+			"arbiters" + takeoverHint(group)}
+	case holds && isGranted(s, t) && awaitedRole(t, g) != "":
+		return Permit{Lacks: awaitedRole(t, g), Awaited: true}
 	case holds && isGranted(s, t):
 		return Permit{}
 	}
@@ -98,8 +108,8 @@ func PermitOf(s *pb.State, g *v1.Group) Permit {
 }
 
 func isGranted(s *pb.State, t *pb.Ticket) bool {
-	pinned := t.GetRecord().GetGrant().GetBasis() == pb.TicketGrant_BASIS_PIN
-	return pinned && t.GetDoubts() == s.GetSites().GetDoubts()
+	hasBasis := t.GetRecord().GetGrant().GetBasis() != pb.TicketGrant_BASIS_NONE
+	return hasBasis && t.GetDoubts() == s.GetSites().GetDoubts()
 }
 
 func takeoverHint(group string) string {
@@ -178,10 +188,19 @@ func AbsentVoters(s *pb.State, group string) string {
 			absent = append(absent, "site "+name+", which does not answer")
 		}
 	}
-	if len(voters)-len(absent) >= Majority(len(voters)) {
+	if HasTicketMajority(s, group, len(voters)-len(absent)) {
 		return ""
 	}
 	return strings.Join(absent, ", or ")
+}
+
+// HasTicketMajority says whether so many sites can decide on a group's ticket, with its arbiters if those answer.
+func HasTicketMajority(s *pb.State, group string, sites int) bool {
+	setup := TicketValue(s, group).GetSetup()
+	if len(setup.GetArbiters()) > 0 && s.GetSites().GetTickets()[group].GetHearsArbiters() {
+		sites++ // arbiters vote only with an even number of sites, so the majority is the same with them
+	}
+	return sites >= Majority(len(setup.GetVoters()))
 }
 
 // MayForce says why a person can't take a group's ticket over at this site; nil: they can.

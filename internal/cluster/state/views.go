@@ -464,6 +464,9 @@ func (a *applier) announceSilence(c *pb.AnnounceSilence) *Refused {
 	if d := c.GetLength().AsDuration(); d <= 0 || d > MaxSilence {
 		return refuse(CodeInvalid, "a silence of %v can't be announced: 1ms to %v can", d, MaxSilence)
 	}
+	if refused := a.refuseWhileLeased(); refused != nil {
+		return refused
+	}
 	a.s.NextSilence++
 	st.Silence = &pb.Silence{RaftId: c.GetRaftId(), Length: c.GetLength(), Number: a.s.NextSilence}
 	a.out.ViewChanged = true

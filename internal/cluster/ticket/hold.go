@@ -39,7 +39,7 @@ func (s *Site) manage() {
 	if !s.ownsBallot() {
 		return
 	}
-	if !r.Chosen && r.Accepted.Setup.Voters.hasMajority(s.hasAccepted) {
+	if !r.Chosen && r.Accepted.Setup.Voters.HasMajority(s.hasAccepted) {
 		s.chosen()
 	}
 	if next, differs := s.nextValue(); differs {
@@ -80,7 +80,7 @@ func (s *Site) grant(basis Basis) {
 }
 
 func (s *Site) wantsPin() bool {
-	isListed := func(site Key) bool { return site != s.self && s.record.Asked.have(site) }
+	isListed := func(site Key) bool { return site != s.self && s.record.Asked.Have(site) }
 	alone := count(s.record.Accepted.Setup.Voters.Sites, isListed) == 0
 	return s.wish.Pin || s.newSetup != nil || alone || s.machine.Now() >= s.pinAt
 }

@@ -79,7 +79,7 @@ func (l *Lease) extend(sent time.Duration) {
 		at, ever := l.acknowledged[voter]
 		return voter == l.site || ever && at >= sent
 	}
-	if !l.grant.Setup.Voters.hasMajority(agrees) {
+	if !l.grant.Setup.Voters.HasMajority(agrees) {
 		return
 	}
 	l.deadline = max(l.deadline, sent+l.grant.Setup.Lease)

@@ -15,7 +15,9 @@ type Record struct {
 	Chosen bool
 	// Leaving: the site will release the ticket when its nodes have stopped.
 	Leaving bool
-	Grant   Grant
+	// Inherited: the site has taken the term from a holder that had not released the ticket.
+	Inherited bool
+	Grant     Grant
 	// Settled is the serial of the newest grant that all nodes have confirmed.
 	Settled uint64
 	// Asked has the newest request of each Primary. Confirmed has the lists that the Primaries may rely on (T7).
@@ -77,7 +79,7 @@ func (r *Record) accept(v Value) (accepted bool) {
 	}
 	if v.Term != r.Accepted.Term || v.Holder() != r.Accepted.Holder() {
 		r.setBasis(NoBasis)
-		r.Leaving, r.Asked, r.Confirmed = false, v.Lists, nil
+		r.Leaving, r.Inherited, r.Asked, r.Confirmed = false, false, v.Lists, nil
 	}
 	r.Promised, r.Accepted, r.Chosen = v.Ballot, v, false
 	return true

@@ -54,8 +54,8 @@ func (v Voters) others(self Key) []Key {
 	return slices.DeleteFunc(slices.Concat(v.Sites, v.Arbiters), func(k Key) bool { return k == self })
 }
 
-// hasMajority says whether the voters that agree can decide.
-func (v Voters) hasMajority(agrees func(Key) bool) bool {
+// HasMajority says whether the voters that agree can decide.
+func (v Voters) HasMajority(agrees func(Key) bool) bool {
 	votes, all := count(v.Sites, agrees), len(v.Sites)
 	if all%2 == 0 && len(v.Arbiters) > 0 {
 		all++

@@ -20,6 +20,11 @@ type Wish struct {
 	Pin bool
 	// AcceptLoss: a person has allowed the site to take it without a place on the lists (T13).
 	AcceptLoss bool
+	// OnlyReleased: the site takes a ticket only after a release. It then needs no place on the lists, because its
+	// replicas get their roles from the old Primaries.
+	OnlyReleased bool
+	// OnlyLeased: the site stands by for the loss of the holder, and leaves a released ticket to others.
+	OnlyLeased bool
 }
 
 // A Site is a cluster's voter, and writes the ticket. Make a new one for each leader, when that has applied all earlier
@@ -69,7 +74,7 @@ func (s *Site) Tick() {
 // Poll takes another site's poll.
 func (s *Site) Poll(from Key, p Poll) {
 	s.Voter.Poll(from, p)
-	if p.Rival && s.record.Asked.have(from) {
+	if p.Rival && s.record.Asked.Have(from) {
 		s.pinAt = s.machine.Now() + pinAfter
 	}
 	s.advance()
@@ -146,11 +151,16 @@ func (s *Site) setBasis(basis Basis) {
 	}
 }
 
-// write accepts a value under the ballot that the site has promised itself, and offers it to all voters.
+// write accepts a value of the site's own, and offers it to all voters.
 func (s *Site) write(v Value) {
+	s.acceptOwn(v)
+	s.pollAll()
+}
+
+// acceptOwn accepts a value under the ballot that the site has promised itself.
+func (s *Site) acceptOwn(v Value) {
 	v.Version = Version{Ballot: s.record.Promised, Revision: v.Revision + 1}
 	s.accept(v)
-	s.pollAll()
 }
 
 func (s *Site) pollAll() {

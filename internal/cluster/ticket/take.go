@@ -23,7 +23,7 @@ func (s *Site) compete() {
 		return
 	}
 	// The newest value names the voters: this site may have missed a change (T14).
-	if newest := s.Newest(); newest.Setup.Voters.hasMajority(s.hasPromised) {
+	if newest := s.Newest(); newest.Setup.Voters.HasMajority(s.hasPromised) {
 		s.preparing = Ballot{}
 		s.prepared(newest)
 	}
@@ -55,14 +55,15 @@ func (s *Site) Newest() Value {
 
 // mayTake says whether the site wants the next term after a value, and is fit for it (T8).
 func (s *Site) mayTake(v Value) bool {
-	hasData := v.Lists.have(s.self) || s.wish.AcceptLoss
-	return s.wish.Hold && v.State != Pinned && hasData && slices.Contains(v.Setup.Voters.Sites, s.self)
+	hasData := v.Lists.Have(s.self) || s.wish.AcceptLoss || s.wish.OnlyReleased
+	isFree := v.State == Leased && !s.wish.OnlyReleased || v.State == Released && !s.wish.OnlyLeased
+	return s.wish.Hold && isFree && hasData && slices.Contains(v.Setup.Voters.Sites, s.self)
 }
 
 // wouldWin asks before the site raises any promise: a voter that has promised backs no renewal of the holder.
 func (s *Site) wouldWin() bool {
 	newest := s.Newest()
-	return s.isWilling(s.self) && newest.Setup.Voters.hasMajority(func(voter Key) bool {
+	return s.isWilling(s.self) && newest.Setup.Voters.HasMajority(func(voter Key) bool {
 		willing := s.votes[voter].Willing || newest.State == Released // the poll brings the release along
 		return voter == s.self || willing && s.hears(voter)
 	})
@@ -76,7 +77,8 @@ func (s *Site) hears(voter Key) bool {
 // isRival says whether the site could take over if the holder were lost.
 func (s *Site) isRival() bool {
 	v := s.record.Accepted
-	return s.wish.Hold && v.Holder() != s.self && v.Setup.Voters.hasMajority(func(voter Key) bool {
+	standsBy := s.wish.Hold && !s.wish.OnlyReleased && v.Holder() != s.self
+	return standsBy && v.Setup.Voters.HasMajority(func(voter Key) bool {
 		return voter == s.self || voter != v.Holder() && s.hears(voter)
 	})
 }
@@ -97,24 +99,31 @@ func (s *Site) prepared(newest Value) {
 	case s.mayTake(newest):
 		next := newest
 		next.Term, next.State, next.Lists = newest.Term+1, Leased, newest.Lists.forNewTerm()
-		if !newest.Lists.have(s.self) {
+		if !newest.Lists.Have(s.self) {
 			next.Lists = newest.Lists.only(s.self)
 		}
 		s.pinAt = s.machine.Now() + pinAfter
-		s.write(next)
+		if s.wish.Pin {
+			next.State, s.pinAt = Pinned, 0
+		}
+		s.acceptOwn(next)
+		s.record.Inherited = newest.State == Leased
+		s.pollAll()
 	default:
 		s.setBasis(NoBasis) // another site has written since
 	}
 }
 
-// Insist is Force for a site that has the pin and can't have it confirmed. It keeps its ballot, so a takeover that it
-// has not heard of still wins, as it does with the replicas. It says whether the site has such a pin.
+// Insist is Force for a holder that can't have its ticket confirmed. It keeps its ballot, so a takeover that it has not
+// heard of still wins, as it does with the replicas. It says whether the site is such a holder.
 func (s *Site) Insist() bool {
 	r := &s.record
-	if !s.ownsBallot() || r.Accepted.State != Pinned || r.Leaving {
+	if !s.ownsBallot() || r.Leaving {
 		return false
 	}
-	s.write(r.Accepted)
+	pinned := r.Accepted
+	pinned.State, s.pinAt = Pinned, 0
+	s.write(pinned)
 	s.grant(ByPin)
 	s.save()
 	return true

@@ -65,8 +65,8 @@ type List struct {
 	Sites  []Key
 }
 
-// have says whether a site is on every list.
-func (l Lists) have(site Key) bool {
+// Have says whether a site is on every list.
+func (l Lists) Have(site Key) bool {
 	for _, list := range l {
 		if !slices.Contains(list.Sites, site) {
 			return false

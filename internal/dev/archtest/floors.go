@@ -56,6 +56,7 @@ var folders = []folder{
 		floors: []string{
 			"timers link witness ticket notify/eventcode notify/deliver",
 			"lockdisk fence state/statepb",
+			"ticketwire",
 			"guard state",
 			"view consensus notify",
 			"logstore",
@@ -121,6 +122,7 @@ var cores = []string{
 	"internal/cluster/consensus",
 	"internal/cluster/witness",
 	"internal/cluster/ticket",
+	"internal/cluster/ticketwire",
 	"internal/cluster/lockdisk",
 	"internal/cluster/notify",
 	"internal/clusterfs/locks",

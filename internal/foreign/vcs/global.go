@@ -32,8 +32,8 @@ func (im *importer) clusterPolicy(g *v1.Group, a cf.Attr) {
 	switch strings.ToLower(a.Word()) {
 	case "manual":
 	case "auto":
-		im.Report.Add(a.At, "group "+g.Name, shown(a), noAutomaticTakeover)
-		fallthrough
+		im.Report.Add(a.At, "group "+g.Name, shown(a), automaticTakeover)
+		g.ClusterFailOverPolicy = new("auto")
 	case "connected":
 		g.ClusterFailOverPolicy = new("connected")
 	default:
@@ -55,8 +55,9 @@ func (e *exporter) globalAttrs(g *v1.Group) []cf.Attr {
 		return nil
 	}
 	attrs := []cf.Attr{numbered("ClusterList", g.GetClusterList())}
-	if g.GetClusterFailOverPolicy() == "connected" {
-		attrs = append(attrs, scalar("ClusterFailOverPolicy", "Connected"))
+	policies := map[string]string{"connected": "Connected", "auto": "Auto"}
+	if policy := policies[g.GetClusterFailOverPolicy()]; policy != "" {
+		attrs = append(attrs, scalar("ClusterFailOverPolicy", policy))
 	}
 	e.report.Add(source.Pos{}, "group "+g.GetName(), "clusterList", noRemoteClusters)
 	return attrs

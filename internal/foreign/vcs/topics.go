@@ -28,9 +28,9 @@ var (
 		"Join the clusters with holdfast site join (docs/tasks/sites.md)")
 	connector = note("The wide-area connector is left out: each cluster's leader does its work",
 		"It connected the clusters of the Global Cluster Option", "Nothing to do")
-	noAutomaticTakeover = warning("The group moves by itself only while its site answers. After the loss of a site, "+
-		"a person decides", "With Auto, another cluster took the group over when its cluster had faulted",
-		"Prepare for holdfast site takeover (docs/tasks/sites.md)")
+	automaticTakeover = warning("Another site takes the group over by itself only with a majority of the sites and "+
+		"arbiters, and only from a synchronous replica", "With Auto, it did so whenever the cluster had faulted",
+		"Give the sites one arbiter, and run holdfast site ready (docs/tasks/sites-takeover.md)")
 	noRemoteClusters = warning("The other clusters of this list are not defined in the file",
 		"Holdfast knows them from holdfast site join", "Set up the Global Cluster Option, and add them with haclus -add")
 	notOnClusterList = severe("This cluster is not on the group's ClusterList. The group is imported as a local one, "+

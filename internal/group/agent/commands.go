@@ -154,31 +154,43 @@ func (r *Runtime) Stopped(now time.Duration, reason string) {
 	}
 	r.unstopped = nil
 	for _, name := range slices.Sorted(maps.Keys(r.groups)) {
-		g := r.groups[name]
-		g.voidOnline = max(g.voidOnline, g.Intent)
-		r.voided[name] = g.voidOnline
-		for _, x := range g.resources {
-			if !x.managed() {
-				continue
-			}
-			wasFaulted, verdict := x.phase == steady && x.state == faulted && !x.uncleaned, x.verdict
-			ran := x.active()
-			x.stale = x.stale || ran
-			r.dropCall(x)
-			x.reset()
-			x.expect, x.leftover, x.restarts = offline, false, 0
-			switch {
-			case wasFaulted:
-				x.expect, x.verdict = faulted, verdict
-			case ran:
-				x.stopped = reason
-			}
-			r.count(x)
-			x.due = now
-		}
-		r.markAll(g)
+		r.stopped(now, name, reason)
 	}
 	r.settle(now)
+}
+
+// GroupStopped is [Runtime.Stopped] for one group.
+func (r *Runtime) GroupStopped(now time.Duration, name, reason string) {
+	if r.groups[name] != nil {
+		r.stopped(now, name, reason)
+		r.settle(now)
+	}
+}
+
+func (r *Runtime) stopped(now time.Duration, name, reason string) {
+	g := r.groups[name]
+	g.voidOnline = max(g.voidOnline, g.Intent)
+	r.voided[name] = g.voidOnline
+	for _, x := range g.resources {
+		if !x.managed() {
+			continue
+		}
+		wasFaulted, verdict := x.phase == steady && x.state == faulted && !x.uncleaned, x.verdict
+		ran := x.active()
+		x.stale = x.stale || ran
+		r.dropCall(x)
+		x.reset()
+		x.expect, x.leftover, x.restarts = offline, false, 0
+		switch {
+		case wasFaulted:
+			x.expect, x.verdict = faulted, verdict
+		case ran:
+			x.stopped = reason
+		}
+		r.count(x)
+		x.due = now
+	}
+	r.markAll(g)
 }
 
 // each calls do with the resource, or with all of the group if its name is empty.

@@ -68,7 +68,7 @@ func (r *Runtime) refuses(x *resource, a *act) string {
 		return fmt.Sprintf("an action takes at most %d arguments", maxArguments)
 	case slices.ContainsFunc(a.arguments, func(s string) bool { return len(s) > maxArgument }):
 		return fmt.Sprintf("an argument of an action has at most %d bytes", maxArgument)
-	case !r.mayAct:
+	case !r.actsOn(x.g):
 		return r.node + " has no lease"
 	case len(x.acts) >= maxActs:
 		return fmt.Sprintf("%d actions of %s wait already", len(x.acts), x.name)
@@ -87,7 +87,7 @@ func (r *Runtime) dropActs(x *resource, now time.Duration) {
 			why = cmp.Or(x.problem, x.name+" is not enabled")
 		case x.config.GetMonitorOnly():
 			why = x.name + " is only monitored"
-		case !r.mayAct:
+		case !r.actsOn(x.g):
 			why = r.node + " has no lease"
 		case a.until > now:
 			return false
@@ -109,7 +109,7 @@ func (r *Runtime) acted(u *underWay, d Done) {
 		out.Err = "it was ended: " + u.key.resource + " has been removed from " + r.node
 	case x.void && !x.managed():
 		out.Err = "it was ended: " + x.name + " is not managed any more"
-	case x.void && !r.mayAct:
+	case x.void && !r.actsOn(x.g):
 		out.Err = "it was ended: " + r.node + " has lost its lease"
 	case x.void:
 		out.Err = "it was ended: " + x.name + " was to be brought online or offline"

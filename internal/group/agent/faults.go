@@ -44,7 +44,7 @@ func (r *Runtime) postponeClean(x *resource, now time.Duration) {
 	case x.then == thenOffline && x.state == online:
 	case x.reason != UnexpectedOffline || x.unable || !x.gone:
 		r.setState(x, now, unknown) // A4
-	case r.mayAct:
+	case r.actsOn(x.g):
 		// Frozen: the fault is shown, not handled. Without a lease it is guard that stopped it, most likely; Stopped will tell.
 		r.setState(x, now, faulted)
 	}
@@ -123,7 +123,7 @@ func (r *Runtime) cleanSucceeded(x *resource, now time.Duration) {
 // stopped it, most likely: then the fault is left to be found again.
 func (r *Runtime) leaveToAdmin(x *resource, now time.Duration) {
 	switch {
-	case r.mayAct:
+	case r.actsOn(x.g):
 		x.changedMs = now.Milliseconds() + r.wallOffset
 		r.waitForAdmin(x)
 	case x.phase == steady && x.probed && x.state == online && x.then != thenOffline:

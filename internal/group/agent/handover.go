@@ -14,7 +14,7 @@ import (
 const stepReceive = statepb.MigrationStep_MIGRATION_STEP_RECEIVE
 
 func (r *Runtime) mayAwait(x *resource) bool {
-	return x.awaited() && x.g.Migration.GetHandOver() && r.mayAct && !x.g.Frozen && x.g.Intent > x.g.voidOnline
+	return x.awaited() && x.g.Migration.GetHandOver() && r.actsOn(x.g) && !x.g.Frozen && x.g.Intent > x.g.voidOnline
 }
 
 func (r *Runtime) awaitsNow(x *resource) bool {

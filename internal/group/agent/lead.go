@@ -185,7 +185,7 @@ func (r *Runtime) follow(x *resource, c *Call) {
 // dutiesOf leaves out what changes a copy while this node may not act: the cluster may have gone on without it.
 func (r *Runtime) dutiesOf(g *group) Duties {
 	d := g.Duties
-	if !r.mayAct {
+	if !r.actsOn(g) {
 		d.Source, d.Commits = Source{}, Commits{}
 	}
 	return d

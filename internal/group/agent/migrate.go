@@ -42,7 +42,7 @@ func (x *resource) toSend() bool {
 		x.g.Intent > x.g.voidOnline
 }
 
-func (r *Runtime) maySend(x *resource) bool { return x.toSend() && r.mayAct && !x.g.Frozen }
+func (r *Runtime) maySend(x *resource) bool { return x.toSend() && r.actsOn(x.g) && !x.g.Frozen }
 
 // unsent: it is to be moved, and migrate has yet to be called, after a monitor that is under way for example.
 func (x *resource) unsent() bool {

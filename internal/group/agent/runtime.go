@@ -132,7 +132,7 @@ func (r *Runtime) desireGroup(now time.Duration, d Group) {
 	sameConfig := g.Config == d.Config && maps.Equal(g.Types, d.Types)
 	before := g.Migration.GetStep()
 	sameOrder := g.Intent == d.Intent && g.Want == d.Want && g.Frozen == d.Frozen && maps.Equal(g.ResourceWants, d.ResourceWants)
-	duties := g.Duties
+	duties, barred := g.Duties, g.Barred
 	g.Group = d
 	if !sameConfig {
 		r.configure(now, g)
@@ -148,6 +148,8 @@ func (r *Runtime) desireGroup(now time.Duration, d Group) {
 	}
 	if !sameConfig || !sameOrder {
 		r.touch(g)
+		r.markAll(g)
+	} else if barred != d.Barred {
 		r.markAll(g)
 	}
 }
@@ -455,7 +457,7 @@ func (r *Runtime) Take() Actions {
 		if x.forgotten || !x.tellable() {
 			continue
 		}
-		s := x.status(r.mayAct)
+		s := x.status(r.actsOn(x.g))
 		if x.reported != nil && *x.reported == s {
 			continue
 		}

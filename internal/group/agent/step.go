@@ -81,8 +81,11 @@ func (r *Runtime) dispatch(now time.Duration) {
 	r.short = kept
 }
 
+// actsOn: the node has its lease, and the group its ticket.
+func (r *Runtime) actsOn(g *group) bool { return r.mayAct && !g.Barred }
+
 // allowed: entry points that change something may be called.
-func (r *Runtime) allowed(x *resource) bool { return r.mayAct && !x.g.Frozen && !x.g.adrift() }
+func (r *Runtime) allowed(x *resource) bool { return r.actsOn(x.g) && !x.g.Frozen && !x.g.adrift() }
 
 // mayStart is A2.
 func (r *Runtime) mayStart(x *resource) bool {
@@ -165,7 +168,7 @@ func (r *Runtime) hurry(x *resource) {
 		return
 	case Action, AttrChanged:
 		ownDrill := r.calls[x.call].act == nil && x.entry == Action
-		if !r.mayAct || ownDrill && (x.again || !x.drillWanted()) {
+		if !r.actsOn(x.g) || ownDrill && (x.again || !x.drillWanted()) {
 			r.dropCall(x)
 		}
 	default:
@@ -216,7 +219,7 @@ func (r *Runtime) turn(x *resource, now time.Duration) {
 	case x.phase == stopping && !r.mayStop(x):
 		r.settleDown(x, now)
 		x.due = now
-	case (x.phase == cleaning || x.phase == steady && x.uncleaned) && !x.faultsManaged() && r.mayAct:
+	case (x.phase == cleaning || x.phase == steady && x.uncleaned) && !x.faultsManaged() && r.actsOn(x.g):
 		if x.state == faulted {
 			r.setState(x, now, online) // shown as a fault while it was frozen
 		}
@@ -286,7 +289,7 @@ func (r *Runtime) next(x *resource, now time.Duration) (EntryPoint, class) {
 		return Monitor, routine
 	case x.infoWanted() && x.infoDue <= now:
 		return Info, extra
-	case x.drill.due <= now && r.mayAct && x.drillWanted():
+	case x.drill.due <= now && r.actsOn(x.g) && x.drillWanted():
 		return Action, extra
 	}
 	return 0, 0

@@ -32,6 +32,9 @@ type Group struct {
 	ResourceWants map[string]v1.Want
 	// Frozen, for good, for a while or since somebody works on it: it is only monitored, and faults are only shown.
 	Frozen bool
+	// Barred: guard may be stopping it, or would not stop it in time, because of its ticket. The group is treated as
+	// all are without MayAct.
+	Barred bool
 	// Known are the committed statuses on this node, by resource name. They are read when a resource is met for
 	// the first time (a restarted engine adopts what runs), and by Retell, and may change in the meantime. Nothing in them
 	// may be from before the machine was restarted.

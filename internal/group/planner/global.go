@@ -18,6 +18,14 @@ func (w *work) refuseWithoutTicket() string {
 	return w.permit.Lacks
 }
 
+// rejectExpired says that a node can't renew the group's ticket, although others can; empty: it is not so.
+func (w *work) rejectExpired(sp *spot) string {
+	if w.ticketAside || !state.ExpiredOn(w.s, w.g.GetName(), sp.node) {
+		return ""
+	}
+	return sp.node + " can't renew the ticket of " + w.g.GetName() + ": it reaches too few sites and arbiters"
+}
+
 // yieldToSite stops what runs of the instance while its ticket is gone.
 func (w *work) yieldToSite() {
 	b := w.book
@@ -55,6 +63,10 @@ func (sp *spot) isActive() bool { return sp.runs() || sp.want() == wantOnline ||
 type Global struct {
 	// Active: something of it runs, or is ordered to.
 	Active bool
+	// Wanted: it is active, or the planner would start it again after a failure.
+	Wanted bool
+	// Held says why the planner does nothing with it by itself; empty: it does.
+	Held string
 	// NotClear says why something of it may run; empty: nothing does, and that is certain.
 	NotClear string
 	// Failed: it should be online, has faulted here, and no node can take it.
@@ -74,7 +86,7 @@ func Globals(s *statepb.State, env Env) map[string]Global {
 	all := map[string]Global{}
 	for _, gr := range lookAll(s, env).groups {
 		if state.IsGlobal(gr.g) {
-			gr.permit = state.Permit{}
+			gr.permit, gr.ticketAside = state.Permit{}, true
 			all[gr.g.GetName()] = gr.global()
 		}
 	}
@@ -82,9 +94,13 @@ func Globals(s *statepb.State, env Env) map[string]Global {
 }
 
 func (gr *group) global() Global {
-	g := Global{Refusal: gr.frozen(), CannotStop: gr.frozen()}
+	g := Global{Refusal: gr.frozen(), CannotStop: gr.frozen(), Held: gr.frozen()}
+	if node := gr.st.GetMaintenance(); node != "" {
+		g.Held = gr.g.GetName() + " is in maintenance on " + node
+	}
 	for _, w := range gr.instances {
 		g.NotClear = or(g.NotClear, w.blocked(nil))
+		g.Wanted = g.Wanted || w.book.GetIntentOnline() || w.home() != nil
 		g.Failed = g.Failed || w.book.GetIntentOnline() && w.book.GetNoTarget() && len(w.faulted) > 0 && w.hold() == ""
 		for _, sp := range w.spots {
 			g.Active = g.Active || sp.isActive()

@@ -71,6 +71,8 @@ type group struct {
 	election *state.Election
 	// What its ticket allows, if it is global.
 	permit state.Permit
+	// ticketAside: the question is what the group could do if it had its ticket.
+	ticketAside bool
 	// Number within the plan of this group's latest decision.
 	decision uint64
 }

@@ -516,7 +516,7 @@ func (w *work) operateOnline() bool {
 		return false
 	}
 	b.Tried = nil
-	why = fmt.Sprintf("an administrator brought %s online", g)
+	why = or(op.GetCause(), fmt.Sprintf("an administrator brought %s online", g))
 	if op.GetKind() == opSwitch {
 		why = fmt.Sprintf("an administrator switched %s", g)
 	}

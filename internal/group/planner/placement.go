@@ -190,7 +190,7 @@ func (w *work) unfit(sp *spot, manual bool) *rejection {
 	if why := w.rejectNode(sp); why != "" {
 		return &rejection{node: sp.node, why: why}
 	}
-	if why := w.rejectState(sp); why != "" {
+	if why := or(w.rejectState(sp), w.rejectExpired(sp)); why != "" {
 		return &rejection{node: sp.node, why: why}
 	}
 	if why := w.vetoed(sp); why != "" && (!manual || w.op != nil) { // a new operation asks again

@@ -58,7 +58,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		faults = append(faults, l.unknownContainers(cfg)...)
 		faults = append(faults, l.unknownType(cfg, "ReplicaSnapshot", state.SitesProtocol, "ReplicaSnapshot")...)
 		faults = append(faults, l.unknownReplication(cfg)...)
-		faults = append(faults, l.unknownGlobalGroups(cfg)...)
+		faults = append(faults, l.checkGlobalGroups(cfg)...)
 		faults = append(faults, l.unknownTriggerSettings(cfg)...)
 		newClashes, oldClashes := l.clashes(cfg)
 		faults = append(faults, newClashes...)

@@ -97,13 +97,17 @@ func (s *globalServer) Takeover(
 	return connect.NewResponse(resp), nil
 }
 
-// unknownGlobalGroups refuses them while a member would start them without their tickets.
-func (l *look) unknownGlobalGroups(cfg *v1.Configuration) (faults []config.Fault) {
+// checkGlobalGroups refuses those that a member would start without their tickets, or that could run twice.
+func (l *look) checkGlobalGroups(cfg *v1.Configuration) (faults []config.Fault) {
 	for _, g := range cfg.GetGroups() {
 		if state.IsGlobal(g) && l.GetProtocol() < state.SitesProtocol {
 			faults = append(faults, config.Fault{Path: "group " + g.GetName() + ", clusterList",
 				Problem: "a member runs an older release without global groups",
 				Fix:     "upgrade all nodes; holdfast cluster security shows their versions"})
+		}
+		if why := state.WhyNeverAutomatic(l.GetTypes(), g); why != "" && state.IsAutomatic(g) {
+			faults = append(faults, config.Fault{Path: "group " + g.GetName() + ", clusterFailOverPolicy",
+				Problem: "can't be auto: " + why, Fix: "keep its data on a replica, or write connected"})
 		}
 	}
 	return faults
@@ -144,6 +148,9 @@ func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
 		if at.GetUnready() != "" && !silent {
 			found = append(found, finding{text: fmt.Sprintf("%s can't move to site %s: %s", name, at.GetSite(),
 				at.GetUnready())})
+		} else if at.GetNoTakeover() != "" && len(active) > 0 && !silent {
+			found = append(found, finding{text: fmt.Sprintf("site %s would not take %s over by itself: %s",
+				at.GetSite(), name, at.GetNoTakeover())})
 		}
 	}
 	return found

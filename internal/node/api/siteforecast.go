@@ -73,9 +73,22 @@ func (l *look) forecastSites(resp *v1.SimulateResponse, steps []*v1.SimulateStep
 		if loss.GetStops() && !slices.Contains(stopped, loss.GetGroup()) {
 			stopped = append(stopped, loss.GetGroup())
 		}
+		if heir := loss.GetTakenOverBy(); heir != "" {
+			noteTakeover(resp, loss.GetGroup(), heir)
+		}
 	}
 	if len(stopped) > 0 {
 		resp.Verdict += "; no other site starts " + human.ShortList(stopped, mostNamed) + " by itself"
+	}
+}
+
+// noteTakeover corrects the planner, which knows no takeover between sites.
+func noteTakeover(resp *v1.SimulateResponse, group, heir string) {
+	resp.Verdict += fmt.Sprintf("; site %s takes %s over", heir, group)
+	for _, g := range resp.GetGroups() {
+		if g.GetGroup() == group && g.GetAfter() == "" {
+			g.Reason = "site " + heir + " takes it over by itself"
+		}
 	}
 }
 

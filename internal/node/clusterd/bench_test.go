@@ -136,6 +136,7 @@ func (e fakeEngine) AppliedIndex() uint64  { return 7 }
 func (e fakeEngine) ClockMs() int64        { return 0 }
 func (e fakeEngine) Leader() string        { return "n2" }
 
+func (e fakeEngine) MayAct() bool                       { return false }
 func (e fakeEngine) Joint() bool                        { return false }
 func (e fakeEngine) PointStatus() []witness.PointStatus { return nil }
 

@@ -221,6 +221,7 @@ func (n *node) fromGuard(l *guardLink, f *guardpb.FromGuard) {
 			n.logLease(b.Lease)
 		}
 		g.lease = b.Lease
+		n.sites.tickets.renewer = nil // guard keeps no deadline from one lease to the next
 		if g.lease.GetHeld() {
 			for _, p := range g.detached {
 				if g.protected[p.GetGroup()] == nil {

@@ -36,6 +36,7 @@ type (
 		ClockMs() int64
 		Leader() string
 		Joint() bool
+		MayAct() bool
 		PointStatus() []witness.PointStatus
 	}
 	disk interface {
@@ -317,6 +318,7 @@ func (n *node) carryOut() {
 		n.decisions()
 		n.notify()
 	}
+	n.beginRenewing()
 	for _, e := range out.Events {
 		n.logEvent(e)
 	}

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/sitenet"
@@ -29,10 +31,14 @@ type siteSide struct {
 	fault string
 	// command is the token of the connector's last proposal.
 	command uint64
+	tickets ticketSide
 }
 
 func (n *node) openSites() *sitenet.Net {
 	n.sites.net = &sitenet.Net{Handler: fromSites{n}, API: api.NewHandler(&backend{n}, n.siteCaller)}
+	n.sites.tickets = ticketSide{
+		arbiters: map[string]ticketArbiter{}, replicas: v1.NewReplicaServiceClient(n.voldClient(), voldURL),
+	}
 	return n.sites.net
 }
 
@@ -52,7 +58,15 @@ func (n *node) sitesOn(in sites.Input) {
 	case in.Tick || side.wake == 0:
 		side.wake = n.now() + sites.TickEvery
 	}
+	n.renew(sites.RenewerInput{Tick: in.Tick})
 	n.stepSites(in)
+}
+
+// beginRenewing does not wait for a tick: after a restart, the last deadline is near.
+func (n *node) beginRenewing() {
+	if n.sites.wake != 0 && n.sites.tickets.renewer == nil {
+		n.renew(sites.RenewerInput{})
+	}
 }
 
 func (n *node) sitesTick() {
@@ -61,12 +75,12 @@ func (n *node) sitesTick() {
 	}
 }
 
-// stepSites says whether this node has the connector.
-func (n *node) stepSites(in sites.Input) bool {
+// stepSites carries out all but the acknowledgements, if this node has the connector.
+func (n *node) stepSites(in sites.Input) (_ sites.Output, leads bool) {
 	side, s := &n.sites, n.engine.State()
 	if s.GetSites() == nil || n.engine.Leader() != n.id.Node || !n.guard.lease.GetHeld() || n.ending != "" {
 		side.connector = nil
-		return false
+		return sites.Output{}, false
 	}
 	if side.connector == nil {
 		side.connector = sites.NewConnector(n.o.Version, newProposer())
@@ -75,6 +89,12 @@ func (n *node) stepSites(in sites.Input) bool {
 	for site, heartbeat := range out.Heartbeats {
 		side.net.Send(site, heartbeat)
 	}
+	n.askArbiters(out.ToArbiters, func(voter string, answers *arbiterpb.TicketAnswers, fault string) {
+		n.stepSites(sites.Input{From: voter, Answers: answers, Fault: fault})
+	})
+	for _, call := range out.ReplicaCalls {
+		n.callReplica(call)
+	}
 	if out.Command != nil {
 		n.nextToken++
 		// If the one before is still open, the connector has given it up.
@@ -82,14 +102,14 @@ func (n *node) stepSites(in sites.Input) bool {
 			engine.Propose{Token: n.nextToken, Command: out.Command})
 		side.command = n.nextToken
 	}
-	return true
+	return out, true
 }
 
 // fromSites is the handler of the node's sitenet.
 type fromSites struct{ n *node }
 
 func (f fromSites) Heard(ctx context.Context, voter string, h *sitespb.Heartbeat) (leads bool) {
-	step := func() { leads = f.n.stepSites(sites.Input{From: voter, Heartbeat: h}) }
+	step := func() { _, leads = f.n.stepSites(sites.Input{From: voter, Heartbeat: h}) }
 	return (&backend{f.n}).ask(ctx, step) == nil && leads
 }
 

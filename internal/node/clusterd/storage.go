@@ -24,15 +24,21 @@ const storagePatience = 10 * time.Second
 
 var _ api.StorageBackend = (*backend)(nil)
 
+const voldURL = "http://vold"
+
+func (n *node) voldClient() *http.Client {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(n.o.RunDir, "vold.sock"))
+	}
+	return &http.Client{Transport: &http.Transport{DialContext: dial}}
+}
+
 // Storage asks this node's vold, which forwards questions about a shared disk group to its master.
 func (b *backend) Storage(ctx context.Context) (s servicemap.Storage) {
 	ctx, cancel := context.WithTimeout(ctx, storagePatience)
 	defer cancel()
-	const url = "http://vold"
-	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{}).DialContext(ctx, "unix", filepath.Join(b.n.o.RunDir, "vold.sock"))
-	}
-	vold := &http.Client{Transport: &http.Transport{DialContext: dial}}
+	const url = voldURL
+	vold := b.n.voldClient()
 	defer vold.CloseIdleConnections()
 	got := func(what string, err error) bool {
 		// A node without vold has no volumes, and an older vold has neither snapshots nor paths.

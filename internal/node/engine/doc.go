@@ -29,4 +29,5 @@
 //	E7  the cluster's clock counts by CLOCK_BOOTTIME: no time of day has any effect on it
 //	E8  a trigger program runs only under a lease, and at least once; how it ended is told until the state knows
 //	E9  a leader that has been without its lease plans only after it has had the tickets of global groups doubted
+//	E10 a group whose ticket is leased starts only while guard has its deadline, and confirms only what guard has
 package engine

@@ -68,6 +68,8 @@ type (
 		Token   uint64
 		Command *statepb.Command
 	}
+	// Confirm that this node still leads. If a quorum says so, Token is in Out.Results; otherwise nothing is.
+	Confirm struct{ Token uint64 }
 	// Busy: the driver is in the middle of something that only the leader does. A leader that leaves does so after it;
 	// the driver sees to it that it ends.
 	Busy struct{ On bool }
@@ -112,6 +114,7 @@ func (FromGuard) input()   {}
 func (GuardConn) input()   {}
 func (Persisted) input()   {}
 func (Propose) input()     {}
+func (Confirm) input()     {}
 func (Busy) input()        {}
 func (Forget) input()      {}
 func (Silence) input()     {}
@@ -294,6 +297,10 @@ func (e *Engine) take(in Input) {
 		e.persisted()
 	case Propose:
 		e.propose(in.Token, in.Command)
+	case Confirm:
+		if e.raft != nil {
+			e.raft.Confirm(in.Token)
+		}
 	case Busy:
 		e.lead.busy = in.On
 	case Forget:

@@ -59,6 +59,7 @@ type groupsInfo struct {
 	configs map[string]agentsConfig
 	silence *silence
 	doubt   doubt
+	tickets ticketsInfo
 	actions actionsInfo
 	// Events that are to be told, in order.
 	events []*v1.Event
@@ -105,6 +106,7 @@ func (g *groupsInfo) init(node string) {
 	g.goneLater = map[string]bool{}
 	g.starting = map[uint64]string{}
 	g.configs = map[string]agentsConfig{}
+	g.tickets.expiries = map[string]*expiry{}
 }
 
 // reset for a new incarnation. Calls under way stay known: they get their Done.
@@ -126,6 +128,7 @@ func (e *Engine) groupsOn() {
 		e.planOn(st.Term)
 	}
 	e.desire()
+	e.ticketsOn()
 	e.actionsOn()
 	e.repeatDifferingDrills()
 	g.runtime.Tick(e.now)
@@ -227,7 +230,7 @@ func (e *Engine) desire() {
 	if m != nil && !g.met && !e.ofThisBoot(m) {
 		return
 	}
-	from := desiredFrom{valid: true, planRevision: e.s.GetPlanRevision(), incarnation: m.GetRaftId(), mayAct: e.mayAct()}
+	from := desiredFrom{valid: true, planRevision: e.s.GetPlanRevision(), incarnation: m.GetRaftId(), mayAct: e.MayAct()}
 	if from == g.desired {
 		return
 	}
@@ -251,6 +254,7 @@ func (e *Engine) desire() {
 				ResourceWants: maps.Clone(on.GetResourceWants()), Frozen: e.leftAlone(config.group, gs),
 				Known: on.GetResources(), KnownIntent: on.GetReportedIntent(), Migration: on.GetMigration(),
 				Takeover: takesOver(e.s, config.group, book, e.node), Duties: duties[name],
+				Barred: e.barred(name),
 			})
 		}
 	}
@@ -306,8 +310,8 @@ func (e *Engine) ofThisBoot(m *statepb.Member) bool {
 	return e.guard.incarnation != 0 && (!e.guard.rebooted || m.GetGuardIncarnation() >= e.guard.incarnation)
 }
 
-// mayAct is E2.
-func (e *Engine) mayAct() bool {
+// MayAct says whether this node is a member under a lease, with a recent state (E2).
+func (e *Engine) MayAct() bool {
 	return e.self() != nil && !e.outside.removed && e.guard.connected && e.guard.lease.GetHeld() && e.groups.caughtUp
 }
 
@@ -323,7 +327,7 @@ func (e *Engine) takeActions() time.Duration {
 		switch {
 		case !c.Starts:
 			e.out.Calls = append(e.out.Calls, c)
-		case !e.mayAct():
+		case !e.MayAct():
 			g.runtime.Done(e.now, e.wall, agent.Done{Token: c.Token, Result: agent.Result{Err: "this node has no lease"}})
 			a.Wake = e.now
 		case !g.protected[c.Group] || g.doubted[c.Group]:
@@ -414,7 +418,7 @@ func (e *Engine) protected(group, err string) {
 		switch {
 		case err != "":
 			g.runtime.Done(e.now, e.wall, agent.Done{Token: c.Token, Result: agent.Result{Err: "guard could not be told what to stop: " + err}})
-		case !e.mayAct():
+		case !e.MayAct():
 			g.runtime.Done(e.now, e.wall, agent.Done{Token: c.Token, Result: agent.Result{Err: "this node has no lease"}})
 		default:
 			e.start(c)

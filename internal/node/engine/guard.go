@@ -160,6 +160,7 @@ func (e *Engine) fromGuard(f *guardpb.FromGuard) {
 		g.statements = map[string]stated{} // guard repeats those that stand
 		g.heardAgain = nil
 		g.nextTick = e.now
+		e.setDeadlines(nil) // guard tells those that it has
 		if e.lateGuard != 0 {
 			e.toGuard(&guardpb.ToGuard{Call: e.lateGuard, Body: &guardpb.ToGuard_Appended{Appended: &guardpb.Appended{Epoch: g.appended}}})
 		} else if epoch := e.appendedEpoch(); epoch != 0 {
@@ -182,6 +183,8 @@ func (e *Engine) fromGuard(f *guardpb.FromGuard) {
 			g.quiet = false
 			e.groups.protected, e.groups.announced = map[string]bool{}, false
 		}
+	case *guardpb.FromGuard_Deadlines:
+		e.setDeadlines(b.Deadlines.GetDeadlines())
 	case *guardpb.FromGuard_Suspect:
 		e.suspected(proto.CloneOf(b.Suspect.GetStatement()), b.Suspect.GetReason())
 	case *guardpb.FromGuard_HeardAgain:

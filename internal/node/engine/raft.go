@@ -80,6 +80,9 @@ func (e *Engine) ready() {
 			return
 		}
 		e.sendRaft(r.Early)
+		for _, token := range r.Confirmed {
+			e.out.Results = append(e.out.Results, Result{Token: token})
+		}
 		e.stage = writing
 		epochBefore := e.appendedEpoch()
 		if r.Batch != nil {

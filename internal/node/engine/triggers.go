@@ -51,7 +51,7 @@ func (e *Engine) triggersOn() {
 	if len(t.runs)+len(t.told)+len(e.s.GetTriggers()) == 0 {
 		return
 	}
-	may := e.mayAct()
+	may := e.MayAct()
 	mine := map[uint64]*statepb.TriggerRun{}
 	for _, r := range e.s.GetTriggers() {
 		if r.GetNode() == e.node && r.GetRaftId() == e.RaftID() && !r.GetEnded() {

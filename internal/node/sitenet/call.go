@@ -18,6 +18,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
@@ -69,7 +70,7 @@ func (p *peer) sendHeartbeats(ctx context.Context, h Handler) {
 		case <-ctx.Done():
 			return
 		case heartbeat := <-p.queue:
-			err := p.postToAny(ctx, heartbeatPath, heartbeat, heartbeatLimit)
+			_, err := p.postToAny(ctx, heartbeatPath, heartbeat, heartbeatLimit)
 			if err == nil || ctx.Err() != nil {
 				continue
 			}
@@ -81,35 +82,55 @@ func (p *peer) sendHeartbeats(ctx context.Context, h Handler) {
 	}
 }
 
+// Renew carries renewals to a site's leader, and returns those that it has acknowledged.
+func (n *Net) Renew(ctx context.Context, voter string, renewals *sitespb.Renewals) (*sitespb.Renewals, error) {
+	site, _ := state.SplitVoter(voter)
+	p := n.peer(site)
+	if p == nil || p.voter != voter {
+		return nil, errors.New("no site has that key")
+	}
+	body, err := p.postToAny(ctx, renewPath, renewals, heartbeatLimit)
+	if err != nil {
+		return nil, err
+	}
+	acknowledged := &sitespb.Renewals{}
+	return acknowledged, proto.Unmarshal(body, acknowledged)
+}
+
+// An answer is the body of a response. It needs no closing.
+type answer []byte
+
+func (answer) Close() error { return nil }
+
 // postToAny tries the addresses until one takes a message. The error is the most telling of all.
-func (p *peer) postToAny(ctx context.Context, path string, m proto.Message, limit time.Duration) error {
+func (p *peer) postToAny(ctx context.Context, path string, m proto.Message, limit time.Duration) (answer, error) {
 	body, err := proto.Marshal(m)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var mu sync.Mutex
 	why := errors.New("no answer")
 	first := int(p.leader.Load())
-	_, index, err := remote.FirstToAnswer(ctx, p.addresses, first,
-		func(ctx context.Context, address string) (io.Closer, error) {
-			err := p.post(ctx, address, path, body)
+	said, index, err := remote.FirstToAnswer(ctx, p.addresses, first,
+		func(ctx context.Context, address string) (answer, error) {
+			said, err := p.post(ctx, address, path, body)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil && !errors.As(why, new(refusal)) {
 				why = fmt.Errorf("%s: %w", address, err)
 			}
-			return http.NoBody, err
+			return said, err
 		})
 	if err == nil {
 		p.leader.Store(int32(index))
-		return nil
+		return said, nil
 	}
 	p.leader.Store(int32((first + 1) % max(1, len(p.addresses)))) // the limit may end before the last address
 	mu.Lock()
 	defer mu.Unlock()
-	return why
+	return nil, why
 }
 
 // A refusal is the other site's own answer.
@@ -117,26 +138,26 @@ type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
-func (p *peer) post(ctx context.Context, address, path string, body []byte) error {
+func (p *peer) post(ctx context.Context, address, path string, body []byte) (answer, error) {
 	target := url.URL{Scheme: "https", Host: Endpoint(address), Path: path}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target.String(), bytes.NewReader(body))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	response, err := p.transport.RoundTrip(request)
 	if err != nil {
-		return sitelink.Plain(err)
+		return nil, sitelink.Plain(err)
 	}
 	defer response.Body.Close()
+	if response.StatusCode == http.StatusOK {
+		return io.ReadAll(io.LimitReader(response.Body, maxHeartbeat))
+	}
 	said, _ := io.ReadAll(io.LimitReader(response.Body, 1024)) // the status decides
 	text := strings.ToValidUTF8(strings.TrimSpace(string(said)), "?")
-	switch response.StatusCode {
-	case http.StatusOK:
-		return nil
-	case http.StatusServiceUnavailable:
-		return errors.New(text)
+	if response.StatusCode == http.StatusServiceUnavailable {
+		return nil, errors.New(text)
 	}
-	return refusal(text)
+	return nil, refusal(text)
 }
 
 // Join asks the cluster that has made a token to admit this one. Asking again does no harm.
@@ -147,7 +168,8 @@ func Join(ctx context.Context, seed []byte, token *sitespb.Token, j *sitespb.Joi
 	}
 	p := newPeer(own, token.GetKey(), token.GetAddresses())
 	defer p.transport.CloseIdleConnections()
-	return p.postToAny(ctx, joinPath, j, joinLimit)
+	_, err = p.postToAny(ctx, joinPath, j, joinLimit)
+	return err
 }
 
 // PassOn returns a handler that has a site answer calls of the API in a caller's name; nil: there is no such site.

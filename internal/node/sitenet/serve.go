@@ -14,6 +14,7 @@ import (
 const (
 	heartbeatPath = "/site/heartbeat"
 	joinPath      = "/site/join"
+	renewPath     = "/site/renew"
 	// maxHeartbeat has room for the polls and votes of all tickets, several times.
 	maxHeartbeat = 16 << 20
 	maxJoin      = 64 << 10
@@ -22,6 +23,7 @@ const (
 	userHeader = "Holdfast-Site-User"
 	rootHeader = "Holdfast-Site-Root"
 
+	followerText = "that node does not lead its cluster"
 	strangerText = "it has not joined this cluster, or knows it by an older key: run holdfast site join"
 )
 
@@ -65,6 +67,8 @@ func (n *Net) routes() http.Handler {
 			http.Error(w, strangerText, http.StatusForbidden)
 		case r.URL.Path == heartbeatPath:
 			n.serveHeartbeat(w, r, voter)
+		case r.URL.Path == renewPath:
+			n.serveRenew(w, r, voter)
 		default:
 			n.API.ServeHTTP(w, r)
 		}
@@ -84,8 +88,22 @@ func (n *Net) serveJoin(w http.ResponseWriter, r *http.Request) {
 func (n *Net) serveHeartbeat(w http.ResponseWriter, r *http.Request, voter string) {
 	h := &sitespb.Heartbeat{}
 	if read(w, r, h, maxHeartbeat) && !n.Handler.Heard(r.Context(), voter, h) {
-		http.Error(w, "that node does not lead its cluster", http.StatusServiceUnavailable)
+		http.Error(w, followerText, http.StatusServiceUnavailable)
 	}
+}
+
+func (n *Net) serveRenew(w http.ResponseWriter, r *http.Request, voter string) {
+	renewals := &sitespb.Renewals{}
+	if !read(w, r, renewals, maxHeartbeat) {
+		return
+	}
+	acknowledged, leads := n.Handler.Acknowledge(r.Context(), voter, renewals)
+	body, err := proto.Marshal(acknowledged)
+	if err != nil || !leads {
+		http.Error(w, followerText, http.StatusServiceUnavailable)
+		return
+	}
+	_, _ = w.Write(body) // the node renews again soon
 }
 
 // read the body of a request, or answer why not.

@@ -1,5 +1,5 @@
 // Package sitenet connects a node with the nodes of other clusters (docs/formats/sites.md). It carries heartbeats,
-// joins, and calls of the API. Both ends of a connection prove their cluster's key.
+// renewals, joins, and calls of the API. Both ends of a connection prove their cluster's key.
 package sitenet
 
 import (
@@ -33,6 +33,8 @@ var quiet = log.New(io.Discard, "", 0)
 type Handler interface {
 	// Heard takes a site's heartbeat, and says whether this node leads.
 	Heard(ctx context.Context, voter string, h *sitespb.Heartbeat) (leads bool)
+	// Acknowledge takes the renewals of one of a site's nodes, and returns those that this site backs.
+	Acknowledge(ctx context.Context, voter string, r *sitespb.Renewals) (backed *sitespb.Renewals, leads bool)
 	// Unreached tells why a heartbeat was not delivered.
 	Unreached(voter, why string)
 	// Admit a cluster that has proved this key, or say why not.

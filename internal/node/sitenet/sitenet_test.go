@@ -33,6 +33,10 @@ func (n *node) Heard(_ context.Context, voter string, _ *sitespb.Heartbeat) bool
 	return n.leads
 }
 
+func (n *node) Acknowledge(_ context.Context, _ string, r *sitespb.Renewals) (*sitespb.Renewals, bool) {
+	return &sitespb.Renewals{Renewals: r.GetRenewals()[:1]}, n.leads
+}
+
 func (n *node) Unreached(_, why string) { n.told <- why }
 
 func (n *node) Admit(_ context.Context, _ []byte, j *sitespb.Join) error {
@@ -71,6 +75,11 @@ func TestHeartbeatFindsTheLeader(t *testing.T) {
 	east.Send("west", &sitespb.Heartbeat{})
 	if got := <-leader.told; got != "heard east" {
 		t.Error(got)
+	}
+	renewals := &sitespb.Renewals{Renewals: []*statepb.TicketRenewal{{Group: "db"}, {Group: "web"}}}
+	answer, err := east.Renew(t.Context(), "west", renewals)
+	if got := answer.GetRenewals(); err != nil || len(got) != 1 || got[0].GetGroup() != "db" {
+		t.Errorf("the leader has acknowledged %v: %v", got, err)
 	}
 }
 

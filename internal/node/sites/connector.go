@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -8,9 +9,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/ticket"
+	"github.com/holdfast-ha/holdfast/internal/cluster/ticketwire"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
 )
@@ -29,19 +32,24 @@ const (
 // A Connector speaks for its cluster. Make a new one for each leader.
 type Connector struct {
 	version string
-	// now, s and globals are those of the step. globals is nil after a change of the state.
+	// now, s, out and globals are those of the step. globals is nil after a change of the state.
 	now     time.Duration
 	s       *statepb.State
+	out     Output
 	globals map[string]planner.Global
 
 	// revision of State.sites that the tickets continue.
 	revision uint64
 	tickets  map[string]*keeper
 	peers    map[string]*peer
+	arbiters map[string]*arbiterContact
 	// pending is the command on its way; nil: none. Only one is, and each names the revision before it.
 	pending   *statepb.SitesProgress
 	pendingAt time.Duration
 	lastID    uint64
+	// hasCommitted: one of its commands was applied, so the state refuses all older ones. Until then one of those may
+	// have a promise that forbids an acknowledgement (T4). mustCommit: a renewal has come meanwhile.
+	hasCommitted, mustCommit bool
 }
 
 // peer is what the connector has of another site beyond the state.
@@ -61,10 +69,13 @@ type Input struct {
 	// Changed: the state has changed since the last step.
 	Changed bool
 	Tick    bool
-	// From is the voter that has sent Heartbeat, or that could not be reached because of Fault.
+	// From is the voter that has sent Heartbeat, Renewals or Answers, or that could not be reached because of Fault.
 	From      string
 	Heartbeat *sitespb.Heartbeat
+	Renewals  []*statepb.TicketRenewal
+	Answers   *arbiterpb.TicketAnswers
 	Fault     string
+	Replica   *ReplicaAnswer
 }
 
 // Output of a step.
@@ -72,17 +83,24 @@ type Output struct {
 	// Command is to be proposed. The connector sees from the state what has come of it.
 	Command *statepb.Command
 	// Heartbeats to send, by site.
-	Heartbeats map[string]*sitespb.Heartbeat
+	Heartbeats   map[string]*sitespb.Heartbeat
+	ToArbiters   ToArbiters
+	ReplicaCalls []ReplicaCall
+	// Acknowledged answers Input.Renewals. It may leave only after a quorum has confirmed this leader anew (T4).
+	Acknowledged []*statepb.TicketRenewal
 }
 
 // NewConnector takes the version of the program, and a random number that tells its commands from those of others.
 func NewConnector(version string, random uint64) *Connector {
-	return &Connector{version: version, lastID: random >> 1, tickets: map[string]*keeper{}, peers: map[string]*peer{}}
+	return &Connector{
+		version: version, lastID: random >> 1, tickets: map[string]*keeper{}, peers: map[string]*peer{},
+		arbiters: map[string]*arbiterContact{},
+	}
 }
 
 // Step takes one input. s is the applied state, which it only reads.
 func (c *Connector) Step(now time.Duration, s *statepb.State, in Input) Output {
-	c.now, c.s = now, s
+	c.now, c.s, c.out = now, s, Output{ToArbiters: ToArbiters{}}
 	if in.Changed || c.globals == nil {
 		c.globals = globalsOf(s)
 	}
@@ -91,7 +109,8 @@ func (c *Connector) Step(now time.Duration, s *statepb.State, in Input) Output {
 	c.hear(in)
 	progress := &statepb.SitesProgress{}
 	c.keepTickets(in.Tick, progress)
-	return Output{Command: c.commit(progress), Heartbeats: c.heartbeats(in.Tick)}
+	c.out.Command, c.out.Heartbeats = c.commit(progress), c.heartbeats(in.Tick)
+	return c.out
 }
 
 func globalsOf(s *statepb.State) map[string]planner.Global {
@@ -127,10 +146,14 @@ func (c *Connector) followState() {
 	switch {
 	case c.pending != nil && sites.GetWrittenBy() == c.pending.GetId():
 		for _, group := range state.SortedKeys(c.pending.GetTickets()) {
-			c.tickets[group].site.Saved(recordOf(c.pending.GetTickets()[group].GetRecord()))
+			c.tickets[group].site.Saved(ticketwire.RecordOf(c.pending.GetTickets()[group].GetRecord()))
 		}
-	case sites.GetRevision() != c.revision, c.pending != nil && c.now >= c.pendingAt+commitLimit:
+		c.hasCommitted, c.mustCommit = true, false
+	case sites.GetRevision() != c.revision:
 		clear(c.tickets)
+	case c.pending != nil && c.now >= c.pendingAt+commitLimit:
+		clear(c.tickets)
+		c.hasCommitted = false
 	default:
 		return
 	}
@@ -139,14 +162,46 @@ func (c *Connector) followState() {
 
 func (c *Connector) hear(in Input) {
 	name, _ := state.SplitVoter(in.From)
-	p, h := c.peers[name], in.Heartbeat
-	switch {
+	switch p := c.peers[name]; {
+	case in.Replica != nil:
+		if k := c.tickets[in.Replica.Group]; k != nil {
+			k.hearReplica(in.Replica)
+		}
+	case InstanceOf(in.From) != in.From:
+		c.hearArbiter(in)
 	case p == nil || p.voter != in.From:
-		return
-	case h == nil:
+	case in.Heartbeat != nil:
+		c.hearSite(p, in.Heartbeat)
+	case in.Renewals != nil:
+		c.hearRenewals(in.Renewals)
+	default:
 		p.fault = in.Fault
+	}
+}
+
+func (c *Connector) hearArbiter(in Input) {
+	a := c.arbiter(in.From)
+	if in.Answers == nil {
+		a.fault = cmp.Or(a.fault, in.Fault)
 		return
-	case h.GetOldest() > Protocol || h.GetNewest() < Protocol:
+	}
+	a.heardUntil, a.fault = c.now+Silence, ""
+	c.hearVotes(in.From, in.Answers.GetVotes())
+}
+
+func (c *Connector) hearRenewals(renewals []*statepb.TicketRenewal) {
+	if c.mustCommit = !c.hasCommitted; c.mustCommit {
+		return
+	}
+	for _, renewal := range renewals {
+		if k := c.tickets[renewal.GetGroup()]; k != nil {
+			k.site.Renew("", ticketwire.RenewalOf(renewal))
+		}
+	}
+}
+
+func (c *Connector) hearSite(p *peer, h *sitespb.Heartbeat) {
+	if h.GetOldest() > Protocol || h.GetNewest() < Protocol {
 		p.fault = fmt.Sprintf("it speaks protocols %d to %d, and this site %d: upgrade the older one",
 			h.GetOldest(), h.GetNewest(), Protocol)
 		return
@@ -157,12 +212,16 @@ func (c *Connector) hear(in Input) {
 	}
 	for _, poll := range h.GetPolls() {
 		if k := c.keeperOf(poll.GetGroup(), poll.GetValue().GetSetup().GetVoters()); k != nil {
-			k.site.Poll(ticket.Key(in.From), pollOf(poll))
+			k.site.Poll(ticket.Key(p.voter), ticketwire.PollOf(poll))
 		}
 	}
-	for _, vote := range h.GetVotes() {
+	c.hearVotes(p.voter, h.GetVotes())
+}
+
+func (c *Connector) hearVotes(from string, votes []*statepb.TicketVote) {
+	for _, vote := range votes {
 		if k := c.tickets[vote.GetGroup()]; k != nil {
-			k.site.Vote(ticket.Key(in.From), voteOf(vote))
+			k.site.Vote(ticket.Key(from), ticketwire.VoteOf(vote))
 		}
 	}
 }
@@ -184,7 +243,7 @@ func (c *Connector) commit(progress *statepb.SitesProgress) *statepb.Command {
 			progress.Tickets[group] = proto.CloneOf(k.draft)
 		}
 	}
-	if proto.Size(progress) == 0 {
+	if proto.Size(progress) == 0 && !c.mustCommit {
 		return nil
 	}
 	c.lastID++
@@ -232,7 +291,10 @@ func (c *Connector) heartbeats(tick bool) map[string]*sitespb.Heartbeat {
 
 // news come from the committed state alone.
 func (c *Connector) news() *statepb.SiteNews {
-	news := &statepb.SiteNews{Version: c.version, Addresses: Addresses(c.s), Groups: map[string]*statepb.GroupNews{}}
+	news := &statepb.SiteNews{
+		Version: c.version, Addresses: Addresses(c.s), Groups: map[string]*statepb.GroupNews{},
+		Cluster: c.s.GetCluster().GetUuid(), Arbiters: ownArbiters(c.s),
+	}
 	for group, g := range c.globals {
 		n := groupNews(c.s, group, g)
 		t := c.s.GetSites().GetTickets()[group]

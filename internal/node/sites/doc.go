@@ -8,6 +8,7 @@
 //	G2  a site tells of a vote that it has not committed
 //	G3  a site releases a ticket while one of its nodes may run the group
 //	G4  a move neither ends nor says what it waits for
+//	G5  a site takes a group over by itself, and lacks a flush that was answered
 //
-// Tickets here are always pinned: no site takes one from a holder that is silent. So nodes need no deadlines.
+// A [Renewer] runs on each node. It renews the tickets that another site could take, and gives guard their deadlines.
 package sites

@@ -32,7 +32,8 @@ func Addresses(s *statepb.State) []string {
 }
 
 func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupNews {
-	return &statepb.GroupNews{
+	t := s.GetSites().GetTickets()[group]
+	news := &statepb.GroupNews{
 		ClusterList: slices.Clone(s.GetGroups()[group].GetClusterList()),
 		EverHeld:    state.TicketValue(s, group).GetTerm() > 0,
 		Active:      g.Active,
@@ -41,6 +42,10 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		Stays:       g.CannotStop,
 		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group])),
 	}
+	if state.IsAutomatic(s.GetGroups()[group]) {
+		news.Automatic, news.Hindrance, news.Replicas = true, t.GetHindrance(), replicaIdentities(t, s.Groups[group])
+	}
+	return news
 }
 
 // whyNoData says why the role of one of the group's replicas could not come to this site; empty: nothing is known.
@@ -184,10 +189,7 @@ func Groups(s *statepb.State) (all []*v1.GlobalGroup) {
 
 func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.GroupAtSite {
 	peer, isHere := s.GetSites().GetPeers()[site], site == s.GetCluster().GetName()
-	news := peer.GetNews().GetGroups()[group]
-	if isHere {
-		news = groupNews(s, group, here)
-	}
+	news := newsAt(s, group, site, here)
 	at := &v1.GroupAtSite{
 		Site: site, Current: isHere || peer.GetConnected() && news != nil, Active: news.GetActive(),
 		Nodes: news.GetNodes(),
@@ -201,6 +203,7 @@ func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.
 	default:
 		at.Unready = cmp.Or(whyUnreachable(s, group, site), whyHolderKeeps(s, group, here), news.GetUnready())
 	}
+	at.TakesOver, at.NoTakeover = judgeTakeover(s, group, site, here)
 	return at
 }
 

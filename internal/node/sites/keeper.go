@@ -11,7 +11,13 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/ticket"
+	"github.com/holdfast-ha/holdfast/internal/cluster/ticketwire"
 	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
+)
+
+const (
+	leased   = statepb.TicketValue_STATE_LEASED
+	released = statepb.TicketValue_STATE_RELEASED
 )
 
 // A keeper drives one ticket. It is the machine of the ticket's core.
@@ -23,6 +29,9 @@ type keeper struct {
 	draft *statepb.Ticket
 	// failOverAfter is the earliest time for the next move that no person has asked for.
 	failOverAfter time.Duration
+	// calls are those to the replicas. listIsDue: a pledge has changed, and the list needs a new serial.
+	calls     map[string]call
+	listIsDue bool
 }
 
 func (c *Connector) keepTickets(tick bool, progress *statepb.SitesProgress) {
@@ -42,8 +51,10 @@ func (c *Connector) keepTickets(tick bool, progress *statepb.SitesProgress) {
 		if c.pending == nil { // else the state lacks what the last step has begun
 			k.send(progress)
 			k.receive(progress)
+			k.startInherited(progress)
 		}
 		k.tend()
+		k.callReplicas(tick)
 		if tick {
 			k.site.Tick()
 		}
@@ -69,7 +80,7 @@ func (c *Connector) keeperOf(group string, voters []string) *keeper {
 		return k
 	}
 	sites := c.s.GetSites()
-	k := &keeper{c: c, group: group, draft: proto.CloneOf(sites.GetTickets()[group])}
+	k := &keeper{c: c, group: group, draft: proto.CloneOf(sites.GetTickets()[group]), calls: map[string]call{}}
 	if k.draft == nil {
 		// Tickets outlive their groups, since a site must not forget its votes.
 		if max(len(sites.GetTickets()), len(c.tickets)) >= 2*state.MostTickets {
@@ -80,14 +91,14 @@ func (c *Connector) keeperOf(group string, voters []string) *keeper {
 	if k.draft.Record == nil {
 		// All sites begin with the same value, so the first holder is chosen like any other.
 		unheld := &statepb.TicketValue{State: released, Setup: &statepb.TicketSetup{Voters: voters}}
-		k.draft.Record = recordMessage(ticket.Record{Accepted: valueOf(unheld)})
+		k.draft.Record = ticketwire.RecordMessage(ticket.Record{Accepted: ticketwire.ValueOf(unheld)})
 	}
 	c.tickets[group] = k
 	if k.draft.Force {
 		k.force()
 		return k
 	}
-	k.site = ticket.NewSite(ticket.Key(sites.GetVoter()), recordOf(k.draft.Record), k.wish(), k)
+	k.site = ticket.NewSite(ticket.Key(sites.GetVoter()), ticketwire.RecordOf(k.draft.Record), k.wish(), k)
 	return k
 }
 
@@ -96,10 +107,10 @@ func (k *keeper) force() {
 	sites := k.c.s.GetSites()
 	setup := k.draft.Record.Accepted.Setup
 	if voters := k.c.votersFor(k.c.s.GetGroups()[k.group]); voters != nil && !slices.Equal(voters, setup.Voters) {
-		setup.Number, setup.Voters = setup.Number+1, voters
+		setup.Number, setup.Voters, setup.Arbiters = setup.Number+1, voters, nil
 	}
 	k.draft.Force, k.draft.Doubts = false, sites.GetDoubts()
-	k.site = ticket.NewSite(ticket.Key(sites.GetVoter()), recordOf(k.draft.Record), k.wish(), k)
+	k.site = ticket.NewSite(ticket.Key(sites.GetVoter()), ticketwire.RecordOf(k.draft.Record), k.wish(), k)
 	if k.draft.Newer != nil || !k.site.Insist() {
 		_ = k.site.Force() // it fails only if the group has lost its list since
 	}
@@ -108,31 +119,69 @@ func (k *keeper) force() {
 // tend tells the ticket's core what the cluster has done and wants.
 func (k *keeper) tend() {
 	s := k.c.s
-	if newest := k.site.Newest(); newest.NewerThan(valueOf(state.ValueOf(k.draft)).Version) {
-		k.draft.Newer = valueMessage(newest)
+	if newest := k.site.Newest(); newest.NewerThan(ticketwire.ValueOf(state.ValueOf(k.draft)).Version) {
+		k.draft.Newer = ticketwire.ValueMessage(newest)
 	}
+	k.keepList()
 	k.site.SetWish(k.wish())
 	if doubts := s.GetSites().GetDoubts(); k.draft.Doubts != doubts {
 		k.draft.Doubts = doubts
-		k.site.Doubt()
+		// Each renewal of a leased ticket asks a majority anyway.
+		if k.draft.Record.GetGrant().GetBasis() != statepb.TicketGrant_BASIS_DEADLINE {
+			k.site.Doubt()
+		}
 	}
-	committed := s.GetSites().GetTickets()[k.group].GetRecord()
-	grant := committed.GetGrant()
-	here, isGlobal := k.c.globals[k.group]
-	stopped := isGlobal && here.NotClear == "" || s.GetGroups()[k.group] == nil
-	if grant.GetBasis() != statepb.TicketGrant_BASIS_NONE || stopped { // G3
+	if grant := s.GetSites().GetTickets()[k.group].GetRecord().GetGrant(); k.isSettled(grant) {
 		k.site.Settle(grant.GetSerial())
 	}
-	g := s.GetGroups()[k.group]
-	voters := k.c.votersFor(g)
-	allJoined := state.IsGlobal(g) && len(voters) == len(g.GetClusterList())
-	if allJoined && !slices.Equal(voters, k.draft.Record.GetAccepted().GetSetup().GetVoters()) {
-		setup := setupOf(&statepb.TicketSetup{Voters: voters})
-		_ = k.site.ChangeSetup(setup.Voters, setup.Lease, setup.Wait) // only the holder can
+	k.keepSetup()
+	arbiters := state.ValueOf(k.draft).GetSetup().GetArbiters()
+	k.draft.HearsArbiters = len(arbiters) > 0 && k.c.silentArbiter(arbiters) == ""
+	k.draft.Hindrance = k.hindrance()
+}
+
+// isSettled says whether no node can still act on an earlier grant.
+func (k *keeper) isSettled(grant *statepb.TicketGrant) bool {
+	s := k.c.s
+	if grant.GetBasis() == statepb.TicketGrant_BASIS_NONE { // G3
+		here, isGlobal := k.c.globals[k.group]
+		return isGlobal && here.NotClear == "" || s.GetGroups()[k.group] == nil
+	}
+	for node := range s.GetNodes() {
+		status := s.GetNodeStatus()[node]
+		confirms := state.TicketsOn(s, node).GetConfirmed()[k.group] == grant.GetSerial() && !status.GetDetach()
+		mayRun := status.GetFence() != nil && s.GetGroupStatus()[k.group].GetNodes()[node] != nil
+		if mayRun || state.MemberOf(s, node) != nil && !confirms {
+			return false
+		}
+	}
+	return true
+}
+
+// keepSetup asks for the voters that the configuration gives. Only the holder can.
+func (k *keeper) keepSetup() {
+	g := k.c.s.GetGroups()[k.group]
+	wanted := &statepb.TicketSetup{Voters: k.c.votersFor(g)}
+	if k.heldTerm() == 0 || !state.IsGlobal(g) || len(wanted.Voters) != len(g.GetClusterList()) {
+		return
+	}
+	if state.IsAutomatic(g) {
+		wanted.Arbiters = arbitersFor(k.c.s, wanted.Voters)
+	}
+	now := k.draft.Record.GetAccepted().GetSetup()
+	if !slices.Equal(wanted.Voters, now.GetVoters()) || !slices.Equal(wanted.Arbiters, now.GetArbiters()) {
+		setup := ticketwire.SetupOf(wanted)
+		_ = k.site.ChangeSetup(setup.Voters, setup.Lease, setup.Wait) // the configuration's check has the same rules
 	}
 }
 
-func (k *keeper) wish() ticket.Wish { return ticket.Wish{Hold: k.wantsTicket(), Pin: true} }
+// wish pins each new term. Its nodes then start at once, and its list is made anew before anybody relies on it.
+func (k *keeper) wish() ticket.Wish {
+	if k.standsBy() {
+		return ticket.Wish{Hold: true, Pin: true, OnlyLeased: true}
+	}
+	return ticket.Wish{Hold: k.wantsTicket(), Pin: !k.mayLease(), OnlyReleased: true}
+}
 
 func (k *keeper) wantsTicket() bool {
 	s, value := k.c.s, state.ValueOf(k.draft)
@@ -160,28 +209,32 @@ func (k *keeper) Now() time.Duration { return k.c.now }
 
 // Save implements ticket.SiteMachine.
 func (k *keeper) Save(r ticket.Record) {
-	k.draft.Record = recordMessage(r)
-	if !valueOf(k.draft.Newer).NewerThan(r.Accepted.Version) {
+	k.draft.Record = ticketwire.RecordMessage(r)
+	if !ticketwire.ValueOf(k.draft.Newer).NewerThan(r.Accepted.Version) {
 		k.draft.Newer = nil
 	}
 }
 
-// Acknowledge implements ticket.SiteMachine. No node renews a pinned ticket.
-func (k *keeper) Acknowledge(string, ticket.Renewal) {}
+// Acknowledge implements ticket.SiteMachine.
+func (k *keeper) Acknowledge(_ string, q ticket.Renewal) {
+	k.c.out.Acknowledged = append(k.c.out.Acknowledged, ticketwire.RenewalMessage(k.group, q))
+}
 
 // Poll implements ticket.SiteMachine.
 func (k *keeper) Poll(to ticket.Key, p ticket.Poll) {
+	poll := ticketwire.PollMessage(k.group, p)
+	if question := k.c.out.ToArbiters.to(k.c.s, to); question != nil {
+		question.Polls = append(question.Polls, poll)
+		return
+	}
 	out := k.outbox(to)
-	out.Polls = append(out.Polls,
-		&sitespb.Poll{Group: k.group, Value: valueMessage(p.Value), Prepare: ballotMessage(p.Prepare)})
+	out.Polls = append(out.Polls, poll)
 }
 
 // Vote implements ticket.SiteMachine.
 func (k *keeper) Vote(to ticket.Key, v ticket.Vote) {
 	out := k.outbox(to)
-	out.Votes = append(out.Votes, &sitespb.Vote{
-		Group: k.group, Promised: ballotMessage(v.Promised), Accepted: valueMessage(v.Accepted), Willing: v.Willing,
-	})
+	out.Votes = append(out.Votes, ticketwire.VoteMessage(k.group, v))
 }
 
 // outbox goes by the voter's name. So a site with a new key learns of the ticket, although its votes do not count.

@@ -55,12 +55,12 @@ func (k *keeper) send(progress *statepb.SitesProgress) {
 	}
 }
 
-// failOver begins a move by itself, under the policy connected. A site where the group has faulted is not ready until
-// somebody clears that, so the group can't go back and forth.
+// failOver begins a move by itself, under the policies connected and auto. A site where the group has faulted is not
+// ready until somebody clears that, so the group can't go back and forth.
 func (k *keeper) failOver(progress *statepb.SitesProgress) {
 	s, here := k.c.s, k.c.globals[k.group]
 	g := s.GetGroups()[k.group]
-	allowed := g.GetClusterFailOverPolicy() == "connected" && state.PermitOf(s, g).Lacks == ""
+	allowed := state.FailsOverToSites(g) && state.PermitOf(s, g).Lacks == ""
 	if !allowed || !here.Failed || k.c.now < k.failOverAfter {
 		return
 	}
@@ -141,7 +141,8 @@ func (k *keeper) receive(progress *statepb.SitesProgress) {
 		isFree := value.GetTerm() == term && value.GetState() == released
 		if isFree || value.GetTerm() > term && state.HoldsTicket(s, k.group) {
 			k.draft.AcceptedTerm = term
-			start := &v1.Operation{Kind: online, Group: k.group, Site: source}
+			cause := "site " + source + " has handed " + k.group + " over"
+			start := &v1.Operation{Kind: online, Group: k.group, Site: source, Cause: cause}
 			// The group has stopped at the source. If its node has failed since, another one is better than none.
 			if slices.Contains(k.c.globals[k.group].ReadyNodes, news.GetOfferedNode()) {
 				start.Node = news.GetOfferedNode()

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
@@ -39,12 +40,15 @@ type world struct {
 	flights []flight
 	// twiceAllowed: a person has forced the ticket while another site was up.
 	twiceAllowed bool
+	// arbiter is nil if the sites have none.
+	arbiter *arbiter
+	// flushed is the number of the last flush that a Primary has answered.
+	flushed int
 }
 
 type flight struct {
-	at time.Duration
-	to *site
-	in sites.Input
+	at     time.Duration
+	arrive func()
 }
 
 type site struct {
@@ -62,13 +66,16 @@ type site struct {
 	stuck bool
 	// broken: the service does not start.
 	broken bool
+	guards map[string]*guard
+	// replica is nil if the group has none.
+	replica *replica
 }
 
 func newWorld(t *testing.T, seed uint64, count int) *world {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 0)), t: t, cut: map[[2]string]bool{}}
 	for _, name := range siteNames[:count] {
 		s, err := state.Initial(&v1.Configuration{
-			Cluster: &v1.Cluster{Name: name}, Nodes: []*v1.Node{{Name: nodes[0]}, {Name: nodes[1]}},
+			Cluster: &v1.Cluster{Name: name, Uuid: name}, Nodes: []*v1.Node{{Name: nodes[0]}, {Name: nodes[1]}},
 			Types: []*v1.ResourceType{{Name: "Service", Operations: v1.Operations_OPERATIONS_ON_OFF}},
 			Groups: []*v1.Group{{
 				Name: group, SystemList: nodes, AutoStartList: nodes, ClusterList: siteNames[:count],
@@ -82,6 +89,7 @@ func newWorld(t *testing.T, seed uint64, count int) *world {
 		x := &site{world: w, name: name, s: s, runs: map[string]bool{}, faulted: map[string]bool{}}
 		x.makeKey()
 		x.elect()
+		x.startGuards()
 		w.sites = append(w.sites, x)
 	}
 	for i, a := range w.sites {
@@ -117,14 +125,23 @@ func (x *site) elect() { x.connector = sites.NewConnector("test", x.Uint64()) }
 func (x *site) apply(c *statepb.Command) *state.Refused {
 	refused := state.Apply(x.s, proto.CloneOf(c)).Refused
 	x.feed(sites.Input{Changed: true})
+	for _, node := range nodes {
+		x.renew(node, sites.RenewerInput{})
+	}
 	return refused
 }
 
-func (x *site) feed(in sites.Input) {
+func (x *site) feed(in sites.Input) (out sites.Output) {
 	if x.off || x.connector == nil {
-		return
+		return out
 	}
-	out := x.connector.Step(x.now, x.s, in)
+	out = x.connector.Step(x.now, x.s, in)
+	x.askArbiter(out.ToArbiters, func(voter string, a *arbiterpb.TicketAnswers) {
+		x.feed(sites.Input{From: voter, Answers: a})
+	})
+	for _, call := range out.ReplicaCalls {
+		x.callReplica(call)
+	}
 	if out.Command != nil && !x.mishap(40) {
 		x.log = append(x.log, proto.CloneOf(out.Command))
 	}
@@ -139,24 +156,31 @@ func (x *site) feed(in sites.Input) {
 				x.t.Fatalf("G2: %s tells of a promise that it has not committed", x.name)
 			}
 		}
-		x.send(to, sites.Input{From: x.s.GetSites().GetVoter(), Heartbeat: proto.CloneOf(h)})
+		in := sites.Input{From: x.s.GetSites().GetVoter(), Heartbeat: proto.CloneOf(h)}
+		x.send(x.name, to.name, func() { to.feed(in) })
 	}
+	return out
 }
 
 func (w *world) mishap(oneIn int) bool { return w.stormy && w.IntN(oneIn) == 0 }
 
-func (x *site) send(to *site, in sites.Input) {
-	if x.cut[[2]string{x.name, to.name}] || x.mishap(15) {
+// send a message between two places: sites, or the arbiter.
+func (w *world) send(from, to string, arrive func()) {
+	if w.cut[[2]string{from, to}] || w.mishap(15) {
 		return
 	}
+	w.later(arrive)
+	if w.mishap(20) {
+		w.send(from, to, arrive)
+	}
+}
+
+func (w *world) later(f func()) {
 	delay := time.Duration(0)
-	if x.mishap(10) {
-		delay = time.Duration(x.Int64N(int64(2 * sites.Silence)))
+	if w.mishap(10) {
+		delay = time.Duration(w.Int64N(int64(2 * sites.Silence)))
 	}
-	x.flights = append(x.flights, flight{x.now + delay, to, in})
-	if x.mishap(20) {
-		x.send(to, in)
-	}
+	w.flights = append(w.flights, flight{w.now + delay, f})
 }
 
 func (w *world) run(d time.Duration) {
@@ -168,7 +192,7 @@ func (w *world) run(d time.Duration) {
 			if f.at > w.now {
 				w.flights = append(w.flights, f)
 			} else {
-				f.to.feed(f.in)
+				f.arrive()
 			}
 		}
 		for _, x := range w.sites {
@@ -188,8 +212,10 @@ func (x *site) work() {
 		x.feed(sites.Input{Tick: true})
 	}
 	for _, node := range nodes {
+		x.watchDeadline(node)
 		x.obey(node)
 	}
+	x.replicate()
 	if x.planned != x.s.GetPlanRevision() {
 		x.planned = x.s.GetPlanRevision()
 		if plan, _ := planner.Plan(x.s, planner.Env{Seeded: true}); plan != nil {
@@ -215,9 +241,14 @@ func (x *site) obey(node string) {
 	switch want := on.GetWant(); {
 	case want == v1.Want_WANT_OFFLINE && x.stuck && x.runs[node]:
 		return
-	case want != v1.Want_WANT_NOTHING:
-		x.runs[node] = want == v1.Want_WANT_ONLINE && !x.broken
-		x.faulted[node] = x.faulted[node] || want == v1.Want_WANT_ONLINE && x.broken
+	case want == v1.Want_WANT_ONLINE && x.isBarred(node):
+		return
+	case want == v1.Want_WANT_ONLINE && x.guards[node].expired: // the order is void
+	case want == v1.Want_WANT_ONLINE:
+		x.runs[node] = !x.broken && x.bringRole()
+		x.faulted[node] = x.faulted[node] || x.broken
+	case want == v1.Want_WANT_OFFLINE:
+		x.runs[node] = false
 	}
 	x.report(node)
 }
@@ -232,6 +263,9 @@ func (x *site) report(node string) {
 	report := &statepb.GroupReport{
 		Group: group, Intent: x.s.GetGroupStatus()[group].GetNodes()[node].GetIntent(),
 		Resources: map[string]*v1.ResourceStatus{"server": status},
+	}
+	if x.replica != nil {
+		report.Resources["role"] = proto.CloneOf(status)
 	}
 	request := x.s.GetNodeStatus()[node].GetLastReport() + 1
 	x.apply(&statepb.Command{Request: request, Change: &statepb.Command_Report{Report: &statepb.Report{
@@ -275,6 +309,7 @@ func (x *site) powerOn() {
 	}
 	x.off = false
 	x.elect()
+	x.startGuards()
 }
 
 // operate returns the operation as the state has it.

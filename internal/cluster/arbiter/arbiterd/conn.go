@@ -246,6 +246,8 @@ func (k *conn) next() error {
 	switch b := m.GetBody().(type) {
 	case *arbiterpb.ToArbiter_Request:
 		k.request(m.GetId(), b.Request)
+	case *arbiterpb.ToArbiter_AskTickets:
+		k.askTickets(m.GetId(), b.AskTickets)
 	case *arbiterpb.ToArbiter_Register:
 		k.answerAdmin(m.GetId(), k.s.table.register(k.shown, k.holder, b.Register), &arbiterpb.FromArbiter{Body: &arbiterpb.FromArbiter_Registered{Registered: &arbiterpb.Registered{}}})
 	case *arbiterpb.ToArbiter_SetAuthorities:

@@ -15,6 +15,7 @@ const (
 	kindRegistration = 2
 	kindKept         = 3
 	kindToken        = 4
+	kindTicket       = 5
 )
 
 const (

@@ -45,6 +45,7 @@ type Server struct {
 	store     *store
 	committer *committer
 	table     *table
+	tickets   *tickets
 	metrics   *metrics
 	tls       *tls.Config
 	started   time.Time
@@ -120,6 +121,9 @@ func Open(o Options) (_ *Server, err error) {
 	}
 	s.committer = newCommitter(s.store, s.metrics.committed)
 	if s.table, err = newTable(s.store, s.committer, s.log, s.metrics, bootTime); err != nil {
+		return nil, s.store.explain(err)
+	}
+	if s.tickets, err = newTickets(s.store, s.committer, bootTime); err != nil {
 		return nil, s.store.explain(err)
 	}
 	if err = s.listen(); err != nil {

@@ -255,6 +255,9 @@ func (t *tables) check() error {
 	if kept != clusters {
 		return damaged("%d clusters are registered, promises to %d are kept", clusters, kept)
 	}
+	if err := t.eachTicket(func(ticketID, *arbiterpb.KeptTicket) {}); err != nil {
+		return err
+	}
 	return t.eachToken(func([]byte, *arbiterpb.Token) error { return nil })
 }
 

@@ -11,6 +11,7 @@
 package arbiterpb
 
 import (
+	statepb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	witnesspb "github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -106,7 +107,7 @@ func (x Refusal_Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Refusal_Code.Descriptor instead.
 func (Refusal_Code) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{4, 0}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{6, 0}
 }
 
 // ToArbiter is a frame of a node. The first one is Hello; others may follow it at once.
@@ -120,6 +121,7 @@ type ToArbiter struct {
 	//	*ToArbiter_Request
 	//	*ToArbiter_Register
 	//	*ToArbiter_SetAuthorities
+	//	*ToArbiter_AskTickets
 	Body          isToArbiter_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -205,6 +207,15 @@ func (x *ToArbiter) GetSetAuthorities() *SetAuthorities {
 	return nil
 }
 
+func (x *ToArbiter) GetAskTickets() *AskTickets {
+	if x != nil {
+		if x, ok := x.Body.(*ToArbiter_AskTickets); ok {
+			return x.AskTickets
+		}
+	}
+	return nil
+}
+
 type isToArbiter_Body interface {
 	isToArbiter_Body()
 }
@@ -225,6 +236,10 @@ type ToArbiter_SetAuthorities struct {
 	SetAuthorities *SetAuthorities `protobuf:"bytes,13,opt,name=set_authorities,json=setAuthorities,proto3,oneof"`
 }
 
+type ToArbiter_AskTickets struct {
+	AskTickets *AskTickets `protobuf:"bytes,14,opt,name=ask_tickets,json=askTickets,proto3,oneof"`
+}
+
 func (*ToArbiter_Hello) isToArbiter_Body() {}
 
 func (*ToArbiter_Request) isToArbiter_Body() {}
@@ -232,6 +247,8 @@ func (*ToArbiter_Request) isToArbiter_Body() {}
 func (*ToArbiter_Register) isToArbiter_Body() {}
 
 func (*ToArbiter_SetAuthorities) isToArbiter_Body() {}
+
+func (*ToArbiter_AskTickets) isToArbiter_Body() {}
 
 // FromArbiter is a frame of an arbiter. The first one is Welcome.
 type FromArbiter struct {
@@ -244,6 +261,7 @@ type FromArbiter struct {
 	//	*FromArbiter_Registered
 	//	*FromArbiter_AuthoritiesSet
 	//	*FromArbiter_Refusal
+	//	*FromArbiter_TicketAnswers
 	Body          isFromArbiter_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -338,6 +356,15 @@ func (x *FromArbiter) GetRefusal() *Refusal {
 	return nil
 }
 
+func (x *FromArbiter) GetTicketAnswers() *TicketAnswers {
+	if x != nil {
+		if x, ok := x.Body.(*FromArbiter_TicketAnswers); ok {
+			return x.TicketAnswers
+		}
+	}
+	return nil
+}
+
 type isFromArbiter_Body interface {
 	isFromArbiter_Body()
 }
@@ -362,6 +389,10 @@ type FromArbiter_Refusal struct {
 	Refusal *Refusal `protobuf:"bytes,14,opt,name=refusal,proto3,oneof"`
 }
 
+type FromArbiter_TicketAnswers struct {
+	TicketAnswers *TicketAnswers `protobuf:"bytes,15,opt,name=ticket_answers,json=ticketAnswers,proto3,oneof"`
+}
+
 func (*FromArbiter_Welcome) isFromArbiter_Body() {}
 
 func (*FromArbiter_Reply) isFromArbiter_Body() {}
@@ -371,6 +402,140 @@ func (*FromArbiter_Registered) isFromArbiter_Body() {}
 func (*FromArbiter_AuthoritiesSet) isFromArbiter_Body() {}
 
 func (*FromArbiter_Refusal) isFromArbiter_Body() {}
+
+func (*FromArbiter_TicketAnswers) isFromArbiter_Body() {}
+
+// AskTickets is about tickets that have the same sites. From protocol 2 on.
+type AskTickets struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The UUIDs of those sites. The cluster of the node's certificate must be among them.
+	Clusters []string `protobuf:"bytes,1,rep,name=clusters,proto3" json:"clusters,omitempty"`
+	// A digest of their keys. With the clusters and a group's name, it names a ticket.
+	Keys string `protobuf:"bytes,2,opt,name=keys,proto3" json:"keys,omitempty"`
+	// The asking site as a voter.
+	Voter         string                   `protobuf:"bytes,3,opt,name=voter,proto3" json:"voter,omitempty"`
+	Polls         []*statepb.TicketPoll    `protobuf:"bytes,4,rep,name=polls,proto3" json:"polls,omitempty"`
+	Renewals      []*statepb.TicketRenewal `protobuf:"bytes,5,rep,name=renewals,proto3" json:"renewals,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AskTickets) Reset() {
+	*x = AskTickets{}
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AskTickets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AskTickets) ProtoMessage() {}
+
+func (x *AskTickets) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AskTickets.ProtoReflect.Descriptor instead.
+func (*AskTickets) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *AskTickets) GetClusters() []string {
+	if x != nil {
+		return x.Clusters
+	}
+	return nil
+}
+
+func (x *AskTickets) GetKeys() string {
+	if x != nil {
+		return x.Keys
+	}
+	return ""
+}
+
+func (x *AskTickets) GetVoter() string {
+	if x != nil {
+		return x.Voter
+	}
+	return ""
+}
+
+func (x *AskTickets) GetPolls() []*statepb.TicketPoll {
+	if x != nil {
+		return x.Polls
+	}
+	return nil
+}
+
+func (x *AskTickets) GetRenewals() []*statepb.TicketRenewal {
+	if x != nil {
+		return x.Renewals
+	}
+	return nil
+}
+
+type TicketAnswers struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Votes         []*statepb.TicketVote    `protobuf:"bytes,1,rep,name=votes,proto3" json:"votes,omitempty"`
+	Acknowledged  []*statepb.TicketRenewal `protobuf:"bytes,2,rep,name=acknowledged,proto3" json:"acknowledged,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketAnswers) Reset() {
+	*x = TicketAnswers{}
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketAnswers) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketAnswers) ProtoMessage() {}
+
+func (x *TicketAnswers) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketAnswers.ProtoReflect.Descriptor instead.
+func (*TicketAnswers) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *TicketAnswers) GetVotes() []*statepb.TicketVote {
+	if x != nil {
+		return x.Votes
+	}
+	return nil
+}
+
+func (x *TicketAnswers) GetAcknowledged() []*statepb.TicketRenewal {
+	if x != nil {
+		return x.Acknowledged
+	}
+	return nil
+}
 
 // Hello says which arbiter is expected here.
 type Hello struct {
@@ -385,7 +550,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[2]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -397,7 +562,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[2]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -410,7 +575,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{2}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Hello) GetProtocolMin() uint32 {
@@ -451,7 +616,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[3]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +628,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[3]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +641,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{3}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Welcome) GetProtocol() uint32 {
@@ -526,7 +691,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[4]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +703,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[4]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +716,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{4}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Refusal) GetCode() Refusal_Code {
@@ -585,7 +750,7 @@ type Register struct {
 
 func (x *Register) Reset() {
 	*x = Register{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[5]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +762,7 @@ func (x *Register) String() string {
 func (*Register) ProtoMessage() {}
 
 func (x *Register) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[5]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +775,7 @@ func (x *Register) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Register.ProtoReflect.Descriptor instead.
 func (*Register) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{5}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Register) GetSecret() []byte {
@@ -656,7 +821,7 @@ type Registered struct {
 
 func (x *Registered) Reset() {
 	*x = Registered{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[6]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -668,7 +833,7 @@ func (x *Registered) String() string {
 func (*Registered) ProtoMessage() {}
 
 func (x *Registered) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[6]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -681,7 +846,7 @@ func (x *Registered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registered.ProtoReflect.Descriptor instead.
 func (*Registered) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{8}
 }
 
 // SetAuthorities replaces the authorities of the cluster of this connection.
@@ -695,7 +860,7 @@ type SetAuthorities struct {
 
 func (x *SetAuthorities) Reset() {
 	*x = SetAuthorities{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[7]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -707,7 +872,7 @@ func (x *SetAuthorities) String() string {
 func (*SetAuthorities) ProtoMessage() {}
 
 func (x *SetAuthorities) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[7]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -720,7 +885,7 @@ func (x *SetAuthorities) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAuthorities.ProtoReflect.Descriptor instead.
 func (*SetAuthorities) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SetAuthorities) GetAuthorities() [][]byte {
@@ -738,7 +903,7 @@ type AuthoritiesSet struct {
 
 func (x *AuthoritiesSet) Reset() {
 	*x = AuthoritiesSet{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[8]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -750,7 +915,7 @@ func (x *AuthoritiesSet) String() string {
 func (*AuthoritiesSet) ProtoMessage() {}
 
 func (x *AuthoritiesSet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[8]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -763,7 +928,7 @@ func (x *AuthoritiesSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthoritiesSet.ProtoReflect.Descriptor instead.
 func (*AuthoritiesSet) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{10}
 }
 
 // Pass lets one node of one cluster look by datagram.
@@ -780,7 +945,7 @@ type Pass struct {
 
 func (x *Pass) Reset() {
 	*x = Pass{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[9]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -792,7 +957,7 @@ func (x *Pass) String() string {
 func (*Pass) ProtoMessage() {}
 
 func (x *Pass) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[9]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -805,7 +970,7 @@ func (x *Pass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pass.ProtoReflect.Descriptor instead.
 func (*Pass) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Pass) GetKey() []byte {
@@ -856,7 +1021,7 @@ type Self struct {
 
 func (x *Self) Reset() {
 	*x = Self{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[10]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -868,7 +1033,7 @@ func (x *Self) String() string {
 func (*Self) ProtoMessage() {}
 
 func (x *Self) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[10]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -881,7 +1046,7 @@ func (x *Self) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Self.ProtoReflect.Descriptor instead.
 func (*Self) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Self) GetInstance() string {
@@ -977,7 +1142,7 @@ type Registration struct {
 
 func (x *Registration) Reset() {
 	*x = Registration{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[11]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1154,7 @@ func (x *Registration) String() string {
 func (*Registration) ProtoMessage() {}
 
 func (x *Registration) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[11]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1167,7 @@ func (x *Registration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registration.ProtoReflect.Descriptor instead.
 func (*Registration) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Registration) GetName() string {
@@ -1056,7 +1221,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[12]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1068,7 +1233,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[12]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1081,7 +1246,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Token) GetMade() int64 {
@@ -1119,6 +1284,60 @@ func (x *Token) GetUsedBy() string {
 	return ""
 }
 
+// Bucket "tickets", key: SHA-256 of the ticket's name.
+type KeptTicket struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Record *statepb.TicketRecord  `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
+	// The UUID of the cluster that has asked first.
+	FirstAsker    []byte `protobuf:"bytes,2,opt,name=first_asker,json=firstAsker,proto3" json:"first_asker,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptTicket) Reset() {
+	*x = KeptTicket{}
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptTicket) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptTicket) ProtoMessage() {}
+
+func (x *KeptTicket) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptTicket.ProtoReflect.Descriptor instead.
+func (*KeptTicket) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *KeptTicket) GetRecord() *statepb.TicketRecord {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
+func (x *KeptTicket) GetFirstAsker() []byte {
+	if x != nil {
+		return x.FirstAsker
+	}
+	return nil
+}
+
 // ToControl is a command to a running arbiter, over its private socket. One per connection.
 type ToControl struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1136,7 +1355,7 @@ type ToControl struct {
 
 func (x *ToControl) Reset() {
 	*x = ToControl{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[13]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1148,7 +1367,7 @@ func (x *ToControl) String() string {
 func (*ToControl) ProtoMessage() {}
 
 func (x *ToControl) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[13]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1161,7 +1380,7 @@ func (x *ToControl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ToControl.ProtoReflect.Descriptor instead.
 func (*ToControl) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ToControl) GetBody() isToControl_Body {
@@ -1270,7 +1489,7 @@ type FromControl struct {
 
 func (x *FromControl) Reset() {
 	*x = FromControl{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[14]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1282,7 +1501,7 @@ func (x *FromControl) String() string {
 func (*FromControl) ProtoMessage() {}
 
 func (x *FromControl) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[14]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1295,7 +1514,7 @@ func (x *FromControl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FromControl.ProtoReflect.Descriptor instead.
 func (*FromControl) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FromControl) GetUnknownCluster() bool {
@@ -1419,7 +1638,7 @@ type MakeToken struct {
 
 func (x *MakeToken) Reset() {
 	*x = MakeToken{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[15]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1650,7 @@ func (x *MakeToken) String() string {
 func (*MakeToken) ProtoMessage() {}
 
 func (x *MakeToken) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[15]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1663,7 @@ func (x *MakeToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MakeToken.ProtoReflect.Descriptor instead.
 func (*MakeToken) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{15}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MakeToken) GetName() string {
@@ -1478,7 +1697,7 @@ type TokenMade struct {
 
 func (x *TokenMade) Reset() {
 	*x = TokenMade{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[16]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1490,7 +1709,7 @@ func (x *TokenMade) String() string {
 func (*TokenMade) ProtoMessage() {}
 
 func (x *TokenMade) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[16]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1503,7 +1722,7 @@ func (x *TokenMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenMade.ProtoReflect.Descriptor instead.
 func (*TokenMade) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{16}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TokenMade) GetToken() string {
@@ -1530,7 +1749,7 @@ type List struct {
 
 func (x *List) Reset() {
 	*x = List{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[17]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1761,7 @@ func (x *List) String() string {
 func (*List) ProtoMessage() {}
 
 func (x *List) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[17]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1774,7 @@ func (x *List) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use List.ProtoReflect.Descriptor instead.
 func (*List) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{17}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *List) GetClusters() []string {
@@ -1574,7 +1793,7 @@ type Clusters struct {
 
 func (x *Clusters) Reset() {
 	*x = Clusters{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[18]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1586,7 +1805,7 @@ func (x *Clusters) String() string {
 func (*Clusters) ProtoMessage() {}
 
 func (x *Clusters) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[18]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1599,7 +1818,7 @@ func (x *Clusters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clusters.ProtoReflect.Descriptor instead.
 func (*Clusters) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{18}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Clusters) GetClusters() []*Cluster {
@@ -1632,7 +1851,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[19]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1644,7 +1863,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[19]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1657,7 +1876,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{19}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Cluster) GetUuid() string {
@@ -1747,7 +1966,7 @@ type Forget struct {
 
 func (x *Forget) Reset() {
 	*x = Forget{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[20]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1978,7 @@ func (x *Forget) String() string {
 func (*Forget) ProtoMessage() {}
 
 func (x *Forget) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[20]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1991,7 @@ func (x *Forget) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forget.ProtoReflect.Descriptor instead.
 func (*Forget) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{20}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Forget) GetCluster() string {
@@ -1793,7 +2012,7 @@ type Forgotten struct {
 
 func (x *Forgotten) Reset() {
 	*x = Forgotten{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[21]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1805,7 +2024,7 @@ func (x *Forgotten) String() string {
 func (*Forgotten) ProtoMessage() {}
 
 func (x *Forgotten) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[21]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1818,7 +2037,7 @@ func (x *Forgotten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Forgotten.ProtoReflect.Descriptor instead.
 func (*Forgotten) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{21}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Forgotten) GetUuid() string {
@@ -1850,7 +2069,7 @@ type Status struct {
 
 func (x *Status) Reset() {
 	*x = Status{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[22]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +2081,7 @@ func (x *Status) String() string {
 func (*Status) ProtoMessage() {}
 
 func (x *Status) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[22]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +2094,7 @@ func (x *Status) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Status.ProtoReflect.Descriptor instead.
 func (*Status) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{22}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{25}
 }
 
 type ArbiterStatus struct {
@@ -1904,7 +2123,7 @@ type ArbiterStatus struct {
 
 func (x *ArbiterStatus) Reset() {
 	*x = ArbiterStatus{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[23]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +2135,7 @@ func (x *ArbiterStatus) String() string {
 func (*ArbiterStatus) ProtoMessage() {}
 
 func (x *ArbiterStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[23]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +2148,7 @@ func (x *ArbiterStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArbiterStatus.ProtoReflect.Descriptor instead.
 func (*ArbiterStatus) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{23}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ArbiterStatus) GetInstance() string {
@@ -2045,7 +2264,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[24]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2276,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[24]
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,22 +2289,24 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{24}
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{27}
 }
 
 var File_internal_cluster_arbiter_arbiterpb_arbiter_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc = "" +
 	"\n" +
-	"0internal/cluster/arbiter/arbiterpb/arbiter.proto\x12\x13holdfast.arbiter.v1\x1a0internal/cluster/witness/witnesspb/witness.proto\"\x9e\x02\n" +
+	"0internal/cluster/arbiter/arbiterpb/arbiter.proto\x12\x13holdfast.arbiter.v1\x1a*internal/cluster/state/statepb/sites.proto\x1a0internal/cluster/witness/witnesspb/witness.proto\"\xe2\x02\n" +
 	"\tToArbiter\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x122\n" +
 	"\x05hello\x18\n" +
 	" \x01(\v2\x1a.holdfast.arbiter.v1.HelloH\x00R\x05hello\x128\n" +
 	"\arequest\x18\v \x01(\v2\x1c.holdfast.witness.v1.RequestH\x00R\arequest\x12;\n" +
 	"\bregister\x18\f \x01(\v2\x1d.holdfast.arbiter.v1.RegisterH\x00R\bregister\x12N\n" +
-	"\x0fset_authorities\x18\r \x01(\v2#.holdfast.arbiter.v1.SetAuthoritiesH\x00R\x0esetAuthoritiesB\x06\n" +
-	"\x04body\"\xe0\x02\n" +
+	"\x0fset_authorities\x18\r \x01(\v2#.holdfast.arbiter.v1.SetAuthoritiesH\x00R\x0esetAuthorities\x12B\n" +
+	"\vask_tickets\x18\x0e \x01(\v2\x1f.holdfast.arbiter.v1.AskTicketsH\x00R\n" +
+	"askTicketsB\x06\n" +
+	"\x04body\"\xad\x03\n" +
 	"\vFromArbiter\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x128\n" +
 	"\awelcome\x18\n" +
@@ -2095,8 +2316,19 @@ const file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc = "" +
 	"registered\x18\f \x01(\v2\x1f.holdfast.arbiter.v1.RegisteredH\x00R\n" +
 	"registered\x12N\n" +
 	"\x0fauthorities_set\x18\r \x01(\v2#.holdfast.arbiter.v1.AuthoritiesSetH\x00R\x0eauthoritiesSet\x128\n" +
-	"\arefusal\x18\x0e \x01(\v2\x1c.holdfast.arbiter.v1.RefusalH\x00R\arefusalB\x06\n" +
-	"\x04body\"i\n" +
+	"\arefusal\x18\x0e \x01(\v2\x1c.holdfast.arbiter.v1.RefusalH\x00R\arefusal\x12K\n" +
+	"\x0eticket_answers\x18\x0f \x01(\v2\".holdfast.arbiter.v1.TicketAnswersH\x00R\rticketAnswersB\x06\n" +
+	"\x04body\"\xc5\x01\n" +
+	"\n" +
+	"AskTickets\x12\x1a\n" +
+	"\bclusters\x18\x01 \x03(\tR\bclusters\x12\x12\n" +
+	"\x04keys\x18\x02 \x01(\tR\x04keys\x12\x14\n" +
+	"\x05voter\x18\x03 \x01(\tR\x05voter\x123\n" +
+	"\x05polls\x18\x04 \x03(\v2\x1d.holdfast.state.v1.TicketPollR\x05polls\x12<\n" +
+	"\brenewals\x18\x05 \x03(\v2 .holdfast.state.v1.TicketRenewalR\brenewals\"\x8a\x01\n" +
+	"\rTicketAnswers\x123\n" +
+	"\x05votes\x18\x01 \x03(\v2\x1d.holdfast.state.v1.TicketVoteR\x05votes\x12D\n" +
+	"\facknowledged\x18\x02 \x03(\v2 .holdfast.state.v1.TicketRenewalR\facknowledged\"i\n" +
 	"\x05Hello\x12!\n" +
 	"\fprotocol_min\x18\x01 \x01(\rR\vprotocolMin\x12!\n" +
 	"\fprotocol_max\x18\x02 \x01(\rR\vprotocolMax\x12\x1a\n" +
@@ -2169,7 +2401,12 @@ const file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc = "" +
 	"\aexpires\x18\x02 \x01(\x03R\aexpires\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
 	"\x04used\x18\x04 \x01(\x03R\x04used\x12\x17\n" +
-	"\aused_by\x18\x05 \x01(\tR\x06usedBy\"\xaa\x02\n" +
+	"\aused_by\x18\x05 \x01(\tR\x06usedBy\"f\n" +
+	"\n" +
+	"KeptTicket\x127\n" +
+	"\x06record\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketRecordR\x06record\x12\x1f\n" +
+	"\vfirst_asker\x18\x02 \x01(\fR\n" +
+	"firstAsker\"\xaa\x02\n" +
 	"\tToControl\x12?\n" +
 	"\n" +
 	"make_token\x18\n" +
@@ -2259,69 +2496,83 @@ func file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP() []byte 
 }
 
 var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_goTypes = []any{
-	(Refusal_Code)(0),         // 0: holdfast.arbiter.v1.Refusal.Code
-	(*ToArbiter)(nil),         // 1: holdfast.arbiter.v1.ToArbiter
-	(*FromArbiter)(nil),       // 2: holdfast.arbiter.v1.FromArbiter
-	(*Hello)(nil),             // 3: holdfast.arbiter.v1.Hello
-	(*Welcome)(nil),           // 4: holdfast.arbiter.v1.Welcome
-	(*Refusal)(nil),           // 5: holdfast.arbiter.v1.Refusal
-	(*Register)(nil),          // 6: holdfast.arbiter.v1.Register
-	(*Registered)(nil),        // 7: holdfast.arbiter.v1.Registered
-	(*SetAuthorities)(nil),    // 8: holdfast.arbiter.v1.SetAuthorities
-	(*AuthoritiesSet)(nil),    // 9: holdfast.arbiter.v1.AuthoritiesSet
-	(*Pass)(nil),              // 10: holdfast.arbiter.v1.Pass
-	(*Self)(nil),              // 11: holdfast.arbiter.v1.Self
-	(*Registration)(nil),      // 12: holdfast.arbiter.v1.Registration
-	(*Token)(nil),             // 13: holdfast.arbiter.v1.Token
-	(*ToControl)(nil),         // 14: holdfast.arbiter.v1.ToControl
-	(*FromControl)(nil),       // 15: holdfast.arbiter.v1.FromControl
-	(*MakeToken)(nil),         // 16: holdfast.arbiter.v1.MakeToken
-	(*TokenMade)(nil),         // 17: holdfast.arbiter.v1.TokenMade
-	(*List)(nil),              // 18: holdfast.arbiter.v1.List
-	(*Clusters)(nil),          // 19: holdfast.arbiter.v1.Clusters
-	(*Cluster)(nil),           // 20: holdfast.arbiter.v1.Cluster
-	(*Forget)(nil),            // 21: holdfast.arbiter.v1.Forget
-	(*Forgotten)(nil),         // 22: holdfast.arbiter.v1.Forgotten
-	(*Status)(nil),            // 23: holdfast.arbiter.v1.Status
-	(*ArbiterStatus)(nil),     // 24: holdfast.arbiter.v1.ArbiterStatus
-	(*Backup)(nil),            // 25: holdfast.arbiter.v1.Backup
-	(*witnesspb.Request)(nil), // 26: holdfast.witness.v1.Request
-	(*witnesspb.Reply)(nil),   // 27: holdfast.witness.v1.Reply
-	(*witnesspb.Kept)(nil),    // 28: holdfast.witness.v1.Kept
-	(*witnesspb.Seen)(nil),    // 29: holdfast.witness.v1.Seen
+	(Refusal_Code)(0),             // 0: holdfast.arbiter.v1.Refusal.Code
+	(*ToArbiter)(nil),             // 1: holdfast.arbiter.v1.ToArbiter
+	(*FromArbiter)(nil),           // 2: holdfast.arbiter.v1.FromArbiter
+	(*AskTickets)(nil),            // 3: holdfast.arbiter.v1.AskTickets
+	(*TicketAnswers)(nil),         // 4: holdfast.arbiter.v1.TicketAnswers
+	(*Hello)(nil),                 // 5: holdfast.arbiter.v1.Hello
+	(*Welcome)(nil),               // 6: holdfast.arbiter.v1.Welcome
+	(*Refusal)(nil),               // 7: holdfast.arbiter.v1.Refusal
+	(*Register)(nil),              // 8: holdfast.arbiter.v1.Register
+	(*Registered)(nil),            // 9: holdfast.arbiter.v1.Registered
+	(*SetAuthorities)(nil),        // 10: holdfast.arbiter.v1.SetAuthorities
+	(*AuthoritiesSet)(nil),        // 11: holdfast.arbiter.v1.AuthoritiesSet
+	(*Pass)(nil),                  // 12: holdfast.arbiter.v1.Pass
+	(*Self)(nil),                  // 13: holdfast.arbiter.v1.Self
+	(*Registration)(nil),          // 14: holdfast.arbiter.v1.Registration
+	(*Token)(nil),                 // 15: holdfast.arbiter.v1.Token
+	(*KeptTicket)(nil),            // 16: holdfast.arbiter.v1.KeptTicket
+	(*ToControl)(nil),             // 17: holdfast.arbiter.v1.ToControl
+	(*FromControl)(nil),           // 18: holdfast.arbiter.v1.FromControl
+	(*MakeToken)(nil),             // 19: holdfast.arbiter.v1.MakeToken
+	(*TokenMade)(nil),             // 20: holdfast.arbiter.v1.TokenMade
+	(*List)(nil),                  // 21: holdfast.arbiter.v1.List
+	(*Clusters)(nil),              // 22: holdfast.arbiter.v1.Clusters
+	(*Cluster)(nil),               // 23: holdfast.arbiter.v1.Cluster
+	(*Forget)(nil),                // 24: holdfast.arbiter.v1.Forget
+	(*Forgotten)(nil),             // 25: holdfast.arbiter.v1.Forgotten
+	(*Status)(nil),                // 26: holdfast.arbiter.v1.Status
+	(*ArbiterStatus)(nil),         // 27: holdfast.arbiter.v1.ArbiterStatus
+	(*Backup)(nil),                // 28: holdfast.arbiter.v1.Backup
+	(*witnesspb.Request)(nil),     // 29: holdfast.witness.v1.Request
+	(*witnesspb.Reply)(nil),       // 30: holdfast.witness.v1.Reply
+	(*statepb.TicketPoll)(nil),    // 31: holdfast.state.v1.TicketPoll
+	(*statepb.TicketRenewal)(nil), // 32: holdfast.state.v1.TicketRenewal
+	(*statepb.TicketVote)(nil),    // 33: holdfast.state.v1.TicketVote
+	(*statepb.TicketRecord)(nil),  // 34: holdfast.state.v1.TicketRecord
+	(*witnesspb.Kept)(nil),        // 35: holdfast.witness.v1.Kept
+	(*witnesspb.Seen)(nil),        // 36: holdfast.witness.v1.Seen
 }
 var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_depIdxs = []int32{
-	3,  // 0: holdfast.arbiter.v1.ToArbiter.hello:type_name -> holdfast.arbiter.v1.Hello
-	26, // 1: holdfast.arbiter.v1.ToArbiter.request:type_name -> holdfast.witness.v1.Request
-	6,  // 2: holdfast.arbiter.v1.ToArbiter.register:type_name -> holdfast.arbiter.v1.Register
-	8,  // 3: holdfast.arbiter.v1.ToArbiter.set_authorities:type_name -> holdfast.arbiter.v1.SetAuthorities
-	4,  // 4: holdfast.arbiter.v1.FromArbiter.welcome:type_name -> holdfast.arbiter.v1.Welcome
-	27, // 5: holdfast.arbiter.v1.FromArbiter.reply:type_name -> holdfast.witness.v1.Reply
-	7,  // 6: holdfast.arbiter.v1.FromArbiter.registered:type_name -> holdfast.arbiter.v1.Registered
-	9,  // 7: holdfast.arbiter.v1.FromArbiter.authorities_set:type_name -> holdfast.arbiter.v1.AuthoritiesSet
-	5,  // 8: holdfast.arbiter.v1.FromArbiter.refusal:type_name -> holdfast.arbiter.v1.Refusal
-	10, // 9: holdfast.arbiter.v1.Welcome.pass:type_name -> holdfast.arbiter.v1.Pass
-	5,  // 10: holdfast.arbiter.v1.Welcome.refused:type_name -> holdfast.arbiter.v1.Refusal
-	0,  // 11: holdfast.arbiter.v1.Refusal.code:type_name -> holdfast.arbiter.v1.Refusal.Code
-	16, // 12: holdfast.arbiter.v1.ToControl.make_token:type_name -> holdfast.arbiter.v1.MakeToken
-	18, // 13: holdfast.arbiter.v1.ToControl.list:type_name -> holdfast.arbiter.v1.List
-	21, // 14: holdfast.arbiter.v1.ToControl.forget:type_name -> holdfast.arbiter.v1.Forget
-	23, // 15: holdfast.arbiter.v1.ToControl.status:type_name -> holdfast.arbiter.v1.Status
-	25, // 16: holdfast.arbiter.v1.ToControl.backup:type_name -> holdfast.arbiter.v1.Backup
-	17, // 17: holdfast.arbiter.v1.FromControl.token_made:type_name -> holdfast.arbiter.v1.TokenMade
-	19, // 18: holdfast.arbiter.v1.FromControl.clusters:type_name -> holdfast.arbiter.v1.Clusters
-	22, // 19: holdfast.arbiter.v1.FromControl.forgotten:type_name -> holdfast.arbiter.v1.Forgotten
-	24, // 20: holdfast.arbiter.v1.FromControl.status:type_name -> holdfast.arbiter.v1.ArbiterStatus
-	20, // 21: holdfast.arbiter.v1.Clusters.clusters:type_name -> holdfast.arbiter.v1.Cluster
-	28, // 22: holdfast.arbiter.v1.Cluster.kept:type_name -> holdfast.witness.v1.Kept
-	29, // 23: holdfast.arbiter.v1.Cluster.seen:type_name -> holdfast.witness.v1.Seen
-	24, // [24:24] is the sub-list for method output_type
-	24, // [24:24] is the sub-list for method input_type
-	24, // [24:24] is the sub-list for extension type_name
-	24, // [24:24] is the sub-list for extension extendee
-	0,  // [0:24] is the sub-list for field type_name
+	5,  // 0: holdfast.arbiter.v1.ToArbiter.hello:type_name -> holdfast.arbiter.v1.Hello
+	29, // 1: holdfast.arbiter.v1.ToArbiter.request:type_name -> holdfast.witness.v1.Request
+	8,  // 2: holdfast.arbiter.v1.ToArbiter.register:type_name -> holdfast.arbiter.v1.Register
+	10, // 3: holdfast.arbiter.v1.ToArbiter.set_authorities:type_name -> holdfast.arbiter.v1.SetAuthorities
+	3,  // 4: holdfast.arbiter.v1.ToArbiter.ask_tickets:type_name -> holdfast.arbiter.v1.AskTickets
+	6,  // 5: holdfast.arbiter.v1.FromArbiter.welcome:type_name -> holdfast.arbiter.v1.Welcome
+	30, // 6: holdfast.arbiter.v1.FromArbiter.reply:type_name -> holdfast.witness.v1.Reply
+	9,  // 7: holdfast.arbiter.v1.FromArbiter.registered:type_name -> holdfast.arbiter.v1.Registered
+	11, // 8: holdfast.arbiter.v1.FromArbiter.authorities_set:type_name -> holdfast.arbiter.v1.AuthoritiesSet
+	7,  // 9: holdfast.arbiter.v1.FromArbiter.refusal:type_name -> holdfast.arbiter.v1.Refusal
+	4,  // 10: holdfast.arbiter.v1.FromArbiter.ticket_answers:type_name -> holdfast.arbiter.v1.TicketAnswers
+	31, // 11: holdfast.arbiter.v1.AskTickets.polls:type_name -> holdfast.state.v1.TicketPoll
+	32, // 12: holdfast.arbiter.v1.AskTickets.renewals:type_name -> holdfast.state.v1.TicketRenewal
+	33, // 13: holdfast.arbiter.v1.TicketAnswers.votes:type_name -> holdfast.state.v1.TicketVote
+	32, // 14: holdfast.arbiter.v1.TicketAnswers.acknowledged:type_name -> holdfast.state.v1.TicketRenewal
+	12, // 15: holdfast.arbiter.v1.Welcome.pass:type_name -> holdfast.arbiter.v1.Pass
+	7,  // 16: holdfast.arbiter.v1.Welcome.refused:type_name -> holdfast.arbiter.v1.Refusal
+	0,  // 17: holdfast.arbiter.v1.Refusal.code:type_name -> holdfast.arbiter.v1.Refusal.Code
+	34, // 18: holdfast.arbiter.v1.KeptTicket.record:type_name -> holdfast.state.v1.TicketRecord
+	19, // 19: holdfast.arbiter.v1.ToControl.make_token:type_name -> holdfast.arbiter.v1.MakeToken
+	21, // 20: holdfast.arbiter.v1.ToControl.list:type_name -> holdfast.arbiter.v1.List
+	24, // 21: holdfast.arbiter.v1.ToControl.forget:type_name -> holdfast.arbiter.v1.Forget
+	26, // 22: holdfast.arbiter.v1.ToControl.status:type_name -> holdfast.arbiter.v1.Status
+	28, // 23: holdfast.arbiter.v1.ToControl.backup:type_name -> holdfast.arbiter.v1.Backup
+	20, // 24: holdfast.arbiter.v1.FromControl.token_made:type_name -> holdfast.arbiter.v1.TokenMade
+	22, // 25: holdfast.arbiter.v1.FromControl.clusters:type_name -> holdfast.arbiter.v1.Clusters
+	25, // 26: holdfast.arbiter.v1.FromControl.forgotten:type_name -> holdfast.arbiter.v1.Forgotten
+	27, // 27: holdfast.arbiter.v1.FromControl.status:type_name -> holdfast.arbiter.v1.ArbiterStatus
+	23, // 28: holdfast.arbiter.v1.Clusters.clusters:type_name -> holdfast.arbiter.v1.Cluster
+	35, // 29: holdfast.arbiter.v1.Cluster.kept:type_name -> holdfast.witness.v1.Kept
+	36, // 30: holdfast.arbiter.v1.Cluster.seen:type_name -> holdfast.witness.v1.Seen
+	31, // [31:31] is the sub-list for method output_type
+	31, // [31:31] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_arbiter_arbiterpb_arbiter_proto_init() }
@@ -2334,6 +2585,7 @@ func file_internal_cluster_arbiter_arbiterpb_arbiter_proto_init() {
 		(*ToArbiter_Request)(nil),
 		(*ToArbiter_Register)(nil),
 		(*ToArbiter_SetAuthorities)(nil),
+		(*ToArbiter_AskTickets)(nil),
 	}
 	file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[1].OneofWrappers = []any{
 		(*FromArbiter_Welcome)(nil),
@@ -2341,15 +2593,16 @@ func file_internal_cluster_arbiter_arbiterpb_arbiter_proto_init() {
 		(*FromArbiter_Registered)(nil),
 		(*FromArbiter_AuthoritiesSet)(nil),
 		(*FromArbiter_Refusal)(nil),
+		(*FromArbiter_TicketAnswers)(nil),
 	}
-	file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[13].OneofWrappers = []any{
+	file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[16].OneofWrappers = []any{
 		(*ToControl_MakeToken)(nil),
 		(*ToControl_List)(nil),
 		(*ToControl_Forget)(nil),
 		(*ToControl_Status)(nil),
 		(*ToControl_Backup)(nil),
 	}
-	file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[14].OneofWrappers = []any{
+	file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[17].OneofWrappers = []any{
 		(*FromControl_Error)(nil),
 		(*FromControl_TokenMade)(nil),
 		(*FromControl_Clusters)(nil),
@@ -2363,7 +2616,7 @@ func file_internal_cluster_arbiter_arbiterpb_arbiter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc), len(file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   25,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -70,7 +70,7 @@ func (x TicketValue_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TicketValue_State.Descriptor instead.
 func (TicketValue_State) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{7, 0}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{10, 0}
 }
 
 type TicketGrant_Basis int32
@@ -122,7 +122,7 @@ func (x TicketGrant_Basis) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TicketGrant_Basis.Descriptor instead.
 func (TicketGrant_Basis) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{9, 0}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{15, 0}
 }
 
 // Sites has this cluster's key, the clusters that it has joined, and its votes on tickets. Backups leave it out.
@@ -145,7 +145,9 @@ type Sites struct {
 	// By their groups' names.
 	Tickets map[string]*Ticket `protobuf:"bytes,8,rep,name=tickets,proto3" json:"tickets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Counts the times that the cluster may have been without a quorum.
-	Doubts        uint64 `protobuf:"varint,9,opt,name=doubts,proto3" json:"doubts,omitempty"`
+	Doubts uint64 `protobuf:"varint,9,opt,name=doubts,proto3" json:"doubts,omitempty"`
+	// What each node has said last, by its name. It changes without a new revision.
+	Nodes         map[string]*NodeTickets `protobuf:"bytes,10,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -243,6 +245,84 @@ func (x *Sites) GetDoubts() uint64 {
 	return 0
 }
 
+func (x *Sites) GetNodes() map[string]*NodeTickets {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+// NodeTickets is what a node's guard has of the tickets that this site holds.
+type NodeTickets struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Node   string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	RaftId uint64                 `protobuf:"varint,2,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
+	// The serial of the grant that it confirms, by group.
+	Confirmed map[string]uint64 `protobuf:"bytes,3,rep,name=confirmed,proto3" json:"confirmed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The groups whose deadline has passed there, sorted.
+	Expired       []string `protobuf:"bytes,4,rep,name=expired,proto3" json:"expired,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NodeTickets) Reset() {
+	*x = NodeTickets{}
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NodeTickets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NodeTickets) ProtoMessage() {}
+
+func (x *NodeTickets) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NodeTickets.ProtoReflect.Descriptor instead.
+func (*NodeTickets) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NodeTickets) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *NodeTickets) GetRaftId() uint64 {
+	if x != nil {
+		return x.RaftId
+	}
+	return 0
+}
+
+func (x *NodeTickets) GetConfirmed() map[string]uint64 {
+	if x != nil {
+		return x.Confirmed
+	}
+	return nil
+}
+
+func (x *NodeTickets) GetExpired() []string {
+	if x != nil {
+		return x.Expired
+	}
+	return nil
+}
+
 // Site is another cluster.
 type Site struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -260,7 +340,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[1]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -272,7 +352,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[1]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -285,7 +365,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{1}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Site) GetKey() []byte {
@@ -343,14 +423,18 @@ type SiteNews struct {
 	Version   string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
 	Addresses []string               `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// Its global groups, by name.
-	Groups        map[string]*GroupNews `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Groups map[string]*GroupNews `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The UUID of its cluster.
+	Cluster string `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	// The instances of the arbiters among its coordination points, sorted.
+	Arbiters      []string `protobuf:"bytes,5,rep,name=arbiters,proto3" json:"arbiters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SiteNews) Reset() {
 	*x = SiteNews{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[2]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -362,7 +446,7 @@ func (x *SiteNews) String() string {
 func (*SiteNews) ProtoMessage() {}
 
 func (x *SiteNews) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[2]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -375,7 +459,7 @@ func (x *SiteNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteNews.ProtoReflect.Descriptor instead.
 func (*SiteNews) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{2}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SiteNews) GetVersion() string {
@@ -395,6 +479,20 @@ func (x *SiteNews) GetAddresses() []string {
 func (x *SiteNews) GetGroups() map[string]*GroupNews {
 	if x != nil {
 		return x.Groups
+	}
+	return nil
+}
+
+func (x *SiteNews) GetCluster() string {
+	if x != nil {
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *SiteNews) GetArbiters() []string {
+	if x != nil {
+		return x.Arbiters
 	}
 	return nil
 }
@@ -423,14 +521,20 @@ type GroupNews struct {
 	// The nodes that are ready to start it, while it runs on none.
 	ReadyNodes []string `protobuf:"bytes,12,rep,name=ready_nodes,json=readyNodes,proto3" json:"ready_nodes,omitempty"`
 	// The node that is to start it at offered_to. Empty: any.
-	OfferedNode   string `protobuf:"bytes,13,opt,name=offered_node,json=offeredNode,proto3" json:"offered_node,omitempty"`
+	OfferedNode string `protobuf:"bytes,13,opt,name=offered_node,json=offeredNode,proto3" json:"offered_node,omitempty"`
+	// Its clusterFailOverPolicy is auto.
+	Automatic bool `protobuf:"varint,14,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	// Ticket.hindrance.
+	Hindrance string `protobuf:"bytes,15,opt,name=hindrance,proto3" json:"hindrance,omitempty"`
+	// With automatic: the identities of its replicas, sorted.
+	Replicas      []string `protobuf:"bytes,16,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupNews) Reset() {
 	*x = GroupNews{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[3]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -442,7 +546,7 @@ func (x *GroupNews) String() string {
 func (*GroupNews) ProtoMessage() {}
 
 func (x *GroupNews) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[3]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -455,7 +559,7 @@ func (x *GroupNews) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupNews.ProtoReflect.Descriptor instead.
 func (*GroupNews) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{3}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GroupNews) GetClusterList() []string {
@@ -549,6 +653,27 @@ func (x *GroupNews) GetOfferedNode() string {
 	return ""
 }
 
+func (x *GroupNews) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
+}
+
+func (x *GroupNews) GetHindrance() string {
+	if x != nil {
+		return x.Hindrance
+	}
+	return ""
+}
+
+func (x *GroupNews) GetReplicas() []string {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
 // Ticket is what this site keeps of one.
 type Ticket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -564,14 +689,22 @@ type Ticket struct {
 	// The term of the last offer that this site has taken up.
 	AcceptedTerm uint64 `protobuf:"varint,6,opt,name=accepted_term,json=acceptedTerm,proto3" json:"accepted_term,omitempty"`
 	// A value that is newer than the accepted one. The site has heard of it, but had promised a higher ballot.
-	Newer         *TicketValue `protobuf:"bytes,7,opt,name=newer,proto3" json:"newer,omitempty"`
+	Newer *TicketValue `protobuf:"bytes,7,opt,name=newer,proto3" json:"newer,omitempty"`
+	// The replicas that the group has or had under the policy auto, by DISKGROUP or DISKGROUP/REPLICA.
+	Replicas map[string]*TicketReplica `protobuf:"bytes,8,rep,name=replicas,proto3" json:"replicas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Under the policy auto: why the holder keeps the ticket pinned, or why another site would not take it.
+	Hindrance string `protobuf:"bytes,9,opt,name=hindrance,proto3" json:"hindrance,omitempty"`
+	// A majority of the ticket's arbiters answers this site.
+	HearsArbiters bool `protobuf:"varint,10,opt,name=hears_arbiters,json=hearsArbiters,proto3" json:"hears_arbiters,omitempty"`
+	// The last term that this site has inherited, and begun to start the group for.
+	StartedTerm   uint64 `protobuf:"varint,11,opt,name=started_term,json=startedTerm,proto3" json:"started_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Ticket) Reset() {
 	*x = Ticket{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[4]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -583,7 +716,7 @@ func (x *Ticket) String() string {
 func (*Ticket) ProtoMessage() {}
 
 func (x *Ticket) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[4]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -596,7 +729,7 @@ func (x *Ticket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ticket.ProtoReflect.Descriptor instead.
 func (*Ticket) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{4}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Ticket) GetRecord() *TicketRecord {
@@ -648,7 +781,116 @@ func (x *Ticket) GetNewer() *TicketValue {
 	return nil
 }
 
-// TicketRecord is a Record of package ticket, without lists and with the default times.
+func (x *Ticket) GetReplicas() map[string]*TicketReplica {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
+func (x *Ticket) GetHindrance() string {
+	if x != nil {
+		return x.Hindrance
+	}
+	return ""
+}
+
+func (x *Ticket) GetHearsArbiters() bool {
+	if x != nil {
+		return x.HearsArbiters
+	}
+	return false
+}
+
+func (x *Ticket) GetStartedTerm() uint64 {
+	if x != nil {
+		return x.StartedTerm
+	}
+	return 0
+}
+
+// TicketReplica is what this site's member of a replica has said last.
+type TicketReplica struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The same at all sites, in hexadecimal digits.
+	Identity string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
+	// The last term of the ticket in which the member was found to be the Primary.
+	PrimaryInTerm uint64 `protobuf:"varint,2,opt,name=primary_in_term,json=primaryInTerm,proto3" json:"primary_in_term,omitempty"`
+	// Its pledge, and the sites that it names. 0: it has none.
+	Pledge uint64   `protobuf:"fixed64,3,opt,name=pledge,proto3" json:"pledge,omitempty"`
+	Sites  []string `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`
+	// Why it can't take the role, or has not answered.
+	Trouble       string `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketReplica) Reset() {
+	*x = TicketReplica{}
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketReplica) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketReplica) ProtoMessage() {}
+
+func (x *TicketReplica) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketReplica.ProtoReflect.Descriptor instead.
+func (*TicketReplica) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *TicketReplica) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *TicketReplica) GetPrimaryInTerm() uint64 {
+	if x != nil {
+		return x.PrimaryInTerm
+	}
+	return 0
+}
+
+func (x *TicketReplica) GetPledge() uint64 {
+	if x != nil {
+		return x.Pledge
+	}
+	return 0
+}
+
+func (x *TicketReplica) GetSites() []string {
+	if x != nil {
+		return x.Sites
+	}
+	return nil
+}
+
+func (x *TicketReplica) GetTrouble() string {
+	if x != nil {
+		return x.Trouble
+	}
+	return ""
+}
+
+// TicketRecord is a Record of package ticket, with the default times.
 type TicketRecord struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Serial        uint64                 `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
@@ -659,13 +901,16 @@ type TicketRecord struct {
 	Leaving       bool                   `protobuf:"varint,6,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	Grant         *TicketGrant           `protobuf:"bytes,7,opt,name=grant,proto3" json:"grant,omitempty"`
 	Settled       uint64                 `protobuf:"varint,8,opt,name=settled,proto3" json:"settled,omitempty"`
+	Asked         map[string]*TicketList `protobuf:"bytes,9,rep,name=asked,proto3" json:"asked,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Confirmed     map[string]*TicketList `protobuf:"bytes,10,rep,name=confirmed,proto3" json:"confirmed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Inherited     bool                   `protobuf:"varint,11,opt,name=inherited,proto3" json:"inherited,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TicketRecord) Reset() {
 	*x = TicketRecord{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[5]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +922,7 @@ func (x *TicketRecord) String() string {
 func (*TicketRecord) ProtoMessage() {}
 
 func (x *TicketRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[5]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +935,7 @@ func (x *TicketRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketRecord.ProtoReflect.Descriptor instead.
 func (*TicketRecord) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{5}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TicketRecord) GetSerial() uint64 {
@@ -749,6 +994,79 @@ func (x *TicketRecord) GetSettled() uint64 {
 	return 0
 }
 
+func (x *TicketRecord) GetAsked() map[string]*TicketList {
+	if x != nil {
+		return x.Asked
+	}
+	return nil
+}
+
+func (x *TicketRecord) GetConfirmed() map[string]*TicketList {
+	if x != nil {
+		return x.Confirmed
+	}
+	return nil
+}
+
+func (x *TicketRecord) GetInherited() bool {
+	if x != nil {
+		return x.Inherited
+	}
+	return false
+}
+
+type TicketList struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Serial        uint64                 `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
+	Voters        []string               `protobuf:"bytes,2,rep,name=voters,proto3" json:"voters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketList) Reset() {
+	*x = TicketList{}
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketList) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketList) ProtoMessage() {}
+
+func (x *TicketList) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketList.ProtoReflect.Descriptor instead.
+func (*TicketList) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *TicketList) GetSerial() uint64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *TicketList) GetVoters() []string {
+	if x != nil {
+		return x.Voters
+	}
+	return nil
+}
+
 type TicketBallot struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
@@ -759,7 +1077,7 @@ type TicketBallot struct {
 
 func (x *TicketBallot) Reset() {
 	*x = TicketBallot{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[6]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +1089,7 @@ func (x *TicketBallot) String() string {
 func (*TicketBallot) ProtoMessage() {}
 
 func (x *TicketBallot) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[6]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +1102,7 @@ func (x *TicketBallot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketBallot.ProtoReflect.Descriptor instead.
 func (*TicketBallot) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TicketBallot) GetNumber() uint64 {
@@ -808,13 +1126,14 @@ type TicketValue struct {
 	Term          uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	State         TicketValue_State      `protobuf:"varint,4,opt,name=state,proto3,enum=holdfast.state.v1.TicketValue_State" json:"state,omitempty"`
 	Setup         *TicketSetup           `protobuf:"bytes,5,opt,name=setup,proto3" json:"setup,omitempty"`
+	Lists         map[string]*TicketList `protobuf:"bytes,6,rep,name=lists,proto3" json:"lists,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TicketValue) Reset() {
 	*x = TicketValue{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[7]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -826,7 +1145,7 @@ func (x *TicketValue) String() string {
 func (*TicketValue) ProtoMessage() {}
 
 func (x *TicketValue) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[7]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -839,7 +1158,7 @@ func (x *TicketValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketValue.ProtoReflect.Descriptor instead.
 func (*TicketValue) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TicketValue) GetBallot() *TicketBallot {
@@ -877,17 +1196,26 @@ func (x *TicketValue) GetSetup() *TicketSetup {
 	return nil
 }
 
+func (x *TicketValue) GetLists() map[string]*TicketList {
+	if x != nil {
+		return x.Lists
+	}
+	return nil
+}
+
 type TicketSetup struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Number        uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
-	Voters        []string               `protobuf:"bytes,2,rep,name=voters,proto3" json:"voters,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// The sites.
+	Voters        []string `protobuf:"bytes,2,rep,name=voters,proto3" json:"voters,omitempty"`
+	Arbiters      []string `protobuf:"bytes,3,rep,name=arbiters,proto3" json:"arbiters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TicketSetup) Reset() {
 	*x = TicketSetup{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[8]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +1227,7 @@ func (x *TicketSetup) String() string {
 func (*TicketSetup) ProtoMessage() {}
 
 func (x *TicketSetup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[8]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +1240,7 @@ func (x *TicketSetup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketSetup.ProtoReflect.Descriptor instead.
 func (*TicketSetup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *TicketSetup) GetNumber() uint64 {
@@ -929,6 +1257,227 @@ func (x *TicketSetup) GetVoters() []string {
 	return nil
 }
 
+func (x *TicketSetup) GetArbiters() []string {
+	if x != nil {
+		return x.Arbiters
+	}
+	return nil
+}
+
+// TicketPoll, TicketVote and TicketRenewal go between sites, and to arbiters.
+type TicketPoll struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Value         *TicketValue           `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	Prepare       *TicketBallot          `protobuf:"bytes,3,opt,name=prepare,proto3" json:"prepare,omitempty"`
+	Rival         bool                   `protobuf:"varint,4,opt,name=rival,proto3" json:"rival,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketPoll) Reset() {
+	*x = TicketPoll{}
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketPoll) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketPoll) ProtoMessage() {}
+
+func (x *TicketPoll) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketPoll.ProtoReflect.Descriptor instead.
+func (*TicketPoll) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *TicketPoll) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *TicketPoll) GetValue() *TicketValue {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+func (x *TicketPoll) GetPrepare() *TicketBallot {
+	if x != nil {
+		return x.Prepare
+	}
+	return nil
+}
+
+func (x *TicketPoll) GetRival() bool {
+	if x != nil {
+		return x.Rival
+	}
+	return false
+}
+
+type TicketVote struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Promised      *TicketBallot          `protobuf:"bytes,2,opt,name=promised,proto3" json:"promised,omitempty"`
+	Accepted      *TicketValue           `protobuf:"bytes,3,opt,name=accepted,proto3" json:"accepted,omitempty"`
+	Willing       bool                   `protobuf:"varint,4,opt,name=willing,proto3" json:"willing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketVote) Reset() {
+	*x = TicketVote{}
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketVote) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketVote) ProtoMessage() {}
+
+func (x *TicketVote) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketVote.ProtoReflect.Descriptor instead.
+func (*TicketVote) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *TicketVote) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *TicketVote) GetPromised() *TicketBallot {
+	if x != nil {
+		return x.Promised
+	}
+	return nil
+}
+
+func (x *TicketVote) GetAccepted() *TicketValue {
+	if x != nil {
+		return x.Accepted
+	}
+	return nil
+}
+
+func (x *TicketVote) GetWilling() bool {
+	if x != nil {
+		return x.Willing
+	}
+	return false
+}
+
+type TicketRenewal struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Group  string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Ballot *TicketBallot          `protobuf:"bytes,2,opt,name=ballot,proto3" json:"ballot,omitempty"`
+	Term   uint64                 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
+	Setup  uint64                 `protobuf:"varint,4,opt,name=setup,proto3" json:"setup,omitempty"`
+	// In nanoseconds of the asking node's CLOCK_BOOTTIME.
+	Sent          int64 `protobuf:"varint,5,opt,name=sent,proto3" json:"sent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TicketRenewal) Reset() {
+	*x = TicketRenewal{}
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TicketRenewal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TicketRenewal) ProtoMessage() {}
+
+func (x *TicketRenewal) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TicketRenewal.ProtoReflect.Descriptor instead.
+func (*TicketRenewal) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *TicketRenewal) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *TicketRenewal) GetBallot() *TicketBallot {
+	if x != nil {
+		return x.Ballot
+	}
+	return nil
+}
+
+func (x *TicketRenewal) GetTerm() uint64 {
+	if x != nil {
+		return x.Term
+	}
+	return 0
+}
+
+func (x *TicketRenewal) GetSetup() uint64 {
+	if x != nil {
+		return x.Setup
+	}
+	return 0
+}
+
+func (x *TicketRenewal) GetSent() int64 {
+	if x != nil {
+		return x.Sent
+	}
+	return 0
+}
+
 type TicketGrant struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Serial        uint64                 `protobuf:"varint,1,opt,name=serial,proto3" json:"serial,omitempty"`
@@ -942,7 +1491,7 @@ type TicketGrant struct {
 
 func (x *TicketGrant) Reset() {
 	*x = TicketGrant{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[9]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -954,7 +1503,7 @@ func (x *TicketGrant) String() string {
 func (*TicketGrant) ProtoMessage() {}
 
 func (x *TicketGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[9]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -967,7 +1516,7 @@ func (x *TicketGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TicketGrant.ProtoReflect.Descriptor instead.
 func (*TicketGrant) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *TicketGrant) GetSerial() uint64 {
@@ -1018,6 +1567,7 @@ type ChangeSites struct {
 	//	*ChangeSites_Doubt
 	//	*ChangeSites_Force
 	//	*ChangeSites_Progress
+	//	*ChangeSites_Node
 	What          isChangeSites_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1025,7 +1575,7 @@ type ChangeSites struct {
 
 func (x *ChangeSites) Reset() {
 	*x = ChangeSites{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[10]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1037,7 +1587,7 @@ func (x *ChangeSites) String() string {
 func (*ChangeSites) ProtoMessage() {}
 
 func (x *ChangeSites) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[10]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1050,7 +1600,7 @@ func (x *ChangeSites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSites.ProtoReflect.Descriptor instead.
 func (*ChangeSites) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeSites) GetWhat() isChangeSites_What {
@@ -1132,6 +1682,15 @@ func (x *ChangeSites) GetProgress() *SitesProgress {
 	return nil
 }
 
+func (x *ChangeSites) GetNode() *NodeTickets {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_Node); ok {
+			return x.Node
+		}
+	}
+	return nil
+}
+
 type isChangeSites_What interface {
 	isChangeSites_What()
 }
@@ -1172,6 +1731,10 @@ type ChangeSites_Progress struct {
 	Progress *SitesProgress `protobuf:"bytes,8,opt,name=progress,proto3,oneof"`
 }
 
+type ChangeSites_Node struct {
+	Node *NodeTickets `protobuf:"bytes,9,opt,name=node,proto3,oneof"`
+}
+
 func (*ChangeSites_Seed) isChangeSites_What() {}
 
 func (*ChangeSites_Invite) isChangeSites_What() {}
@@ -1188,6 +1751,8 @@ func (*ChangeSites_Force) isChangeSites_What() {}
 
 func (*ChangeSites_Progress) isChangeSites_What() {}
 
+func (*ChangeSites_Node) isChangeSites_What() {}
+
 type SiteInvitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hash          string                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
@@ -1198,7 +1763,7 @@ type SiteInvitation struct {
 
 func (x *SiteInvitation) Reset() {
 	*x = SiteInvitation{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[11]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1775,7 @@ func (x *SiteInvitation) String() string {
 func (*SiteInvitation) ProtoMessage() {}
 
 func (x *SiteInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[11]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1788,7 @@ func (x *SiteInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteInvitation.ProtoReflect.Descriptor instead.
 func (*SiteInvitation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SiteInvitation) GetHash() string {
@@ -1253,7 +1818,7 @@ type JoinSite struct {
 
 func (x *JoinSite) Reset() {
 	*x = JoinSite{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[12]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1830,7 @@ func (x *JoinSite) String() string {
 func (*JoinSite) ProtoMessage() {}
 
 func (x *JoinSite) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[12]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1843,7 @@ func (x *JoinSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinSite.ProtoReflect.Descriptor instead.
 func (*JoinSite) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JoinSite) GetName() string {
@@ -1320,7 +1885,7 @@ type SiteAddresses struct {
 
 func (x *SiteAddresses) Reset() {
 	*x = SiteAddresses{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[13]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1897,7 @@ func (x *SiteAddresses) String() string {
 func (*SiteAddresses) ProtoMessage() {}
 
 func (x *SiteAddresses) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[13]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1910,7 @@ func (x *SiteAddresses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAddresses.ProtoReflect.Descriptor instead.
 func (*SiteAddresses) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SiteAddresses) GetName() string {
@@ -1382,7 +1947,7 @@ type SitesProgress struct {
 
 func (x *SitesProgress) Reset() {
 	*x = SitesProgress{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[14]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1959,7 @@ func (x *SitesProgress) String() string {
 func (*SitesProgress) ProtoMessage() {}
 
 func (x *SitesProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[14]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1972,7 @@ func (x *SitesProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SitesProgress.ProtoReflect.Descriptor instead.
 func (*SitesProgress) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SitesProgress) GetBaseRevision() uint64 {
@@ -1456,7 +2021,7 @@ var File_internal_cluster_state_statepb_sites_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\"\xda\x04\n" +
+	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\"\xef\x05\n" +
 	"\x05Sites\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1d\n" +
 	"\n" +
@@ -1467,7 +2032,9 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\vinvitations\x18\x06 \x03(\v2).holdfast.state.v1.Sites.InvitationsEntryR\vinvitations\x129\n" +
 	"\x05peers\x18\a \x03(\v2#.holdfast.state.v1.Sites.PeersEntryR\x05peers\x12?\n" +
 	"\atickets\x18\b \x03(\v2%.holdfast.state.v1.Sites.TicketsEntryR\atickets\x12\x16\n" +
-	"\x06doubts\x18\t \x01(\x04R\x06doubts\x1a>\n" +
+	"\x06doubts\x18\t \x01(\x04R\x06doubts\x129\n" +
+	"\x05nodes\x18\n" +
+	" \x03(\v2#.holdfast.state.v1.Sites.NodesEntryR\x05nodes\x1a>\n" +
 	"\x10InvitationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aQ\n" +
@@ -1477,7 +2044,19 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x17.holdfast.state.v1.SiteR\x05value:\x028\x01\x1aU\n" +
 	"\fTicketsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.holdfast.state.v1.TicketR\x05value:\x028\x01\"\xd0\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x19.holdfast.state.v1.TicketR\x05value:\x028\x01\x1aX\n" +
+	"\n" +
+	"NodesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x124\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.holdfast.state.v1.NodeTicketsR\x05value:\x028\x01\"\xdf\x01\n" +
+	"\vNodeTickets\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
+	"\araft_id\x18\x02 \x01(\x04R\x06raftId\x12K\n" +
+	"\tconfirmed\x18\x03 \x03(\v2-.holdfast.state.v1.NodeTickets.ConfirmedEntryR\tconfirmed\x12\x18\n" +
+	"\aexpired\x18\x04 \x03(\tR\aexpired\x1a<\n" +
+	"\x0eConfirmedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd0\x01\n" +
 	"\x04Site\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05voter\x18\x02 \x01(\tR\x05voter\x12\x1c\n" +
@@ -1486,14 +2065,16 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\n" +
 	"changed_ms\x18\x05 \x01(\x03R\tchangedMs\x12\x14\n" +
 	"\x05fault\x18\x06 \x01(\tR\x05fault\x12/\n" +
-	"\x04news\x18\a \x01(\v2\x1b.holdfast.state.v1.SiteNewsR\x04news\"\xdc\x01\n" +
+	"\x04news\x18\a \x01(\v2\x1b.holdfast.state.v1.SiteNewsR\x04news\"\x92\x02\n" +
 	"\bSiteNews\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12?\n" +
-	"\x06groups\x18\x03 \x03(\v2'.holdfast.state.v1.SiteNews.GroupsEntryR\x06groups\x1aW\n" +
+	"\x06groups\x18\x03 \x03(\v2'.holdfast.state.v1.SiteNews.GroupsEntryR\x06groups\x12\x18\n" +
+	"\acluster\x18\x04 \x01(\tR\acluster\x12\x1a\n" +
+	"\barbiters\x18\x05 \x03(\tR\barbiters\x1aW\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xac\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\x84\x04\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -1510,7 +2091,10 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x05stays\x18\v \x01(\tR\x05stays\x12\x1f\n" +
 	"\vready_nodes\x18\f \x03(\tR\n" +
 	"readyNodes\x12!\n" +
-	"\foffered_node\x18\r \x01(\tR\vofferedNode\"\x96\x02\n" +
+	"\foffered_node\x18\r \x01(\tR\vofferedNode\x12\x1c\n" +
+	"\tautomatic\x18\x0e \x01(\bR\tautomatic\x12\x1c\n" +
+	"\thindrance\x18\x0f \x01(\tR\thindrance\x12\x1a\n" +
+	"\breplicas\x18\x10 \x03(\tR\breplicas\"\xa2\x04\n" +
 	"\x06Ticket\x127\n" +
 	"\x06record\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketRecordR\x06record\x12\x16\n" +
 	"\x06doubts\x18\x02 \x01(\x04R\x06doubts\x12\x14\n" +
@@ -1518,7 +2102,21 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x0foffer_operation\x18\x04 \x01(\x04R\x0eofferOperation\x12!\n" +
 	"\foffered_term\x18\x05 \x01(\x04R\vofferedTerm\x12#\n" +
 	"\raccepted_term\x18\x06 \x01(\x04R\facceptedTerm\x124\n" +
-	"\x05newer\x18\a \x01(\v2\x1e.holdfast.state.v1.TicketValueR\x05newer\"\xdc\x02\n" +
+	"\x05newer\x18\a \x01(\v2\x1e.holdfast.state.v1.TicketValueR\x05newer\x12C\n" +
+	"\breplicas\x18\b \x03(\v2'.holdfast.state.v1.Ticket.ReplicasEntryR\breplicas\x12\x1c\n" +
+	"\thindrance\x18\t \x01(\tR\thindrance\x12%\n" +
+	"\x0ehears_arbiters\x18\n" +
+	" \x01(\bR\rhearsArbiters\x12!\n" +
+	"\fstarted_term\x18\v \x01(\x04R\vstartedTerm\x1a]\n" +
+	"\rReplicasEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
+	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\x9b\x01\n" +
+	"\rTicketReplica\x12\x1a\n" +
+	"\bidentity\x18\x01 \x01(\tR\bidentity\x12&\n" +
+	"\x0fprimary_in_term\x18\x02 \x01(\x04R\rprimaryInTerm\x12\x16\n" +
+	"\x06pledge\x18\x03 \x01(\x06R\x06pledge\x12\x14\n" +
+	"\x05sites\x18\x04 \x03(\tR\x05sites\x12\x18\n" +
+	"\atrouble\x18\x05 \x01(\tR\atrouble\"\xc0\x05\n" +
 	"\fTicketRecord\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12;\n" +
 	"\bpromised\x18\x02 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\bpromised\x12:\n" +
@@ -1527,23 +2125,62 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x06chosen\x18\x05 \x01(\bR\x06chosen\x12\x18\n" +
 	"\aleaving\x18\x06 \x01(\bR\aleaving\x124\n" +
 	"\x05grant\x18\a \x01(\v2\x1e.holdfast.state.v1.TicketGrantR\x05grant\x12\x18\n" +
-	"\asettled\x18\b \x01(\x04R\asettled\"<\n" +
+	"\asettled\x18\b \x01(\x04R\asettled\x12@\n" +
+	"\x05asked\x18\t \x03(\v2*.holdfast.state.v1.TicketRecord.AskedEntryR\x05asked\x12L\n" +
+	"\tconfirmed\x18\n" +
+	" \x03(\v2..holdfast.state.v1.TicketRecord.ConfirmedEntryR\tconfirmed\x12\x1c\n" +
+	"\tinherited\x18\v \x01(\bR\tinherited\x1aW\n" +
+	"\n" +
+	"AskedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.holdfast.state.v1.TicketListR\x05value:\x028\x01\x1a[\n" +
+	"\x0eConfirmedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.holdfast.state.v1.TicketListR\x05value:\x028\x01\"<\n" +
+	"\n" +
+	"TicketList\x12\x16\n" +
+	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12\x16\n" +
+	"\x06voters\x18\x02 \x03(\tR\x06voters\"<\n" +
 	"\fTicketBallot\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05voter\x18\x02 \x01(\tR\x05voter\"\xa9\x02\n" +
+	"\x05voter\x18\x02 \x01(\tR\x05voter\"\xc3\x03\n" +
 	"\vTicketValue\x127\n" +
 	"\x06ballot\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\x06ballot\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12:\n" +
 	"\x05state\x18\x04 \x01(\x0e2$.holdfast.state.v1.TicketValue.StateR\x05state\x124\n" +
-	"\x05setup\x18\x05 \x01(\v2\x1e.holdfast.state.v1.TicketSetupR\x05setup\"?\n" +
+	"\x05setup\x18\x05 \x01(\v2\x1e.holdfast.state.v1.TicketSetupR\x05setup\x12?\n" +
+	"\x05lists\x18\x06 \x03(\v2).holdfast.state.v1.TicketValue.ListsEntryR\x05lists\x1aW\n" +
+	"\n" +
+	"ListsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x123\n" +
+	"\x05value\x18\x02 \x01(\v2\x1d.holdfast.state.v1.TicketListR\x05value:\x028\x01\"?\n" +
 	"\x05State\x12\x10\n" +
 	"\fSTATE_LEASED\x10\x00\x12\x10\n" +
 	"\fSTATE_PINNED\x10\x01\x12\x12\n" +
-	"\x0eSTATE_RELEASED\x10\x02\"=\n" +
+	"\x0eSTATE_RELEASED\x10\x02\"Y\n" +
 	"\vTicketSetup\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
-	"\x06voters\x18\x02 \x03(\tR\x06voters\"\xb5\x02\n" +
+	"\x06voters\x18\x02 \x03(\tR\x06voters\x12\x1a\n" +
+	"\barbiters\x18\x03 \x03(\tR\barbiters\"\xa9\x01\n" +
+	"\n" +
+	"TicketPoll\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x124\n" +
+	"\x05value\x18\x02 \x01(\v2\x1e.holdfast.state.v1.TicketValueR\x05value\x129\n" +
+	"\aprepare\x18\x03 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\aprepare\x12\x14\n" +
+	"\x05rival\x18\x04 \x01(\bR\x05rival\"\xb5\x01\n" +
+	"\n" +
+	"TicketVote\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12;\n" +
+	"\bpromised\x18\x02 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\bpromised\x12:\n" +
+	"\baccepted\x18\x03 \x01(\v2\x1e.holdfast.state.v1.TicketValueR\baccepted\x12\x18\n" +
+	"\awilling\x18\x04 \x01(\bR\awilling\"\x9c\x01\n" +
+	"\rTicketRenewal\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x127\n" +
+	"\x06ballot\x18\x02 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\x06ballot\x12\x12\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x14\n" +
+	"\x05setup\x18\x04 \x01(\x04R\x05setup\x12\x12\n" +
+	"\x04sent\x18\x05 \x01(\x03R\x04sent\"\xb5\x02\n" +
 	"\vTicketGrant\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12:\n" +
 	"\x05basis\x18\x02 \x01(\x0e2$.holdfast.state.v1.TicketGrant.BasisR\x05basis\x127\n" +
@@ -1555,7 +2192,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"BASIS_NONE\x10\x00\x12\x12\n" +
 	"\x0eBASIS_DEADLINE\x10\x01\x12\r\n" +
 	"\tBASIS_PIN\x10\x02\x12\x13\n" +
-	"\x0fBASIS_UNPINNING\x10\x03\"\xf3\x02\n" +
+	"\x0fBASIS_UNPINNING\x10\x03\"\xa9\x03\n" +
 	"\vChangeSites\x12\x19\n" +
 	"\x04seed\x18\x01 \x01(\fB\x03\x80\x01\x01H\x00R\x04seed\x12;\n" +
 	"\x06invite\x18\x02 \x01(\v2!.holdfast.state.v1.SiteInvitationH\x00R\x06invite\x121\n" +
@@ -1564,7 +2201,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\rset_addresses\x18\x05 \x01(\v2 .holdfast.state.v1.SiteAddressesH\x00R\fsetAddresses\x12\x16\n" +
 	"\x05doubt\x18\x06 \x01(\bH\x00R\x05doubt\x12\x16\n" +
 	"\x05force\x18\a \x01(\tH\x00R\x05force\x12>\n" +
-	"\bprogress\x18\b \x01(\v2 .holdfast.state.v1.SitesProgressH\x00R\bprogressB\x06\n" +
+	"\bprogress\x18\b \x01(\v2 .holdfast.state.v1.SitesProgressH\x00R\bprogress\x124\n" +
+	"\x04node\x18\t \x01(\v2\x1e.holdfast.state.v1.NodeTicketsH\x00R\x04nodeB\x06\n" +
 	"\x04what\"C\n" +
 	"\x0eSiteInvitation\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1d\n" +
@@ -1606,71 +2244,100 @@ func file_internal_cluster_state_statepb_sites_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_sites_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	(TicketValue_State)(0), // 0: holdfast.state.v1.TicketValue.State
 	(TicketGrant_Basis)(0), // 1: holdfast.state.v1.TicketGrant.Basis
 	(*Sites)(nil),          // 2: holdfast.state.v1.Sites
-	(*Site)(nil),           // 3: holdfast.state.v1.Site
-	(*SiteNews)(nil),       // 4: holdfast.state.v1.SiteNews
-	(*GroupNews)(nil),      // 5: holdfast.state.v1.GroupNews
-	(*Ticket)(nil),         // 6: holdfast.state.v1.Ticket
-	(*TicketRecord)(nil),   // 7: holdfast.state.v1.TicketRecord
-	(*TicketBallot)(nil),   // 8: holdfast.state.v1.TicketBallot
-	(*TicketValue)(nil),    // 9: holdfast.state.v1.TicketValue
-	(*TicketSetup)(nil),    // 10: holdfast.state.v1.TicketSetup
-	(*TicketGrant)(nil),    // 11: holdfast.state.v1.TicketGrant
-	(*ChangeSites)(nil),    // 12: holdfast.state.v1.ChangeSites
-	(*SiteInvitation)(nil), // 13: holdfast.state.v1.SiteInvitation
-	(*JoinSite)(nil),       // 14: holdfast.state.v1.JoinSite
-	(*SiteAddresses)(nil),  // 15: holdfast.state.v1.SiteAddresses
-	(*SitesProgress)(nil),  // 16: holdfast.state.v1.SitesProgress
-	nil,                    // 17: holdfast.state.v1.Sites.InvitationsEntry
-	nil,                    // 18: holdfast.state.v1.Sites.PeersEntry
-	nil,                    // 19: holdfast.state.v1.Sites.TicketsEntry
-	nil,                    // 20: holdfast.state.v1.SiteNews.GroupsEntry
-	nil,                    // 21: holdfast.state.v1.SitesProgress.PeersEntry
-	nil,                    // 22: holdfast.state.v1.SitesProgress.TicketsEntry
-	(v1.OperationState)(0), // 23: holdfast.v1.OperationState
-	(*v1.Operation)(nil),   // 24: holdfast.v1.Operation
+	(*NodeTickets)(nil),    // 3: holdfast.state.v1.NodeTickets
+	(*Site)(nil),           // 4: holdfast.state.v1.Site
+	(*SiteNews)(nil),       // 5: holdfast.state.v1.SiteNews
+	(*GroupNews)(nil),      // 6: holdfast.state.v1.GroupNews
+	(*Ticket)(nil),         // 7: holdfast.state.v1.Ticket
+	(*TicketReplica)(nil),  // 8: holdfast.state.v1.TicketReplica
+	(*TicketRecord)(nil),   // 9: holdfast.state.v1.TicketRecord
+	(*TicketList)(nil),     // 10: holdfast.state.v1.TicketList
+	(*TicketBallot)(nil),   // 11: holdfast.state.v1.TicketBallot
+	(*TicketValue)(nil),    // 12: holdfast.state.v1.TicketValue
+	(*TicketSetup)(nil),    // 13: holdfast.state.v1.TicketSetup
+	(*TicketPoll)(nil),     // 14: holdfast.state.v1.TicketPoll
+	(*TicketVote)(nil),     // 15: holdfast.state.v1.TicketVote
+	(*TicketRenewal)(nil),  // 16: holdfast.state.v1.TicketRenewal
+	(*TicketGrant)(nil),    // 17: holdfast.state.v1.TicketGrant
+	(*ChangeSites)(nil),    // 18: holdfast.state.v1.ChangeSites
+	(*SiteInvitation)(nil), // 19: holdfast.state.v1.SiteInvitation
+	(*JoinSite)(nil),       // 20: holdfast.state.v1.JoinSite
+	(*SiteAddresses)(nil),  // 21: holdfast.state.v1.SiteAddresses
+	(*SitesProgress)(nil),  // 22: holdfast.state.v1.SitesProgress
+	nil,                    // 23: holdfast.state.v1.Sites.InvitationsEntry
+	nil,                    // 24: holdfast.state.v1.Sites.PeersEntry
+	nil,                    // 25: holdfast.state.v1.Sites.TicketsEntry
+	nil,                    // 26: holdfast.state.v1.Sites.NodesEntry
+	nil,                    // 27: holdfast.state.v1.NodeTickets.ConfirmedEntry
+	nil,                    // 28: holdfast.state.v1.SiteNews.GroupsEntry
+	nil,                    // 29: holdfast.state.v1.Ticket.ReplicasEntry
+	nil,                    // 30: holdfast.state.v1.TicketRecord.AskedEntry
+	nil,                    // 31: holdfast.state.v1.TicketRecord.ConfirmedEntry
+	nil,                    // 32: holdfast.state.v1.TicketValue.ListsEntry
+	nil,                    // 33: holdfast.state.v1.SitesProgress.PeersEntry
+	nil,                    // 34: holdfast.state.v1.SitesProgress.TicketsEntry
+	(v1.OperationState)(0), // 35: holdfast.v1.OperationState
+	(*v1.Operation)(nil),   // 36: holdfast.v1.Operation
 }
 var file_internal_cluster_state_statepb_sites_proto_depIdxs = []int32{
-	17, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
-	18, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
-	19, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
-	4,  // 3: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
-	20, // 4: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
-	23, // 5: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
-	7,  // 6: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
-	9,  // 7: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
-	8,  // 8: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
-	9,  // 9: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
-	8,  // 10: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
-	11, // 11: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
-	8,  // 12: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
-	0,  // 13: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
-	10, // 14: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
-	1,  // 15: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
-	8,  // 16: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
-	10, // 17: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
-	13, // 18: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
-	14, // 19: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
-	15, // 20: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
-	16, // 21: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
-	21, // 22: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
-	22, // 23: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
-	24, // 24: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
-	24, // 25: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
-	3,  // 26: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	6,  // 27: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	5,  // 28: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
-	3,  // 29: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	6,  // 30: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	23, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
+	24, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
+	25, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
+	26, // 3: holdfast.state.v1.Sites.nodes:type_name -> holdfast.state.v1.Sites.NodesEntry
+	27, // 4: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
+	5,  // 5: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
+	28, // 6: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
+	35, // 7: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
+	9,  // 8: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
+	12, // 9: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
+	29, // 10: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
+	11, // 11: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 12: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 13: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
+	17, // 14: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
+	30, // 15: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
+	31, // 16: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
+	11, // 17: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
+	0,  // 18: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
+	13, // 19: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
+	32, // 20: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
+	12, // 21: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
+	11, // 22: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
+	11, // 23: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 24: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 25: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
+	1,  // 26: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
+	11, // 27: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
+	13, // 28: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
+	19, // 29: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
+	20, // 30: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
+	21, // 31: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
+	22, // 32: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
+	3,  // 33: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
+	33, // 34: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
+	34, // 35: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
+	36, // 36: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
+	36, // 37: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
+	4,  // 38: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 39: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	3,  // 40: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
+	6,  // 41: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
+	8,  // 42: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
+	10, // 43: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 44: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 45: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
+	4,  // 46: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 47: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	48, // [48:48] is the sub-list for method output_type
+	48, // [48:48] is the sub-list for method input_type
+	48, // [48:48] is the sub-list for extension type_name
+	48, // [48:48] is the sub-list for extension extendee
+	0,  // [0:48] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_sites_proto_init() }
@@ -1678,7 +2345,7 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 	if File_internal_cluster_state_statepb_sites_proto != nil {
 		return
 	}
-	file_internal_cluster_state_statepb_sites_proto_msgTypes[10].OneofWrappers = []any{
+	file_internal_cluster_state_statepb_sites_proto_msgTypes[16].OneofWrappers = []any{
 		(*ChangeSites_Seed)(nil),
 		(*ChangeSites_Invite)(nil),
 		(*ChangeSites_Join)(nil),
@@ -1687,6 +2354,7 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 		(*ChangeSites_Doubt)(nil),
 		(*ChangeSites_Force)(nil),
 		(*ChangeSites_Progress)(nil),
+		(*ChangeSites_Node)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1694,7 +2362,7 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_sites_proto_rawDesc), len(file_internal_cluster_state_statepb_sites_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   21,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -31,10 +31,10 @@ type Heartbeat struct {
 	Oldest uint32 `protobuf:"varint,1,opt,name=oldest,proto3" json:"oldest,omitempty"`
 	Newest uint32 `protobuf:"varint,2,opt,name=newest,proto3" json:"newest,omitempty"`
 	// The sender gets the receiver's heartbeats.
-	Hears         bool              `protobuf:"varint,3,opt,name=hears,proto3" json:"hears,omitempty"`
-	News          *statepb.SiteNews `protobuf:"bytes,4,opt,name=news,proto3" json:"news,omitempty"`
-	Polls         []*Poll           `protobuf:"bytes,5,rep,name=polls,proto3" json:"polls,omitempty"`
-	Votes         []*Vote           `protobuf:"bytes,6,rep,name=votes,proto3" json:"votes,omitempty"`
+	Hears         bool                  `protobuf:"varint,3,opt,name=hears,proto3" json:"hears,omitempty"`
+	News          *statepb.SiteNews     `protobuf:"bytes,4,opt,name=news,proto3" json:"news,omitempty"`
+	Polls         []*statepb.TicketPoll `protobuf:"bytes,5,rep,name=polls,proto3" json:"polls,omitempty"`
+	Votes         []*statepb.TicketVote `protobuf:"bytes,6,rep,name=votes,proto3" json:"votes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -97,44 +97,42 @@ func (x *Heartbeat) GetNews() *statepb.SiteNews {
 	return nil
 }
 
-func (x *Heartbeat) GetPolls() []*Poll {
+func (x *Heartbeat) GetPolls() []*statepb.TicketPoll {
 	if x != nil {
 		return x.Polls
 	}
 	return nil
 }
 
-func (x *Heartbeat) GetVotes() []*Vote {
+func (x *Heartbeat) GetVotes() []*statepb.TicketVote {
 	if x != nil {
 		return x.Votes
 	}
 	return nil
 }
 
-// Poll is that of package ticket.
-type Poll struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Value         *statepb.TicketValue   `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
-	Prepare       *statepb.TicketBallot  `protobuf:"bytes,3,opt,name=prepare,proto3" json:"prepare,omitempty"`
+// Renewals go from any node to another site's leader, which answers with those that it acknowledges.
+type Renewals struct {
+	state         protoimpl.MessageState   `protogen:"open.v1"`
+	Renewals      []*statepb.TicketRenewal `protobuf:"bytes,1,rep,name=renewals,proto3" json:"renewals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Poll) Reset() {
-	*x = Poll{}
+func (x *Renewals) Reset() {
+	*x = Renewals{}
 	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Poll) String() string {
+func (x *Renewals) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Poll) ProtoMessage() {}
+func (*Renewals) ProtoMessage() {}
 
-func (x *Poll) ProtoReflect() protoreflect.Message {
+func (x *Renewals) ProtoReflect() protoreflect.Message {
 	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -146,99 +144,16 @@ func (x *Poll) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Poll.ProtoReflect.Descriptor instead.
-func (*Poll) Descriptor() ([]byte, []int) {
+// Deprecated: Use Renewals.ProtoReflect.Descriptor instead.
+func (*Renewals) Descriptor() ([]byte, []int) {
 	return file_internal_node_sites_sitespb_sites_proto_rawDescGZIP(), []int{1}
 }
 
-func (x *Poll) GetGroup() string {
+func (x *Renewals) GetRenewals() []*statepb.TicketRenewal {
 	if x != nil {
-		return x.Group
-	}
-	return ""
-}
-
-func (x *Poll) GetValue() *statepb.TicketValue {
-	if x != nil {
-		return x.Value
+		return x.Renewals
 	}
 	return nil
-}
-
-func (x *Poll) GetPrepare() *statepb.TicketBallot {
-	if x != nil {
-		return x.Prepare
-	}
-	return nil
-}
-
-// Vote is that of package ticket.
-type Vote struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	Promised      *statepb.TicketBallot  `protobuf:"bytes,2,opt,name=promised,proto3" json:"promised,omitempty"`
-	Accepted      *statepb.TicketValue   `protobuf:"bytes,3,opt,name=accepted,proto3" json:"accepted,omitempty"`
-	Willing       bool                   `protobuf:"varint,4,opt,name=willing,proto3" json:"willing,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Vote) Reset() {
-	*x = Vote{}
-	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Vote) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Vote) ProtoMessage() {}
-
-func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Vote.ProtoReflect.Descriptor instead.
-func (*Vote) Descriptor() ([]byte, []int) {
-	return file_internal_node_sites_sitespb_sites_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *Vote) GetGroup() string {
-	if x != nil {
-		return x.Group
-	}
-	return ""
-}
-
-func (x *Vote) GetPromised() *statepb.TicketBallot {
-	if x != nil {
-		return x.Promised
-	}
-	return nil
-}
-
-func (x *Vote) GetAccepted() *statepb.TicketValue {
-	if x != nil {
-		return x.Accepted
-	}
-	return nil
-}
-
-func (x *Vote) GetWilling() bool {
-	if x != nil {
-		return x.Willing
-	}
-	return false
 }
 
 // Token is what a person carries from one site to the other.
@@ -256,7 +171,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[3]
+	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +183,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[3]
+	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +196,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_internal_node_sites_sitespb_sites_proto_rawDescGZIP(), []int{3}
+	return file_internal_node_sites_sitespb_sites_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Token) GetName() string {
@@ -331,7 +246,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[4]
+	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -343,7 +258,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[4]
+	mi := &file_internal_node_sites_sitespb_sites_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -356,7 +271,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_internal_node_sites_sitespb_sites_proto_rawDescGZIP(), []int{4}
+	return file_internal_node_sites_sitespb_sites_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Join) GetName() string {
@@ -384,23 +299,16 @@ var File_internal_node_sites_sitespb_sites_proto protoreflect.FileDescriptor
 
 const file_internal_node_sites_sitespb_sites_proto_rawDesc = "" +
 	"\n" +
-	"'internal/node/sites/sitespb/sites.proto\x12\x11holdfast.sites.v1\x1a*internal/cluster/state/statepb/sites.proto\"\xe0\x01\n" +
+	"'internal/node/sites/sitespb/sites.proto\x12\x11holdfast.sites.v1\x1a*internal/cluster/state/statepb/sites.proto\"\xec\x01\n" +
 	"\tHeartbeat\x12\x16\n" +
 	"\x06oldest\x18\x01 \x01(\rR\x06oldest\x12\x16\n" +
 	"\x06newest\x18\x02 \x01(\rR\x06newest\x12\x14\n" +
 	"\x05hears\x18\x03 \x01(\bR\x05hears\x12/\n" +
-	"\x04news\x18\x04 \x01(\v2\x1b.holdfast.state.v1.SiteNewsR\x04news\x12-\n" +
-	"\x05polls\x18\x05 \x03(\v2\x17.holdfast.sites.v1.PollR\x05polls\x12-\n" +
-	"\x05votes\x18\x06 \x03(\v2\x17.holdfast.sites.v1.VoteR\x05votes\"\x8d\x01\n" +
-	"\x04Poll\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\tR\x05group\x124\n" +
-	"\x05value\x18\x02 \x01(\v2\x1e.holdfast.state.v1.TicketValueR\x05value\x129\n" +
-	"\aprepare\x18\x03 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\aprepare\"\xaf\x01\n" +
-	"\x04Vote\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\tR\x05group\x12;\n" +
-	"\bpromised\x18\x02 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\bpromised\x12:\n" +
-	"\baccepted\x18\x03 \x01(\v2\x1e.holdfast.state.v1.TicketValueR\baccepted\x12\x18\n" +
-	"\awilling\x18\x04 \x01(\bR\awilling\"\xf9\x01\n" +
+	"\x04news\x18\x04 \x01(\v2\x1b.holdfast.state.v1.SiteNewsR\x04news\x123\n" +
+	"\x05polls\x18\x05 \x03(\v2\x1d.holdfast.state.v1.TicketPollR\x05polls\x123\n" +
+	"\x05votes\x18\x06 \x03(\v2\x1d.holdfast.state.v1.TicketVoteR\x05votes\"H\n" +
+	"\bRenewals\x12<\n" +
+	"\brenewals\x18\x01 \x03(\v2 .holdfast.state.v1.TicketRenewalR\brenewals\"\xf9\x01\n" +
 	"\x05Token\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1c\n" +
@@ -427,32 +335,29 @@ func file_internal_node_sites_sitespb_sites_proto_rawDescGZIP() []byte {
 	return file_internal_node_sites_sitespb_sites_proto_rawDescData
 }
 
-var file_internal_node_sites_sitespb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_internal_node_sites_sitespb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
 var file_internal_node_sites_sitespb_sites_proto_goTypes = []any{
-	(*Heartbeat)(nil),            // 0: holdfast.sites.v1.Heartbeat
-	(*Poll)(nil),                 // 1: holdfast.sites.v1.Poll
-	(*Vote)(nil),                 // 2: holdfast.sites.v1.Vote
-	(*Token)(nil),                // 3: holdfast.sites.v1.Token
-	(*Join)(nil),                 // 4: holdfast.sites.v1.Join
-	nil,                          // 5: holdfast.sites.v1.Token.ReplicaTokensEntry
-	(*statepb.SiteNews)(nil),     // 6: holdfast.state.v1.SiteNews
-	(*statepb.TicketValue)(nil),  // 7: holdfast.state.v1.TicketValue
-	(*statepb.TicketBallot)(nil), // 8: holdfast.state.v1.TicketBallot
+	(*Heartbeat)(nil),             // 0: holdfast.sites.v1.Heartbeat
+	(*Renewals)(nil),              // 1: holdfast.sites.v1.Renewals
+	(*Token)(nil),                 // 2: holdfast.sites.v1.Token
+	(*Join)(nil),                  // 3: holdfast.sites.v1.Join
+	nil,                           // 4: holdfast.sites.v1.Token.ReplicaTokensEntry
+	(*statepb.SiteNews)(nil),      // 5: holdfast.state.v1.SiteNews
+	(*statepb.TicketPoll)(nil),    // 6: holdfast.state.v1.TicketPoll
+	(*statepb.TicketVote)(nil),    // 7: holdfast.state.v1.TicketVote
+	(*statepb.TicketRenewal)(nil), // 8: holdfast.state.v1.TicketRenewal
 }
 var file_internal_node_sites_sitespb_sites_proto_depIdxs = []int32{
-	6, // 0: holdfast.sites.v1.Heartbeat.news:type_name -> holdfast.state.v1.SiteNews
-	1, // 1: holdfast.sites.v1.Heartbeat.polls:type_name -> holdfast.sites.v1.Poll
-	2, // 2: holdfast.sites.v1.Heartbeat.votes:type_name -> holdfast.sites.v1.Vote
-	7, // 3: holdfast.sites.v1.Poll.value:type_name -> holdfast.state.v1.TicketValue
-	8, // 4: holdfast.sites.v1.Poll.prepare:type_name -> holdfast.state.v1.TicketBallot
-	8, // 5: holdfast.sites.v1.Vote.promised:type_name -> holdfast.state.v1.TicketBallot
-	7, // 6: holdfast.sites.v1.Vote.accepted:type_name -> holdfast.state.v1.TicketValue
-	5, // 7: holdfast.sites.v1.Token.replica_tokens:type_name -> holdfast.sites.v1.Token.ReplicaTokensEntry
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	5, // 0: holdfast.sites.v1.Heartbeat.news:type_name -> holdfast.state.v1.SiteNews
+	6, // 1: holdfast.sites.v1.Heartbeat.polls:type_name -> holdfast.state.v1.TicketPoll
+	7, // 2: holdfast.sites.v1.Heartbeat.votes:type_name -> holdfast.state.v1.TicketVote
+	8, // 3: holdfast.sites.v1.Renewals.renewals:type_name -> holdfast.state.v1.TicketRenewal
+	4, // 4: holdfast.sites.v1.Token.replica_tokens:type_name -> holdfast.sites.v1.Token.ReplicaTokensEntry
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_internal_node_sites_sitespb_sites_proto_init() }
@@ -466,7 +371,7 @@ func file_internal_node_sites_sitespb_sites_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_node_sites_sitespb_sites_proto_rawDesc), len(file_internal_node_sites_sitespb_sites_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

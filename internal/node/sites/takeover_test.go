@@ -1,0 +1,294 @@
+package sites_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/types/known/durationpb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/sites"
+)
+
+// takeoverLimit is what the manual promises.
+const takeoverLimit = 5 * time.Second
+
+// automaticWorld has an arbiter, and a group with a replica and the policy auto.
+func automaticWorld(t *testing.T, seed uint64, count int) *world {
+	w := newWorld(t, seed, count)
+	w.arbiter = &arbiter{world: w}
+	w.arbiter.restart()
+	point := &v1.CoordinationPoint{Kind: &v1.CoordinationPoint_Arbiter{Arbiter: &v1.ArbiterPoint{Instance: "0a"}}}
+	for _, x := range w.sites {
+		x.replica = &replica{}
+		x.s.Witness = &statepb.Witness{Points: []*v1.CoordinationPoint{point}}
+		x.s.Types["ReplicaPrimary"] = &v1.ResourceType{Operations: v1.Operations_OPERATIONS_ON_OFF}
+		g := x.s.Groups[group]
+		g.ClusterFailOverPolicy = new("auto")
+		g.Resources = append(g.Resources,
+			&v1.Resource{Name: "role", Type: "ReplicaPrimary", Attributes: map[string]string{"DiskGroup": "data"}})
+		x.elect()
+	}
+	w.sites[0].promote()
+	w.run(long)
+	w.expect("at the start", "east")
+	w.sites[1].mustStandBy()
+	return w
+}
+
+// mustStandBy: all sites that hear of this one say that it would take over.
+func (x *site) mustStandBy() {
+	x.t.Helper()
+	for _, asked := range x.sites {
+		if at := x.asSeenBy(asked); !asked.off && !at.GetTakesOver() {
+			x.t.Fatalf("%s says: %v\n%v", asked.name, at, asked.s.GetSites())
+		}
+	}
+}
+
+func (x *site) mustNotStandBy(asked *site, why string) {
+	x.t.Helper()
+	if at := x.asSeenBy(asked); at.GetTakesOver() || !strings.Contains(at.GetNoTakeover(), why) {
+		x.t.Fatalf("%s does not say %q: %v", asked.name, why, at)
+	}
+}
+
+func (x *site) asSeenBy(asked *site) *v1.GroupAtSite {
+	for _, at := range sites.Groups(asked.s)[0].GetSites() {
+		if at.GetSite() == x.name {
+			return at
+		}
+	}
+	return nil
+}
+
+func (x *site) cutFromArbiter(cut bool) {
+	x.cut[[2]string{x.name, arbiterName}], x.cut[[2]string{arbiterName, x.name}] = cut, cut
+}
+
+// mustGoOn: the service never stops, and answers flushes in the end.
+func (x *site) mustGoOn(what string) {
+	x.t.Helper()
+	for range 3 * long / step {
+		x.run(step)
+		x.expect(what, x.name)
+	}
+	before := x.flushed
+	if x.run(time.Second); x.flushed == before {
+		x.t.Fatalf("%s: flushes wait", what)
+	}
+}
+
+func TestAutomaticTakeover(t *testing.T) {
+	for _, count := range []int{2, 3} {
+		w := automaticWorld(t, 1, count)
+		east, west := w.sites[0], w.sites[1]
+		if loss := sites.Losses(east.s, "east")[0]; loss.GetTakenOverBy() != "west" || loss.GetStops() {
+			t.Fatalf("the forecast: %v", loss)
+		}
+		east.powerOff()
+		w.run(takeoverLimit)
+		w.expect("the first site of the list that can", "west")
+		east.powerOn()
+		west.mustGoOn("nothing moves back by itself")
+		east.mustStandBy()
+		west.powerOff()
+		w.run(takeoverLimit)
+		w.expect("after the second loss", "east")
+	}
+}
+
+func TestIsolatedSiteStops(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	east, west := w.sites[0], w.sites[1]
+	w.split(east, west, true)
+	east.cutFromArbiter(true)
+	w.run(takeoverLimit)
+	w.expect("east is alone", "west")
+	if why := state.PermitOf(east.s, east.s.Groups[group]).Lacks; !strings.Contains(why, "has expired") {
+		t.Fatal(why)
+	}
+	clear(w.cut)
+	west.mustGoOn("east has heard of it")
+}
+
+func TestExpiredSiteGoesOn(t *testing.T) {
+	for _, byForce := range []bool{false, true} {
+		w := automaticWorld(t, 1, 2)
+		east, west := w.sites[0], w.sites[1]
+		west.powerOff()
+		east.cutFromArbiter(true)
+		w.run(long)
+		w.expect("east can't know what west does")
+		if byForce {
+			east.takeOver()
+		} else {
+			east.cutFromArbiter(false)
+		}
+		w.run(2 * time.Second)
+		east.mustGoOn("nobody has taken over")
+	}
+}
+
+func TestOneFailureStopsNothing(t *testing.T) {
+	for why, fail := range map[string]func(east, west *site){
+		"the arbiter does not answer": func(east, west *site) {
+			east.cutFromArbiter(true)
+			west.cutFromArbiter(true)
+		},
+		"site west does not answer": func(east, west *site) { east.split(east, west, true) },
+		"a volume has failed":       func(_, west *site) { west.replica.unfit = true },
+		"is frozen":                 func(east, _ *site) { east.s.Groups[group].Frozen = true },
+	} {
+		w := automaticWorld(t, 1, 2)
+		east, west := w.sites[0], w.sites[1]
+		fail(east, west)
+		east.elect()
+		east.mustGoOn(why)
+		west.mustNotStandBy(east, why)
+
+		w.split(east, west, true)
+		east.cutFromArbiter(true)
+		east.mustGoOn("the ticket is pinned after " + why)
+		east.powerOff()
+		w.run(3 * long)
+		w.expect("a person must decide after " + why)
+	}
+}
+
+func TestOfflineGroupStaysOffline(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	w.sites[0].operate(v1.OperationKind_OPERATION_KIND_GROUP_OFFLINE, "")
+	w.run(time.Second)
+	w.sites[0].powerOff()
+	w.run(3 * long)
+	w.expect("a person has stopped it")
+}
+
+func TestHungNodeStopsAlone(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	east := w.sites[0]
+	east.guards["n1"].renewer = nil
+	w.run(long)
+	if east.runs["n1"] || !east.runs["n2"] {
+		t.Fatalf("it runs on %v", east.runs)
+	}
+}
+
+func TestMoveUnderAuto(t *testing.T) {
+	w := automaticWorld(t, 1, 3)
+	east, north := w.sites[0], w.sites[2]
+	move := east.move(north)
+	w.run(2 * time.Second)
+	ended(t, move, done, "at site north")
+	w.run(long)
+	east.mustStandBy()
+}
+
+func TestLeasedTicketRefusesASilence(t *testing.T) {
+	east := automaticWorld(t, 1, 2).sites[0]
+	announce := func() *state.Refused {
+		return east.apply(&statepb.Command{Change: &statepb.Command_AnnounceSilence{
+			AnnounceSilence: &statepb.AnnounceSilence{
+				Node: "n1", RaftId: state.MemberOf(east.s, "n1").GetRaftId(), Length: durationpb.New(time.Minute),
+			},
+		}})
+	}
+	if refused := announce(); refused == nil || !strings.Contains(refused.Message, "group freeze db") {
+		t.Fatal(refused)
+	}
+	east.s.Groups[group].Frozen = true
+	east.elect()
+	east.run(2 * time.Second)
+	if refused := announce(); refused != nil {
+		t.Fatal(refused)
+	}
+	east.s.Groups[group].Frozen = false
+	east.elect()
+	east.run(long)
+	east.sites[1].mustNotStandBy(east, "n1 has announced a silence")
+}
+
+// strikeAutomatic does one thing that faults or people do. Nobody forces anything.
+func (w *world) strikeAutomatic() {
+	x, other := w.sites[w.IntN(len(w.sites))], w.sites[w.IntN(len(w.sites))]
+	if holds := func(x *site) bool { return state.HoldsTicket(x.s, group) }; w.IntN(2) == 0 {
+		x = w.sites[max(0, slices.IndexFunc(w.sites, holds))]
+	}
+	node := nodes[w.IntN(len(nodes))]
+	switch what := w.IntN(20); {
+	case what < 8:
+		w.repair()
+		w.stormy = w.IntN(3) == 0
+		w.run(time.Duration(w.IntN(8)) * time.Second)
+	case what == 8:
+		w.cut[[2]string{x.name, other.name}] = true
+	case what == 9:
+		w.cut[[2]string{x.name, arbiterName}] = true
+	case what == 10:
+		w.cut[[2]string{arbiterName, x.name}] = true
+	case what == 11:
+		w.arbiter.restart()
+	case x.off:
+	case what < 14:
+		x.powerOff()
+		w.run(time.Duration(w.IntN(2)) * takeoverLimit)
+	case what == 14:
+		x.elect()
+	case what == 15:
+		x.guards[node].renewer = nil
+	case what == 16:
+		x.move(other)
+	default:
+		for _, other := range w.sites {
+			w.split(x, other, true)
+		}
+		w.run(time.Duration(w.IntN(3)*w.IntN(20)) * step)
+		x.cutFromArbiter(true)
+		w.run(time.Duration(w.IntN(2)) * takeoverLimit)
+	}
+}
+
+func (w *world) repair() {
+	clear(w.cut)
+	for _, x := range w.sites {
+		x.powerOn()
+		for _, g := range x.guards {
+			if g.renewer == nil {
+				g.renewer = sites.NewRenewer()
+			}
+		}
+	}
+}
+
+func TestAutomaticStorms(t *testing.T) {
+	takeovers := uint64(0)
+	for seed := range *seeds / 2 {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := automaticWorld(t, seed, 2+int(seed%2))
+			for range 30 {
+				w.strikeAutomatic()
+				w.run(time.Duration(1<<w.IntN(8)) * step)
+			}
+			w.repair()
+			w.calmDown()
+			w.sites[len(w.sites)-1].mustGoOn("after the storm")
+			w.sites[0].mustStandBy()
+			for _, x := range w.sites {
+				for _, event := range x.s.GetEvents() {
+					if event.GetCode() == "site.takeover" {
+						takeovers++
+					}
+				}
+			}
+		})
+	}
+	if takeovers < *seeds/4 {
+		t.Errorf("there were only %d takeovers", takeovers)
+	}
+}
