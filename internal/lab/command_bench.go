@@ -26,7 +26,8 @@ func (c *commandLine) bench() *cobra.Command {
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(c.benchContainers(), c.benchMigrate(), c.benchCopies(), c.benchPatroni(), c.benchFS())
-	cmd.AddCommand(c.benchFailover(), c.benchDatabase(), c.benchReplica(), c.benchResync(), c.benchStress(),
+	cmd.AddCommand(c.benchFailover(), c.benchDatabase(), c.benchReplica(), c.benchTakeover(), c.benchResync(),
+		c.benchStress(),
 		c.benchOCF())
 	return cmd
 }

@@ -23,7 +23,7 @@ func TestSitesDemo(t *testing.T) {
 		}
 	}()
 	out := runLab(t, name, "demo-sites", "--dir", filepath.Join(t.TempDir(), "lab"))
-	for _, want := range []string{"at site west", "may still run at west", "both sites have the same bytes"} {
+	for _, want := range []string{"at site west", "east takes database over by itself", "both sites have the same bytes"} {
 		if !strings.Contains(out, want) {
 			t.Fatalf("the demo does not say %q:\n%s", want, out)
 		}
@@ -58,21 +58,34 @@ func TestSitesDemo(t *testing.T) {
 		}
 	}
 	try("a synchronous link", l.synchronous)
-	says(west, "at west, a takeover loses nothing that was flushed", "simulate", "--fail-site", "east")
+	try("the isolation of east", func(ctx context.Context) error {
+		_, err := newTakeoverBench(l.siteLab, 1).round(ctx, takeoverFaults[1])
+		return err
+	})
+	says(east, "site.expired", "events", "-o", "json")
+	try("a move back", l.moveTo(east, east))
 	says(west, "|ONLINE|", "hagrp", "-state", databaseGroup, "-clus", "east")
 
-	// With this list, east would start the database at its next boot.
+	// From here on a person decides. With this list, east would start the database at its next boot.
 	file := filepath.Join(l.lab.Dir(), "east-replica.yaml")
 	text, err := os.ReadFile(file)
 	if err == nil {
-		text = []byte(strings.Replace(string(text), "clusterList:", "autoStartList: [n1, n2]\nclusterList:", 1))
+		text = []byte(strings.Replace(string(text), "clusterFailOverPolicy: auto", "autoStartList: [n1, n2]", 1))
 		err = os.WriteFile(file, text, 0o600)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	try("a takeover at west", east.run("apply", "-f", file), l.commits, l.synchronous, l.powerOff, west.alone,
-		l.forceTicket)
+	try("the policy manual", east.run("apply", "-f", file), l.commits, l.synchronous, func(ctx context.Context) error {
+		return west.awaitGlobal(ctx, func(at *v1.GroupAtSite) string {
+			if at.GetSite() == "west" && !strings.Contains(at.GetNoTakeover(), "is not auto at site east") {
+				return "west has not heard of it"
+			}
+			return ""
+		})
+	})
+	says(west, "at west, a takeover loses nothing that was flushed", "simulate", "--fail-site", "east")
+	try("a takeover at west", l.powerOff, west.alone, l.forceTicket)
 	try("east's return without a link", func(context.Context) error {
 		err := l.lab.change(func() error { // Split needs both sides to run
 			return errors.Join(l.lab.deafen("n3", east.lab.Nodes(), nil), l.lab.deafen("n4", east.lab.Nodes(), nil))

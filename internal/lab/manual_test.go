@@ -43,6 +43,8 @@ var manual = []struct {
 	{"replica", Options{Sample: "volumes"},
 		[]string{"tasks/replicate", "tasks/replica-messages", "tasks/replica-repair", "tasks/replica-roles"}},
 	{"sites", Options{Nodes: 4, Clusters: []string{"east", "west"}, Sample: "volumes"}, []string{"tasks/sites"}},
+	{"takeover", Options{Nodes: 4, Clusters: []string{"east", "west"}, Arbiters: 1, Sample: "volumes"},
+		[]string{"tasks/sites-takeover"}},
 }
 
 // TestManual follows the manual as a reader would. Each command must succeed and print the lines shown below it.

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -42,13 +43,12 @@ func showSites(ctx context.Context, w io.Writer, o Options, database string) err
 	east, west := l.active, l.standby
 	err := steps(ctx,
 		l.heading("A client commits one row after the other, and remembers what was acknowledged"),
-		l.ready, east.run("status"), east.run("site", "ready"),
-		l.heading("A planned move: one command, at either site"), l.moveTo(west, west), l.ready,
-		l.heading("West loses its power. East waits for a person"), l.synchronous, l.powerOff, east.alone,
-		east.run("site", "list"),
-		l.heading("The person takes over"), l.forceTicket,
+		l.standsBy, east.run("status"), east.run("site", "ready"),
+		l.heading("A planned move: one command, at either site"), l.moveTo(west, west), l.standsBy,
+		east.run("simulate", "--fail-site", "west"),
+		l.heading("West loses its power. East takes over by itself"), l.loseActiveSite, east.run("site", "list"),
 		l.heading("West returns. It asks before it starts anything, and catches up"), l.powerOn,
-		west.dropBranches, l.ready, // a write may have been under way when the power failed
+		west.dropBranches, l.standsBy, // a write may have been under way when the power failed
 		west.run("site", "list"),
 	)
 	commits := 0
@@ -67,14 +67,15 @@ func showSites(ctx context.Context, w io.Writer, o Options, database string) err
 	return nil
 }
 
-// makeGlobal gives the database's group in a file its cluster list.
+// makeGlobal gives the database's group in a file its cluster list, and the policy auto.
 func makeGlobal(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
 	const name = "\nname: " + databaseGroup + "\n"
-	return os.WriteFile(file, []byte(strings.Replace(string(text), name, name+"clusterList: [east, west]\n", 1)), 0o644)
+	const global = "clusterList: [east, west]\nclusterFailOverPolicy: auto\n"
+	return os.WriteFile(file, []byte(strings.Replace(string(text), name, name+global, 1)), 0o644)
 }
 
 // awaitGlobal waits until this site sees the database's group as wanted at all sites.
@@ -100,6 +101,36 @@ func (l *siteLab) ready(ctx context.Context) error {
 			return err
 		}
 	}
+	return nil
+}
+
+// standsBy waits until each site sees that the group could move, also by itself.
+func (l *siteLab) standsBy(ctx context.Context) error {
+	for _, s := range []siteCluster{l.active, l.standby} {
+		err := s.awaitGlobal(ctx, func(at *v1.GroupAtSite) string {
+			if at.GetSite() == l.active.name() || at.GetTakesOver() {
+				return at.GetUnready()
+			}
+			return cmp.Or(at.GetNoTakeover(), "it would not take over")
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loseActiveSite cuts its power, and waits for commits at the other one.
+func (l *siteLab) loseActiveSite(ctx context.Context) error {
+	l.client.pause()
+	if err := l.powerOff(ctx); err != nil {
+		return err
+	}
+	l.active, l.standby = l.standby, l.active
+	if err := steps(ctx, l.active.online(databaseGroup), l.commits); err != nil {
+		return err
+	}
+	l.say("The client went without a commit for %.1f s.", l.client.pause().Seconds())
 	return nil
 }
 
