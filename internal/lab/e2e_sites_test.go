@@ -66,11 +66,11 @@ func TestSitesDemo(t *testing.T) {
 	try("a move back", l.moveTo(east, east))
 	says(west, "|ONLINE|", "hagrp", "-state", databaseGroup, "-clus", "east")
 
-	// From here on a person decides. With this list, east would start the database at its next boot.
+	// From here on a person decides.
 	file := filepath.Join(l.lab.Dir(), "east-replica.yaml")
 	text, err := os.ReadFile(file)
 	if err == nil {
-		text = []byte(strings.Replace(string(text), "clusterFailOverPolicy: auto", "autoStartList: [n1, n2]", 1))
+		text = []byte(strings.Replace(string(text), "clusterFailOverPolicy: auto", "", 1))
 		err = os.WriteFile(file, text, 0o600)
 	}
 	if err != nil {

@@ -67,14 +67,16 @@ func showSites(ctx context.Context, w io.Writer, o Options, database string) err
 	return nil
 }
 
-// makeGlobal gives the database's group in a file its cluster list, and the policy auto.
-func makeGlobal(file string) error {
+// makeGlobal gives the database's group in a file its cluster list, and the policy auto. With its ticket, it can
+// start by itself after a power cut.
+func makeGlobal(file string, nodes []string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
 	const name = "\nname: " + databaseGroup + "\n"
-	const global = "clusterList: [east, west]\nclusterFailOverPolicy: auto\n"
+	global := "clusterList: [east, west]\nclusterFailOverPolicy: auto\n" +
+		"autoStartList: [" + strings.Join(nodes, ", ") + "]\n"
 	return os.WriteFile(file, []byte(strings.Replace(string(text), name, name+global, 1)), 0o644)
 }
 
