@@ -39,7 +39,7 @@ demo-day2: build ## a database works while its volume is snapshotted, relaid, mo
 demo-replica: build ## two sites; the link fails, the log overflows, a site loses its power and comes back
 	./bin/holdfast lab demo-replica
 
-demo-sites: build ## a database moves to another cluster; that site is lost, the first takes over, and it returns
+demo-sites: build ## a database is drilled at another cluster, and moves there; that site is lost, and returns
 	./bin/holdfast lab demo-sites
 
 demo-guest: build ## a virtual machine moves while a client reads, and its target and its node die; then a container

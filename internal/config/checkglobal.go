@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
@@ -12,11 +13,23 @@ func (c *checker) globalGroups() {
 	own, count := c.cfg.GetCluster().GetName(), 0
 	for i, g := range c.cfg.GetGroups() {
 		list, at := g.GetClusterList(), groupPath(c.cfg.Groups, i).Field("clusterList")
+		if _, err := time.Parse(state.DrillTimeLayout, g.GetSiteDrillAt()); g.SiteDrillAt != nil && err != nil {
+			c.fault(groupPath(c.cfg.Groups, i).Field("siteDrillAt"), "is no time of day",
+				"write it like 02:30, with 24 hours")
+		}
 		if len(list) == 0 {
+			if g.SiteDrillAt != nil {
+				c.fault(at, "is empty, so siteDrillAt has no other cluster to stand by for", "list the clusters")
+			}
 			if state.FailsOverToSites(g) {
 				c.fault(at, "is empty, so clusterFailOverPolicy has no cluster to move it to", "list the clusters")
 			}
 			continue
+		}
+		if state.IsAutomatic(g) && !state.StartsByItself(g) {
+			c.fault(groupPath(c.cfg.Groups, i).Field("clusterFailOverPolicy"),
+				"is auto, but the group would not start again after a short power cut of its site",
+				"give it an autoStartList, and leave autoStart on")
 		}
 		if count++; count == state.MostTickets+1 {
 			c.fault(at, fmt.Sprintf("makes more than %d groups global", state.MostTickets), "put groups together")

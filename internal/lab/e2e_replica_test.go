@@ -14,6 +14,7 @@ import (
 
 // The demo as make demo-replica runs it. Its lab then meets what the demo does not show.
 func TestReplicaDemo(t *testing.T) {
+	t.Parallel() // it mostly waits for time-outs
 	name := testName(t)
 	defer func() {
 		if l, err := Open(name, ""); err == nil {

@@ -13,6 +13,7 @@ import (
 
 // The demo as make demo-sites runs it. Its lab then meets what the demo does not show.
 func TestSitesDemo(t *testing.T) {
+	t.Parallel() // it mostly waits for time-outs
 	name := testName(t)
 	defer func() {
 		if l, err := Open(name, ""); err == nil {
@@ -23,7 +24,9 @@ func TestSitesDemo(t *testing.T) {
 		}
 	}()
 	out := runLab(t, name, "demo-sites", "--dir", filepath.Join(t.TempDir(), "lab"))
-	for _, want := range []string{"at site west", "east takes database over by itself", "both sites have the same bytes"} {
+	for _, want := range []string{
+		"has passed 1 check", "at site west", "east takes database over by itself", "both sites have the same bytes",
+	} {
 		if !strings.Contains(out, want) {
 			t.Fatalf("the demo does not say %q:\n%s", want, out)
 		}
@@ -58,6 +61,7 @@ func TestSitesDemo(t *testing.T) {
 		}
 	}
 	try("a synchronous link", l.synchronous)
+	testDrills(t, l.siteLab)
 	try("the isolation of east", func(ctx context.Context) error {
 		_, err := newTakeoverBench(l.siteLab, 1).round(ctx, takeoverFaults[1])
 		return err

@@ -55,6 +55,7 @@ func TestManual(t *testing.T) {
 	}
 	for _, row := range manual {
 		t.Run(row.name, func(t *testing.T) {
+			t.Parallel() // a reader mostly waits
 			r := newReader(t, row.lab)
 			for _, page := range row.pages {
 				text, err := os.ReadFile("../../docs/" + page + ".md")

@@ -134,7 +134,7 @@ func (l *siteLab) applyGroups(s siteCluster) func(context.Context) error {
 	return func(ctx context.Context) error {
 		file, err := s.groupFile("replica.yaml")
 		if err == nil && l.global {
-			err = makeGlobal(file, s.lab.Nodes())
+			err = s.makeGlobal(file)
 		}
 		if err != nil {
 			return err

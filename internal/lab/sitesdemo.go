@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -44,6 +45,8 @@ func showSites(ctx context.Context, w io.Writer, o Options, database string) err
 	err := steps(ctx,
 		l.heading("A client commits one row after the other, and remembers what was acknowledged"),
 		l.standsBy, east.run("status"), east.run("site", "ready"),
+		l.heading("A drill starts an isolated copy at west, while the database goes on"),
+		east.run("site", "drill", databaseGroup, "--html", filepath.Join(l.lab.Dir(), "drill.html")),
 		l.heading("A planned move: one command, at either site"), l.moveTo(west, west), l.standsBy,
 		east.run("simulate", "--fail-site", "west"),
 		l.heading("West loses its power. East takes over by itself"), l.loseActiveSite, east.run("site", "list"),
@@ -69,15 +72,16 @@ func showSites(ctx context.Context, w io.Writer, o Options, database string) err
 
 // makeGlobal gives the database's group in a file its cluster list, and the policy auto. With its ticket, it can
 // start by itself after a power cut.
-func makeGlobal(file string, nodes []string) error {
+func (s siteCluster) makeGlobal(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
 	const name = "\nname: " + databaseGroup + "\n"
 	global := "clusterList: [east, west]\nclusterFailOverPolicy: auto\n" +
-		"autoStartList: [" + strings.Join(nodes, ", ") + "]\n"
-	return os.WriteFile(file, []byte(strings.Replace(string(text), name, name+global, 1)), 0o644)
+		"autoStartList: [" + strings.Join(s.lab.Nodes(), ", ") + "]\n"
+	check := fmt.Sprintf("  checks: [{tcp: '%s:%s'}]\n", s.address(), databasePort) // of the server, for drills
+	return os.WriteFile(file, []byte(strings.Replace(string(text), name, name+global, 1)+check), 0o644)
 }
 
 // awaitGlobal waits until this site sees the database's group as wanted at all sites.

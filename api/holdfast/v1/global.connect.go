@@ -48,6 +48,11 @@ const (
 	GlobalServiceSwitchProcedure = "/holdfast.v1.GlobalService/Switch"
 	// GlobalServiceTakeoverProcedure is the fully-qualified name of the GlobalService's Takeover RPC.
 	GlobalServiceTakeoverProcedure = "/holdfast.v1.GlobalService/Takeover"
+	// GlobalServiceDrillProcedure is the fully-qualified name of the GlobalService's Drill RPC.
+	GlobalServiceDrillProcedure = "/holdfast.v1.GlobalService/Drill"
+	// GlobalServiceListDrillsProcedure is the fully-qualified name of the GlobalService's ListDrills
+	// RPC.
+	GlobalServiceListDrillsProcedure = "/holdfast.v1.GlobalService/ListDrills"
 )
 
 // GlobalServiceClient is a client for the holdfast.v1.GlobalService service.
@@ -63,6 +68,9 @@ type GlobalServiceClient interface {
 	Switch(context.Context, *connect.Request[SwitchSiteRequest]) (*connect.Response[SwitchSiteResponse], error)
 	// Takeover gives this site a group's ticket without the other sites. It starts nothing.
 	Takeover(context.Context, *connect.Request[TakeoverGroupRequest]) (*connect.Response[TakeoverGroupResponse], error)
+	// Drill begins to try an isolated copy of a group at this site, on snapshots. ListDrills shows how it ends.
+	Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error)
+	ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error)
 }
 
 // NewGlobalServiceClient constructs a client for the holdfast.v1.GlobalService service. By default,
@@ -119,6 +127,19 @@ func NewGlobalServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(globalServiceMethods.ByName("Takeover")),
 			connect.WithClientOptions(opts...),
 		),
+		drill: connect.NewClient[DrillSiteRequest, DrillSiteResponse](
+			httpClient,
+			baseURL+GlobalServiceDrillProcedure,
+			connect.WithSchema(globalServiceMethods.ByName("Drill")),
+			connect.WithClientOptions(opts...),
+		),
+		listDrills: connect.NewClient[ListDrillsRequest, ListDrillsResponse](
+			httpClient,
+			baseURL+GlobalServiceListDrillsProcedure,
+			connect.WithSchema(globalServiceMethods.ByName("ListDrills")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -131,6 +152,8 @@ type globalServiceClient struct {
 	setAddresses *connect.Client[SetClusterAddressesRequest, SetClusterAddressesResponse]
 	_switch      *connect.Client[SwitchSiteRequest, SwitchSiteResponse]
 	takeover     *connect.Client[TakeoverGroupRequest, TakeoverGroupResponse]
+	drill        *connect.Client[DrillSiteRequest, DrillSiteResponse]
+	listDrills   *connect.Client[ListDrillsRequest, ListDrillsResponse]
 }
 
 // List calls holdfast.v1.GlobalService.List.
@@ -168,6 +191,16 @@ func (c *globalServiceClient) Takeover(ctx context.Context, req *connect.Request
 	return c.takeover.CallUnary(ctx, req)
 }
 
+// Drill calls holdfast.v1.GlobalService.Drill.
+func (c *globalServiceClient) Drill(ctx context.Context, req *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error) {
+	return c.drill.CallUnary(ctx, req)
+}
+
+// ListDrills calls holdfast.v1.GlobalService.ListDrills.
+func (c *globalServiceClient) ListDrills(ctx context.Context, req *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error) {
+	return c.listDrills.CallUnary(ctx, req)
+}
+
 // GlobalServiceHandler is an implementation of the holdfast.v1.GlobalService service.
 type GlobalServiceHandler interface {
 	List(context.Context, *connect.Request[ListGlobalRequest]) (*connect.Response[ListGlobalResponse], error)
@@ -181,6 +214,9 @@ type GlobalServiceHandler interface {
 	Switch(context.Context, *connect.Request[SwitchSiteRequest]) (*connect.Response[SwitchSiteResponse], error)
 	// Takeover gives this site a group's ticket without the other sites. It starts nothing.
 	Takeover(context.Context, *connect.Request[TakeoverGroupRequest]) (*connect.Response[TakeoverGroupResponse], error)
+	// Drill begins to try an isolated copy of a group at this site, on snapshots. ListDrills shows how it ends.
+	Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error)
+	ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error)
 }
 
 // NewGlobalServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -233,6 +269,19 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(globalServiceMethods.ByName("Takeover")),
 		connect.WithHandlerOptions(opts...),
 	)
+	globalServiceDrillHandler := connect.NewUnaryHandler(
+		GlobalServiceDrillProcedure,
+		svc.Drill,
+		connect.WithSchema(globalServiceMethods.ByName("Drill")),
+		connect.WithHandlerOptions(opts...),
+	)
+	globalServiceListDrillsHandler := connect.NewUnaryHandler(
+		GlobalServiceListDrillsProcedure,
+		svc.ListDrills,
+		connect.WithSchema(globalServiceMethods.ByName("ListDrills")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.GlobalService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case GlobalServiceListProcedure:
@@ -249,6 +298,10 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 			globalServiceSwitchHandler.ServeHTTP(w, r)
 		case GlobalServiceTakeoverProcedure:
 			globalServiceTakeoverHandler.ServeHTTP(w, r)
+		case GlobalServiceDrillProcedure:
+			globalServiceDrillHandler.ServeHTTP(w, r)
+		case GlobalServiceListDrillsProcedure:
+			globalServiceListDrillsHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -284,4 +337,12 @@ func (UnimplementedGlobalServiceHandler) Switch(context.Context, *connect.Reques
 
 func (UnimplementedGlobalServiceHandler) Takeover(context.Context, *connect.Request[TakeoverGroupRequest]) (*connect.Response[TakeoverGroupResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.Takeover is not implemented"))
+}
+
+func (UnimplementedGlobalServiceHandler) Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.Drill is not implemented"))
+}
+
+func (UnimplementedGlobalServiceHandler) ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.ListDrills is not implemented"))
 }

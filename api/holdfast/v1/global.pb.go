@@ -23,6 +23,193 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type DrillSiteRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// Empty: a node that is ready for the group.
+	Node          string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrillSiteRequest) Reset() {
+	*x = DrillSiteRequest{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrillSiteRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrillSiteRequest) ProtoMessage() {}
+
+func (x *DrillSiteRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrillSiteRequest.ProtoReflect.Descriptor instead.
+func (*DrillSiteRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *DrillSiteRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *DrillSiteRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+type DrillSiteResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Drill         *SiteDrill             `protobuf:"bytes,1,opt,name=drill,proto3" json:"drill,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DrillSiteResponse) Reset() {
+	*x = DrillSiteResponse{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DrillSiteResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DrillSiteResponse) ProtoMessage() {}
+
+func (x *DrillSiteResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DrillSiteResponse.ProtoReflect.Descriptor instead.
+func (*DrillSiteResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DrillSiteResponse) GetDrill() *SiteDrill {
+	if x != nil {
+		return x.Drill
+	}
+	return nil
+}
+
+type ListDrillsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: all.
+	Group         string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDrillsRequest) Reset() {
+	*x = ListDrillsRequest{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDrillsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDrillsRequest) ProtoMessage() {}
+
+func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDrillsRequest.ProtoReflect.Descriptor instead.
+func (*ListDrillsRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ListDrillsRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type ListDrillsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Oldest first.
+	Drills        []*SiteDrill `protobuf:"bytes,1,rep,name=drills,proto3" json:"drills,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDrillsResponse) Reset() {
+	*x = ListDrillsResponse{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDrillsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDrillsResponse) ProtoMessage() {}
+
+func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDrillsResponse.ProtoReflect.Descriptor instead.
+func (*ListDrillsResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ListDrillsResponse) GetDrills() []*SiteDrill {
+	if x != nil {
+		return x.Drills
+	}
+	return nil
+}
+
 // GlobalSite is this cluster, or one that it has joined.
 type GlobalSite struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -45,7 +232,7 @@ type GlobalSite struct {
 
 func (x *GlobalSite) Reset() {
 	*x = GlobalSite{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -57,7 +244,7 @@ func (x *GlobalSite) String() string {
 func (*GlobalSite) ProtoMessage() {}
 
 func (x *GlobalSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -70,7 +257,7 @@ func (x *GlobalSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GlobalSite.ProtoReflect.Descriptor instead.
 func (*GlobalSite) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{0}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GlobalSite) GetName() string {
@@ -145,7 +332,7 @@ type GlobalGroup struct {
 
 func (x *GlobalGroup) Reset() {
 	*x = GlobalGroup{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -157,7 +344,7 @@ func (x *GlobalGroup) String() string {
 func (*GlobalGroup) ProtoMessage() {}
 
 func (x *GlobalGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -170,7 +357,7 @@ func (x *GlobalGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GlobalGroup.ProtoReflect.Descriptor instead.
 func (*GlobalGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GlobalGroup) GetName() string {
@@ -216,14 +403,16 @@ type GroupAtSite struct {
 	// The site would take the group over by itself if the ticket's site were lost now.
 	TakesOver bool `protobuf:"varint,6,opt,name=takes_over,json=takesOver,proto3" json:"takes_over,omitempty"`
 	// Why it would not, although the policy is auto.
-	NoTakeover    string `protobuf:"bytes,7,opt,name=no_takeover,json=noTakeover,proto3" json:"no_takeover,omitempty"`
+	NoTakeover string `protobuf:"bytes,7,opt,name=no_takeover,json=noTakeover,proto3" json:"no_takeover,omitempty"`
+	// Why the site's last drill of the group has failed. Empty: it has passed, or there was none.
+	FailedDrill   string `protobuf:"bytes,8,opt,name=failed_drill,json=failedDrill,proto3" json:"failed_drill,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupAtSite) Reset() {
 	*x = GroupAtSite{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -235,7 +424,7 @@ func (x *GroupAtSite) String() string {
 func (*GroupAtSite) ProtoMessage() {}
 
 func (x *GroupAtSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -248,7 +437,7 @@ func (x *GroupAtSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAtSite.ProtoReflect.Descriptor instead.
 func (*GroupAtSite) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GroupAtSite) GetSite() string {
@@ -300,6 +489,13 @@ func (x *GroupAtSite) GetNoTakeover() string {
 	return ""
 }
 
+func (x *GroupAtSite) GetFailedDrill() string {
+	if x != nil {
+		return x.FailedDrill
+	}
+	return ""
+}
+
 type ListGlobalRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -308,7 +504,7 @@ type ListGlobalRequest struct {
 
 func (x *ListGlobalRequest) Reset() {
 	*x = ListGlobalRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -320,7 +516,7 @@ func (x *ListGlobalRequest) String() string {
 func (*ListGlobalRequest) ProtoMessage() {}
 
 func (x *ListGlobalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -333,7 +529,7 @@ func (x *ListGlobalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGlobalRequest.ProtoReflect.Descriptor instead.
 func (*ListGlobalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{7}
 }
 
 type ListGlobalResponse struct {
@@ -346,7 +542,7 @@ type ListGlobalResponse struct {
 
 func (x *ListGlobalResponse) Reset() {
 	*x = ListGlobalResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -358,7 +554,7 @@ func (x *ListGlobalResponse) String() string {
 func (*ListGlobalResponse) ProtoMessage() {}
 
 func (x *ListGlobalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -371,7 +567,7 @@ func (x *ListGlobalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGlobalResponse.ProtoReflect.Descriptor instead.
 func (*ListGlobalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListGlobalResponse) GetSites() []*GlobalSite {
@@ -400,7 +596,7 @@ type InviteClusterRequest struct {
 
 func (x *InviteClusterRequest) Reset() {
 	*x = InviteClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -412,7 +608,7 @@ func (x *InviteClusterRequest) String() string {
 func (*InviteClusterRequest) ProtoMessage() {}
 
 func (x *InviteClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -425,7 +621,7 @@ func (x *InviteClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteClusterRequest.ProtoReflect.Descriptor instead.
 func (*InviteClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *InviteClusterRequest) GetAddresses() []string {
@@ -453,7 +649,7 @@ type InviteClusterResponse struct {
 
 func (x *InviteClusterResponse) Reset() {
 	*x = InviteClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -465,7 +661,7 @@ func (x *InviteClusterResponse) String() string {
 func (*InviteClusterResponse) ProtoMessage() {}
 
 func (x *InviteClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -478,7 +674,7 @@ func (x *InviteClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteClusterResponse.ProtoReflect.Descriptor instead.
 func (*InviteClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InviteClusterResponse) GetToken() string {
@@ -513,7 +709,7 @@ type JoinClusterRequest struct {
 
 func (x *JoinClusterRequest) Reset() {
 	*x = JoinClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -525,7 +721,7 @@ func (x *JoinClusterRequest) String() string {
 func (*JoinClusterRequest) ProtoMessage() {}
 
 func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -538,7 +734,7 @@ func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterRequest.ProtoReflect.Descriptor instead.
 func (*JoinClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *JoinClusterRequest) GetToken() string {
@@ -565,7 +761,7 @@ type JoinClusterResponse struct {
 
 func (x *JoinClusterResponse) Reset() {
 	*x = JoinClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +773,7 @@ func (x *JoinClusterResponse) String() string {
 func (*JoinClusterResponse) ProtoMessage() {}
 
 func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +786,7 @@ func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterResponse.ProtoReflect.Descriptor instead.
 func (*JoinClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *JoinClusterResponse) GetLocal() *GlobalSite {
@@ -616,7 +812,7 @@ type RemoveClusterRequest struct {
 
 func (x *RemoveClusterRequest) Reset() {
 	*x = RemoveClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -628,7 +824,7 @@ func (x *RemoveClusterRequest) String() string {
 func (*RemoveClusterRequest) ProtoMessage() {}
 
 func (x *RemoveClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -641,7 +837,7 @@ func (x *RemoveClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveClusterRequest.ProtoReflect.Descriptor instead.
 func (*RemoveClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RemoveClusterRequest) GetName() string {
@@ -659,7 +855,7 @@ type RemoveClusterResponse struct {
 
 func (x *RemoveClusterResponse) Reset() {
 	*x = RemoveClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +867,7 @@ func (x *RemoveClusterResponse) String() string {
 func (*RemoveClusterResponse) ProtoMessage() {}
 
 func (x *RemoveClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +880,7 @@ func (x *RemoveClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveClusterResponse.ProtoReflect.Descriptor instead.
 func (*RemoveClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{14}
 }
 
 type SetClusterAddressesRequest struct {
@@ -699,7 +895,7 @@ type SetClusterAddressesRequest struct {
 
 func (x *SetClusterAddressesRequest) Reset() {
 	*x = SetClusterAddressesRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +907,7 @@ func (x *SetClusterAddressesRequest) String() string {
 func (*SetClusterAddressesRequest) ProtoMessage() {}
 
 func (x *SetClusterAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +920,7 @@ func (x *SetClusterAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterAddressesRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SetClusterAddressesRequest) GetName() string {
@@ -749,7 +945,7 @@ type SetClusterAddressesResponse struct {
 
 func (x *SetClusterAddressesResponse) Reset() {
 	*x = SetClusterAddressesResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +957,7 @@ func (x *SetClusterAddressesResponse) String() string {
 func (*SetClusterAddressesResponse) ProtoMessage() {}
 
 func (x *SetClusterAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +970,7 @@ func (x *SetClusterAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterAddressesResponse.ProtoReflect.Descriptor instead.
 func (*SetClusterAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{16}
 }
 
 type SwitchSiteRequest struct {
@@ -791,7 +987,7 @@ type SwitchSiteRequest struct {
 
 func (x *SwitchSiteRequest) Reset() {
 	*x = SwitchSiteRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -803,7 +999,7 @@ func (x *SwitchSiteRequest) String() string {
 func (*SwitchSiteRequest) ProtoMessage() {}
 
 func (x *SwitchSiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -816,7 +1012,7 @@ func (x *SwitchSiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchSiteRequest.ProtoReflect.Descriptor instead.
 func (*SwitchSiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *SwitchSiteRequest) GetGroup() string {
@@ -857,7 +1053,7 @@ type SwitchSiteResponse struct {
 
 func (x *SwitchSiteResponse) Reset() {
 	*x = SwitchSiteResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -869,7 +1065,7 @@ func (x *SwitchSiteResponse) String() string {
 func (*SwitchSiteResponse) ProtoMessage() {}
 
 func (x *SwitchSiteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -882,7 +1078,7 @@ func (x *SwitchSiteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchSiteResponse.ProtoReflect.Descriptor instead.
 func (*SwitchSiteResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SwitchSiteResponse) GetOperation() *Operation {
@@ -905,7 +1101,7 @@ type TakeoverGroupRequest struct {
 
 func (x *TakeoverGroupRequest) Reset() {
 	*x = TakeoverGroupRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +1113,7 @@ func (x *TakeoverGroupRequest) String() string {
 func (*TakeoverGroupRequest) ProtoMessage() {}
 
 func (x *TakeoverGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +1126,7 @@ func (x *TakeoverGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverGroupRequest.ProtoReflect.Descriptor instead.
 func (*TakeoverGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TakeoverGroupRequest) GetGroup() string {
@@ -964,7 +1160,7 @@ type TakeoverGroupResponse struct {
 
 func (x *TakeoverGroupResponse) Reset() {
 	*x = TakeoverGroupResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -976,7 +1172,7 @@ func (x *TakeoverGroupResponse) String() string {
 func (*TakeoverGroupResponse) ProtoMessage() {}
 
 func (x *TakeoverGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -989,7 +1185,7 @@ func (x *TakeoverGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverGroupResponse.ProtoReflect.Descriptor instead.
 func (*TakeoverGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TakeoverGroupResponse) GetRisk() string {
@@ -1003,7 +1199,16 @@ var File_api_holdfast_v1_global_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/holdfast/v1/global.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/objects.proto\"\xe3\x01\n" +
+	"\x1capi/holdfast/v1/global.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\"<\n" +
+	"\x10DrillSiteRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\"A\n" +
+	"\x11DrillSiteResponse\x12,\n" +
+	"\x05drill\x18\x01 \x01(\v2\x16.holdfast.v1.SiteDrillR\x05drill\")\n" +
+	"\x11ListDrillsRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"D\n" +
+	"\x12ListDrillsResponse\x12.\n" +
+	"\x06drills\x18\x01 \x03(\v2\x16.holdfast.v1.SiteDrillR\x06drills\"\xe3\x01\n" +
 	"\n" +
 	"GlobalSite\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -1019,7 +1224,7 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12.\n" +
-	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\"\xc3\x01\n" +
+	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\"\xe6\x01\n" +
 	"\vGroupAtSite\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\bR\acurrent\x12\x16\n" +
@@ -1029,7 +1234,8 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\n" +
 	"takes_over\x18\x06 \x01(\bR\ttakesOver\x12\x1f\n" +
 	"\vno_takeover\x18\a \x01(\tR\n" +
-	"noTakeover\"\x13\n" +
+	"noTakeover\x12!\n" +
+	"\ffailed_drill\x18\b \x01(\tR\vfailedDrill\"\x13\n" +
 	"\x11ListGlobalRequest\"u\n" +
 	"\x12ListGlobalResponse\x12-\n" +
 	"\x05sites\x18\x01 \x03(\v2\x17.holdfast.v1.GlobalSiteR\x05sites\x120\n" +
@@ -1070,7 +1276,7 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\"+\n" +
 	"\x15TakeoverGroupResponse\x12\x12\n" +
-	"\x04risk\x18\x01 \x01(\tR\x04risk2\xcb\x04\n" +
+	"\x04risk\x18\x01 \x01(\tR\x04risk2\xe7\x05\n" +
 	"\rGlobalService\x12L\n" +
 	"\x04List\x12\x1e.holdfast.v1.ListGlobalRequest\x1a\x1f.holdfast.v1.ListGlobalResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\x06Invite\x12!.holdfast.v1.InviteClusterRequest\x1a\".holdfast.v1.InviteClusterResponse\x12I\n" +
@@ -1078,7 +1284,10 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x06Remove\x12!.holdfast.v1.RemoveClusterRequest\x1a\".holdfast.v1.RemoveClusterResponse\x12a\n" +
 	"\fSetAddresses\x12'.holdfast.v1.SetClusterAddressesRequest\x1a(.holdfast.v1.SetClusterAddressesResponse\x12I\n" +
 	"\x06Switch\x12\x1e.holdfast.v1.SwitchSiteRequest\x1a\x1f.holdfast.v1.SwitchSiteResponse\x12Q\n" +
-	"\bTakeover\x12!.holdfast.v1.TakeoverGroupRequest\x1a\".holdfast.v1.TakeoverGroupResponseB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
+	"\bTakeover\x12!.holdfast.v1.TakeoverGroupRequest\x1a\".holdfast.v1.TakeoverGroupResponse\x12F\n" +
+	"\x05Drill\x12\x1d.holdfast.v1.DrillSiteRequest\x1a\x1e.holdfast.v1.DrillSiteResponse\x12R\n" +
+	"\n" +
+	"ListDrills\x12\x1e.holdfast.v1.ListDrillsRequest\x1a\x1f.holdfast.v1.ListDrillsResponse\"\x03\x90\x02\x01B<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_api_holdfast_v1_global_proto_rawDescOnce sync.Once
@@ -1092,56 +1301,67 @@ func file_api_holdfast_v1_global_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_global_proto_rawDescData
 }
 
-var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_api_holdfast_v1_global_proto_goTypes = []any{
-	(*GlobalSite)(nil),                  // 0: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 1: holdfast.v1.GlobalGroup
-	(*GroupAtSite)(nil),                 // 2: holdfast.v1.GroupAtSite
-	(*ListGlobalRequest)(nil),           // 3: holdfast.v1.ListGlobalRequest
-	(*ListGlobalResponse)(nil),          // 4: holdfast.v1.ListGlobalResponse
-	(*InviteClusterRequest)(nil),        // 5: holdfast.v1.InviteClusterRequest
-	(*InviteClusterResponse)(nil),       // 6: holdfast.v1.InviteClusterResponse
-	(*JoinClusterRequest)(nil),          // 7: holdfast.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),         // 8: holdfast.v1.JoinClusterResponse
-	(*RemoveClusterRequest)(nil),        // 9: holdfast.v1.RemoveClusterRequest
-	(*RemoveClusterResponse)(nil),       // 10: holdfast.v1.RemoveClusterResponse
-	(*SetClusterAddressesRequest)(nil),  // 11: holdfast.v1.SetClusterAddressesRequest
-	(*SetClusterAddressesResponse)(nil), // 12: holdfast.v1.SetClusterAddressesResponse
-	(*SwitchSiteRequest)(nil),           // 13: holdfast.v1.SwitchSiteRequest
-	(*SwitchSiteResponse)(nil),          // 14: holdfast.v1.SwitchSiteResponse
-	(*TakeoverGroupRequest)(nil),        // 15: holdfast.v1.TakeoverGroupRequest
-	(*TakeoverGroupResponse)(nil),       // 16: holdfast.v1.TakeoverGroupResponse
-	nil,                                 // 17: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	(*Operation)(nil),                   // 18: holdfast.v1.Operation
+	(*DrillSiteRequest)(nil),            // 0: holdfast.v1.DrillSiteRequest
+	(*DrillSiteResponse)(nil),           // 1: holdfast.v1.DrillSiteResponse
+	(*ListDrillsRequest)(nil),           // 2: holdfast.v1.ListDrillsRequest
+	(*ListDrillsResponse)(nil),          // 3: holdfast.v1.ListDrillsResponse
+	(*GlobalSite)(nil),                  // 4: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 5: holdfast.v1.GlobalGroup
+	(*GroupAtSite)(nil),                 // 6: holdfast.v1.GroupAtSite
+	(*ListGlobalRequest)(nil),           // 7: holdfast.v1.ListGlobalRequest
+	(*ListGlobalResponse)(nil),          // 8: holdfast.v1.ListGlobalResponse
+	(*InviteClusterRequest)(nil),        // 9: holdfast.v1.InviteClusterRequest
+	(*InviteClusterResponse)(nil),       // 10: holdfast.v1.InviteClusterResponse
+	(*JoinClusterRequest)(nil),          // 11: holdfast.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),         // 12: holdfast.v1.JoinClusterResponse
+	(*RemoveClusterRequest)(nil),        // 13: holdfast.v1.RemoveClusterRequest
+	(*RemoveClusterResponse)(nil),       // 14: holdfast.v1.RemoveClusterResponse
+	(*SetClusterAddressesRequest)(nil),  // 15: holdfast.v1.SetClusterAddressesRequest
+	(*SetClusterAddressesResponse)(nil), // 16: holdfast.v1.SetClusterAddressesResponse
+	(*SwitchSiteRequest)(nil),           // 17: holdfast.v1.SwitchSiteRequest
+	(*SwitchSiteResponse)(nil),          // 18: holdfast.v1.SwitchSiteResponse
+	(*TakeoverGroupRequest)(nil),        // 19: holdfast.v1.TakeoverGroupRequest
+	(*TakeoverGroupResponse)(nil),       // 20: holdfast.v1.TakeoverGroupResponse
+	nil,                                 // 21: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	(*SiteDrill)(nil),                   // 22: holdfast.v1.SiteDrill
+	(*Operation)(nil),                   // 23: holdfast.v1.Operation
 }
 var file_api_holdfast_v1_global_proto_depIdxs = []int32{
-	2,  // 0: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
-	0,  // 1: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
-	1,  // 2: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
-	17, // 3: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	0,  // 4: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
-	0,  // 5: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
-	0,  // 6: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
-	18, // 7: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
-	3,  // 8: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
-	5,  // 9: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
-	7,  // 10: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
-	9,  // 11: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
-	11, // 12: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
-	13, // 13: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
-	15, // 14: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
-	4,  // 15: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
-	6,  // 16: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
-	8,  // 17: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
-	10, // 18: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
-	12, // 19: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
-	14, // 20: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
-	16, // 21: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
-	15, // [15:22] is the sub-list for method output_type
-	8,  // [8:15] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	22, // 0: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
+	22, // 1: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
+	6,  // 2: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
+	4,  // 3: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
+	5,  // 4: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
+	21, // 5: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	4,  // 6: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
+	4,  // 7: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
+	4,  // 8: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
+	23, // 9: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
+	7,  // 10: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
+	9,  // 11: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
+	11, // 12: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
+	13, // 13: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
+	15, // 14: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
+	17, // 15: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
+	19, // 16: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
+	0,  // 17: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
+	2,  // 18: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
+	8,  // 19: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
+	10, // 20: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
+	12, // 21: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
+	14, // 22: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
+	16, // 23: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
+	18, // 24: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
+	20, // 25: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
+	1,  // 26: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
+	3,  // 27: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
+	19, // [19:28] is the sub-list for method output_type
+	10, // [10:19] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_global_proto_init() }
@@ -1150,13 +1370,14 @@ func file_api_holdfast_v1_global_proto_init() {
 		return
 	}
 	file_api_holdfast_v1_objects_proto_init()
+	file_api_holdfast_v1_sitedrills_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_global_proto_rawDesc), len(file_api_holdfast_v1_global_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

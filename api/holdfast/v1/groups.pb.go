@@ -2108,8 +2108,10 @@ type Group struct {
 	// With connected, a group that has failed on all its nodes here moves to the first cluster of cluster_list that is
 	// ready. With auto, another cluster also takes it over when this one is lost, if that loses no flushed write.
 	ClusterFailOverPolicy *string `protobuf:"bytes,49,opt,name=cluster_fail_over_policy,json=clusterFailOverPolicy,proto3,oneof" json:"cluster_fail_over_policy,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// The time of day, such as 02:30, at which this cluster drills the group while another one has its ticket.
+	SiteDrillAt   *string `protobuf:"bytes,50,opt,name=site_drill_at,json=siteDrillAt,proto3,oneof" json:"site_drill_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -2474,6 +2476,13 @@ func (x *Group) GetClusterList() []string {
 func (x *Group) GetClusterFailOverPolicy() string {
 	if x != nil && x.ClusterFailOverPolicy != nil {
 		return *x.ClusterFailOverPolicy
+	}
+	return ""
+}
+
+func (x *Group) GetSiteDrillAt() string {
+	if x != nil && x.SiteDrillAt != nil {
+		return *x.SiteDrillAt
 	}
 	return ""
 }
@@ -3357,7 +3366,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x14RIGIDITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04SOFT\x10\x01\x12\b\n" +
 	"\x04FIRM\x10\x02\x12\b\n" +
-	"\x04HARD\x10\x03\"\x8a#\n" +
+	"\x04HARD\x10\x03\"\xd1#\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\vsystem_list\x18\x02 \x03(\tB\x1b\xa2\xbb\x18\x17\n" +
@@ -3460,7 +3469,9 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\fcluster_list\x180 \x03(\tB\x19\xa2\xbb\x18\x15\n" +
 	"\vClusterList\x12\x0416.7X\bR\vclusterList\x12\x80\x01\n" +
 	"\x18cluster_fail_over_policy\x181 \x01(\tBB\xa2\xbb\x18>\n" +
-	"\x15ClusterFailOverPolicy\x12\x0416.7\x1a\x06manual2\x06manual2\tconnected2\x04autoH\fR\x15clusterFailOverPolicy\x88\x01\x01\x1a>\n" +
+	"\x15ClusterFailOverPolicy\x12\x0416.7\x1a\x06manual2\x06manual2\tconnected2\x04autoH\fR\x15clusterFailOverPolicy\x88\x01\x01\x123\n" +
+	"\rsite_drill_at\x182 \x01(\tB\n" +
+	"\xa2\xbb\x18\x06\x12\x0412.2H\rR\vsiteDrillAt\x88\x01\x01\x1a>\n" +
 	"\x10SystemZonesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a@\n" +
@@ -3485,7 +3496,8 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x11_auto_clear_limitB\x12\n" +
 	"\x10_pre_online_vetoB\x14\n" +
 	"\x12_trigger_argumentsB\x1b\n" +
-	"\x19_cluster_fail_over_policyJ\x04\b\x04\x10\x05\"\xa6\x12\n" +
+	"\x19_cluster_fail_over_policyB\x10\n" +
+	"\x0e_site_drill_atJ\x04\b\x04\x10\x05\"\xa6\x12\n" +
 	"\aPackage\x12-\n" +
 	"\x04name\x18\x01 \x01(\tB\x19\xa2\xbb\x18\x15\n" +
 	"\fpackage_name\x12\x05SG-79R\x04name\x12S\n" +

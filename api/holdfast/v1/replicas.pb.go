@@ -869,7 +869,9 @@ type PledgeReplicaResponse struct {
 	Pledge uint64   `protobuf:"fixed64,4,opt,name=pledge,proto3" json:"pledge,omitempty"`
 	Sites  []string `protobuf:"bytes,5,rep,name=sites,proto3" json:"sites,omitempty"`
 	// Of a Secondary: why it could not take over.
-	Unfit         string `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`
+	Unfit string `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`
+	// The names of its volumes.
+	Volumes       []string `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -944,6 +946,13 @@ func (x *PledgeReplicaResponse) GetUnfit() string {
 		return x.Unfit
 	}
 	return ""
+}
+
+func (x *PledgeReplicaResponse) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
 }
 
 type ReplicaInfo struct {
@@ -6239,14 +6248,15 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x16\n" +
 	"\x06wanted\x18\x03 \x01(\bR\x06wanted\x12\x1c\n" +
 	"\tconfirmed\x18\x04 \x01(\x06R\tconfirmed\x12\x1b\n" +
-	"\ttake_over\x18\x05 \x01(\bR\btakeOver\"\xa5\x01\n" +
+	"\ttake_over\x18\x05 \x01(\bR\btakeOver\"\xbf\x01\n" +
 	"\x15PledgeReplicaResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04site\x18\x02 \x01(\tR\x04site\x12\x18\n" +
 	"\aprimary\x18\x03 \x01(\bR\aprimary\x12\x16\n" +
 	"\x06pledge\x18\x04 \x01(\x06R\x06pledge\x12\x14\n" +
 	"\x05sites\x18\x05 \x03(\tR\x05sites\x12\x14\n" +
-	"\x05unfit\x18\x06 \x01(\tR\x05unfit\"\xbb\b\n" +
+	"\x05unfit\x18\x06 \x01(\tR\x05unfit\x12\x18\n" +
+	"\avolumes\x18\a \x03(\tR\avolumes\"\xbb\b\n" +
 	"\vReplicaInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +

@@ -330,6 +330,9 @@ func replicaDelete(a *kit.App) *cobra.Command {
 			}
 			return didWith(a, r.String(), "replica "+r.String()+" is deleted; its volumes stay", m.GetNotes())
 		})
+	c.Long = `End replication and delete the logs. All sites keep their volumes. In a cluster, first take
+the Replica and ReplicaPrimary resources out of their groups: without their replica they
+fault, and stop the service.`
 	c.Flags().BoolVar(&q.Force, "force", false, "only this site's part: on a Secondary, or while others do not answer")
 	c.Flags().BoolVar(&q.Abandon, "abandon", false,
 		"with --force: even if the log can't be applied; its writes are lost")

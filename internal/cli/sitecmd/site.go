@@ -20,8 +20,8 @@ import (
 // Command is holdfast site.
 func Command(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{Use: "site", Short: "Join other clusters, and take their groups over"},
-		joinCommand(a), listCommand(a), readyCommand(a), takeoverCommand(a), runCommand(a), setCommand(a),
-		removeCommand(a))
+		joinCommand(a), listCommand(a), readyCommand(a), takeoverCommand(a), drillCommand(a), drillsCommand(a),
+		runCommand(a), setCommand(a), removeCommand(a))
 }
 
 // completeSite completes the first argument with the other sites.
@@ -136,8 +136,8 @@ func readyCommand(a *kit.App) *cobra.Command {
 		Use: "ready [GROUP]", Short: "Say whether each global group could move now", Args: kit.Args(0, 1),
 		ValidArgsFunction: a.Complete(kit.GroupNames),
 		Long: `Say whether each global group could move to its other sites now, and why not. It goes by
-the sites' last checks, and starts nothing. It fails if a move would be refused, or if a
-site would not take over by itself although the policy is auto.`,
+the sites' last checks, and starts nothing. It fails if a move would be refused, if a
+site's last drill has failed, or if it would not take over by itself under the policy auto.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			m, err := kit.Call(ctx, c, c.Global.List, &v1.ListGlobalRequest{})
 			if err != nil {
@@ -171,6 +171,8 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 				ready, allReady = "no: "+at.GetUnready(), false
 			} else if g.GetHolder() == "" {
 				ready, allReady = "no site has it: run holdfast group online "+g.GetName()+" there", false
+			} else if at.GetFailedDrill() != "" {
+				ready, allReady = "doubtful: its last drill has failed: "+at.GetFailedDrill(), false
 			} else if at.GetNoTakeover() != "" {
 				ready, allReady = "by command only: "+at.GetNoTakeover(), false
 			} else if at.GetTakesOver() {

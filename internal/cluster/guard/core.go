@@ -288,6 +288,7 @@ func (c *Core) settle() {
 	}
 	c.finishStop()
 	c.finishWaiting()
+	c.dropLeftOvers()
 	c.expire()
 	c.stopExpired()
 }

@@ -27,6 +27,8 @@ type deadlines struct {
 
 type deadline struct {
 	*guardpb.Deadline
+	// leftOver: the engine's table no longer has it. It stays for as long as its group may run.
+	leftOver bool
 	// quiet: the engine starts nothing of the group. The running stop has covered it, and began after that word.
 	quiet, covered, beganQuiet bool
 }
@@ -71,19 +73,28 @@ func (c *Core) setDeadlines(given []*guardpb.Deadline) {
 		if !knowsMore {
 			d.Until = proto.CloneOf(m.GetUntil())
 		}
-		d.Term, d.Confirms = m.GetTerm(), m.GetConfirms()
+		d.Term, d.Confirms, d.leftOver = m.GetTerm(), m.GetConfirms(), false
 		all = append(all, d)
 	}
 	for _, d := range t.all {
-		switch {
-		case before[d.GetGroup()] == nil:
-		case d.GetStopping() || d.GetUntil() != nil && c.Protects(d.GetGroup()):
-			all = append(all, d) // the site has lost its grant, and the group still runs
-		default:
-			t.untold = true
+		if before[d.GetGroup()] != nil {
+			d.leftOver = true
+			all = append(all, d)
 		}
 	}
 	t.all, c.saveDue = all, true
+}
+
+// dropLeftOvers that limit nothing any more.
+func (c *Core) dropLeftOvers() {
+	t := &c.deadlines
+	before := len(t.all)
+	t.all = slices.DeleteFunc(t.all, func(d *deadline) bool {
+		return d.leftOver && !d.GetStopping() && (d.GetUntil() == nil || !c.Protects(d.GetGroup()))
+	})
+	if len(t.all) < before {
+		t.untold, c.saveDue = true, true
+	}
 }
 
 // quietGroup takes the engine's answer to a stop.

@@ -153,6 +153,17 @@ func TestDeadlineOutlastsTheDaemons(t *testing.T) {
 	}
 }
 
+func TestDeadlineGoesWithItsGroup(t *testing.T) {
+	r := newDeadlineRig(t)
+	r.tell()
+	r.runTo(time.Second)
+	r.quiet()
+	r.say(&guardpb.ToGuard{Body: &guardpb.ToGuard_Protect{Protect: &guardpb.Protect{Group: "db", Gone: true}}})
+	if r.protect("db"); r.refusal != "" {
+		t.Fatalf("a group that has no ticket any more: %s", r.refusal)
+	}
+}
+
 func TestPinEndsTheDeadline(t *testing.T) {
 	r := newDeadlineRig(t)
 	r.tell(&guardpb.Deadline{Group: "db", Term: 1, Confirms: 7})

@@ -17,6 +17,11 @@ import (
 // IsAutomatic says whether another site may take a group over by itself.
 func IsAutomatic(g *v1.Group) bool { return IsGlobal(g) && g.GetClusterFailOverPolicy() == "auto" }
 
+// StartsByItself says whether a group starts after a power cut of its whole cluster.
+func StartsByItself(g *v1.Group) bool {
+	return len(g.GetAutoStartList()) > 0 && (g.AutoStart == nil || g.GetAutoStart())
+}
+
 // WhyNeverAutomatic says why time is no proof that another site has stopped a group; empty: it is.
 func WhyNeverAutomatic(types map[string]*v1.ResourceType, g *v1.Group) string {
 	if Requirement(types, g) == v1.Takeover_TAKEOVER_TIME {

@@ -66,8 +66,12 @@ func (a *applier) changeSites(c *pb.ChangeSites) *Refused {
 		refused = a.forceTicket(what.Force)
 	case *pb.ChangeSites_Progress:
 		refused = a.sitesProgress(what.Progress)
-	case *pb.ChangeSites_Node:
-		return a.setNodeTickets(what.Node) // a new revision would restart the leader's waits
+	case *pb.ChangeSites_Node: // for these three, a new revision would restart the leader's waits
+		return a.setNodeTickets(what.Node)
+	case *pb.ChangeSites_BeginDrill:
+		return a.beginDrill(what.BeginDrill)
+	case *pb.ChangeSites_EndDrill:
+		return a.endDrill(what.EndDrill)
 	default:
 		refused = refuse(CodeInvalid, "the command about sites has no change in it")
 	}

@@ -9,6 +9,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/cf"
 	"github.com/holdfast-ha/holdfast/internal/base/source"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
 )
 
@@ -32,13 +33,27 @@ func (im *importer) clusterPolicy(g *v1.Group, a cf.Attr) {
 	switch strings.ToLower(a.Word()) {
 	case "manual":
 	case "auto":
-		im.Report.Add(a.At, "group "+g.Name, shown(a), automaticTakeover)
 		g.ClusterFailOverPolicy = new("auto")
 	case "connected":
 		g.ClusterFailOverPolicy = new("connected")
 	default:
 		im.Errors.Add(a.At, "ClusterFailOverPolicy has no value "+strconv.Quote(a.Word()),
 			"write Manual, Connected or Auto")
+	}
+}
+
+// fitClusterPolicy comes after all attributes, since the policy depends on others.
+func (im *importer) fitClusterPolicy(in *cf.Group, g *v1.Group) {
+	a, _ := in.Find("ClusterFailOverPolicy")
+	switch {
+	case len(g.ClusterList) == 0:
+		g.ClusterFailOverPolicy = nil
+	case !state.IsAutomatic(g):
+	case state.StartsByItself(g):
+		im.Report.Add(a.At, "group "+g.Name, shown(a), automaticTakeover)
+	default:
+		g.ClusterFailOverPolicy = new("connected")
+		im.Report.Add(a.At, "group "+g.Name, shown(a), noAutomaticTakeover)
 	}
 }
 

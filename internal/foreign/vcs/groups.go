@@ -30,9 +30,7 @@ func (im *importer) group(in *cf.Group) {
 	if in.Broken || len(im.Errors) > before {
 		im.brokenGroup(g, at)
 	}
-	if len(g.ClusterList) == 0 {
-		g.ClusterFailOverPolicy = nil
-	}
+	im.fitClusterPolicy(in, g)
 	im.triggers(in, g)
 	im.capacities(g)
 	var gone []string

@@ -28,6 +28,9 @@ var (
 		"Join the clusters with holdfast site join (docs/tasks/sites.md)")
 	connector = note("The wide-area connector is left out: each cluster's leader does its work",
 		"It connected the clusters of the Global Cluster Option", "Nothing to do")
+	noAutomaticTakeover = warning("The group moves by itself only while its site answers, because it does not start "+
+		"by itself", "With Auto, another cluster took the group over when its cluster had faulted",
+		"Give it an autoStartList, and clusterFailOverPolicy auto (docs/tasks/sites-takeover.md)")
 	automaticTakeover = warning("Another site takes the group over by itself only with a majority of the sites and "+
 		"arbiters, and only from a synchronous replica", "With Auto, it did so whenever the cluster had faulted",
 		"Give the sites one arbiter, and run holdfast site ready (docs/tasks/sites-takeover.md)")

@@ -20,7 +20,9 @@ func (w *work) refuseWithoutTicket() string {
 
 // rejectExpired says that a node can't renew the group's ticket, although others can; empty: it is not so.
 func (w *work) rejectExpired(sp *spot) string {
-	if w.ticketAside || !state.ExpiredOn(w.s, w.g.GetName(), sp.node) {
+	// Under a pin, the node's report is of an earlier time.
+	grant := w.s.GetSites().GetTickets()[w.g.GetName()].GetRecord().GetGrant()
+	if w.ticketAside || !state.NeedsDeadline(grant) || !state.ExpiredOn(w.s, w.g.GetName(), sp.node) {
 		return ""
 	}
 	return sp.node + " can't renew the ticket of " + w.g.GetName() + ": it reaches too few sites and arbiters"
@@ -94,7 +96,7 @@ func Globals(s *statepb.State, env Env) map[string]Global {
 }
 
 func (gr *group) global() Global {
-	g := Global{Refusal: gr.frozen(), CannotStop: gr.frozen(), Held: gr.frozen()}
+	g := Global{Refusal: gr.frozen(), CannotStop: gr.frozen(), Held: or(gr.frozen(), gr.off)}
 	if node := gr.st.GetMaintenance(); node != "" {
 		g.Held = gr.g.GetName() + " is in maintenance on " + node
 	}

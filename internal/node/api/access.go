@@ -129,6 +129,8 @@ var permissions = map[string]permission{
 	"GlobalService/Remove":       {administrator, cluster},
 	"GlobalService/SetAddresses": {administrator, cluster},
 	"GlobalService/Switch":       {operator, group},
+	"GlobalService/Drill":        {operator, group},
+	"GlobalService/ListDrills":   {guest, someone},
 	"GlobalService/Takeover":     {administrator, group},
 
 	"LinkService/List": {guest, someone},

@@ -152,6 +152,10 @@ func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
 			found = append(found, finding{text: fmt.Sprintf("site %s would not take %s over by itself: %s",
 				at.GetSite(), name, at.GetNoTakeover())})
 		}
+		if at.GetFailedDrill() != "" && at.GetSite() != g.GetHolder() {
+			found = append(found, finding{text: fmt.Sprintf("the last drill of %s at site %s has failed: %s", name,
+				at.GetSite(), at.GetFailedDrill())})
+		}
 	}
 	return found
 }

@@ -32,6 +32,7 @@ type siteSide struct {
 	// command is the token of the connector's last proposal.
 	command uint64
 	tickets ticketSide
+	drills  drillSide
 }
 
 func (n *node) openSites() *sitenet.Net {
@@ -39,6 +40,7 @@ func (n *node) openSites() *sitenet.Net {
 	n.sites.tickets = ticketSide{
 		arbiters: map[string]ticketArbiter{}, replicas: v1.NewReplicaServiceClient(n.voldClient(), voldURL),
 	}
+	n.sites.drills.underWay = map[uint64]context.CancelCauseFunc{}
 	return n.sites.net
 }
 
@@ -60,6 +62,7 @@ func (n *node) sitesOn(in sites.Input) {
 	}
 	n.renew(sites.RenewerInput{Tick: in.Tick})
 	n.stepSites(in)
+	n.drillsOn(in.Tick)
 }
 
 // beginRenewing does not wait for a tick: after a restart, the last deadline is near.

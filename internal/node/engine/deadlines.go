@@ -48,7 +48,9 @@ func (e *Engine) setDeadlines(table []*guardpb.Deadline) {
 func (e *Engine) barred(group string) bool {
 	t := &e.groups.tickets
 	grant := e.s.GetSites().GetTickets()[group].GetRecord().GetGrant()
-	return t.expiries[group] != nil || state.NeedsDeadline(grant) && t.deadlines[group].GetTerm() != grant.GetTerm()
+	lacksDeadline := state.NeedsDeadline(grant) && t.deadlines[group].GetTerm() != grant.GetTerm()
+	lacksPin := grant.GetBasis() == statepb.TicketGrant_BASIS_PIN && t.deadlines[group].GetExpired()
+	return t.expiries[group] != nil || lacksDeadline || lacksPin
 }
 
 // ticketsOn comes after desire, so that the agents know which groups are barred, and by which orders.

@@ -40,6 +40,7 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		Nodes:       g.Nodes,
 		ReadyNodes:  g.ReadyNodes,
 		Stays:       g.CannotStop,
+		FailedDrill: state.FailedDrill(s, group),
 		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group])),
 	}
 	if state.IsAutomatic(s.GetGroups()[group]) {
@@ -192,7 +193,7 @@ func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.
 	news := newsAt(s, group, site, here)
 	at := &v1.GroupAtSite{
 		Site: site, Current: isHere || peer.GetConnected() && news != nil, Active: news.GetActive(),
-		Nodes: news.GetNodes(),
+		Nodes: news.GetNodes(), FailedDrill: news.GetFailedDrill(),
 	}
 	switch holder := state.HolderOf(state.TicketValue(s, group)); {
 	case holder == site:

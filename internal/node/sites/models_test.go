@@ -46,7 +46,7 @@ func (x *site) renew(node string, in sites.RenewerInput) {
 		g.deadline.Confirms = told[0].Confirms
 	case len(told) > 0:
 		g.deadline = proto.CloneOf(told[0])
-	case out.Deadlines != nil && (g.deadline.GetUntil() == nil || !x.runs[node]):
+	case out.Deadlines != nil && g.deadline.GetUntil() == nil: // a mount may keep any other one for long
 		g.deadline = nil
 	}
 	acknowledge := func(voter string, renewals []*statepb.TicketRenewal) {
@@ -77,7 +77,8 @@ func (x *site) watchDeadline(node string) {
 	}
 	stopped := g.expired && x.runs[node]
 	x.runs[node] = x.runs[node] && !stopped
-	if !proto.Equal(report, x.s.GetSites().GetNodes()[node]) && (stopped || g.renewer != nil) {
+	mayReport := g.renewer != nil && x.now%(4*step) == 0 // the planner may be faster
+	if !proto.Equal(report, x.s.GetSites().GetNodes()[node]) && (stopped || mayReport) {
 		x.apply(changeSites(&statepb.ChangeSites{What: &statepb.ChangeSites_Node{Node: report}}))
 	}
 	if stopped {
@@ -230,7 +231,7 @@ func (x *site) callReplica(call sites.ReplicaCall) {
 }
 
 func (x *site) pledge(q *v1.PledgeReplicaRequest) *v1.PledgeReplicaResponse {
-	r, m := x.replica, &v1.PledgeReplicaResponse{Identity: "01", Site: x.name}
+	r, m := x.replica, &v1.PledgeReplicaResponse{Identity: "01", Site: x.name, Volumes: []string{"db"}}
 	if r.unfit {
 		m.Unfit = "a volume has failed"
 	} else if q.TakeOver && r.term == 0 {

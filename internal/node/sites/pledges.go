@@ -134,6 +134,10 @@ func (k *keeper) noteReplica(known *statepb.TicketReplica, a *ReplicaAnswer) {
 	}
 	k.listIsDue = k.listIsDue || known.Pledge != m.GetPledge() || known.PrimaryInTerm != term
 	known.Identity, known.PrimaryInTerm, known.Pledge, known.Sites = m.GetIdentity(), term, m.GetPledge(), m.GetSites()
+	known.Volumes = nil
+	for _, volume := range m.GetVolumes() {
+		known.Volumes = append(known.Volumes, a.Request.GetGroup()+"/"+volume)
+	}
 }
 
 // keepList asks for the list that the pledges allow.

@@ -30,6 +30,7 @@ func automaticWorld(t *testing.T, seed uint64, count int) *world {
 		x.s.Types["ReplicaPrimary"] = &v1.ResourceType{Operations: v1.Operations_OPERATIONS_ON_OFF}
 		g := x.s.Groups[group]
 		g.ClusterFailOverPolicy = new("auto")
+		g.Resources[0].Attributes = map[string]string{"BlockDevice": "/dev/holdfast/data/db"}
 		g.Resources = append(g.Resources,
 			&v1.Resource{Name: "role", Type: "ReplicaPrimary", Attributes: map[string]string{"DiskGroup": "data"}})
 		x.elect()
@@ -115,6 +116,9 @@ func TestIsolatedSiteStops(t *testing.T) {
 	}
 	clear(w.cut)
 	west.mustGoOn("east has heard of it")
+	move := west.move(east)
+	w.run(2 * time.Second)
+	ended(t, move, done, "at site east")
 }
 
 func TestExpiredSiteGoesOn(t *testing.T) {
@@ -143,7 +147,15 @@ func TestOneFailureStopsNothing(t *testing.T) {
 		},
 		"site west does not answer": func(east, west *site) { east.split(east, west, true) },
 		"a volume has failed":       func(_, west *site) { west.replica.unfit = true },
-		"is frozen":                 func(east, _ *site) { east.s.Groups[group].Frozen = true },
+		"data/other is in no replica": func(east, _ *site) {
+			east.s.Groups[group].Resources[0].Attributes = map[string]string{"Disks": "/dev/holdfast/data/other"}
+		},
+		"at site east, not by itself": func(east, _ *site) { east.s.GroupStatus[group].SwitchingOff = "not by itself" },
+		"at site west, not by itself": func(_, west *site) {
+			west.s.GroupStatus[group].SwitchingOff = "not by itself"
+			west.elect()
+		},
+		"is frozen": func(east, _ *site) { east.s.Groups[group].Frozen = true },
 	} {
 		w := automaticWorld(t, 1, 2)
 		east, west := w.sites[0], w.sites[1]

@@ -25,6 +25,9 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 	m := &v1.PledgeReplicaResponse{
 		Identity: hex.EncodeToString(r.config().GetId()), Site: r.site(), Primary: live.Role == rolePrimary,
 	}
+	for _, v := range live.Config.GetVolumes() {
+		m.Volumes = append(m.Volumes, v.Name)
+	}
 	if !m.Primary {
 		if live.GetFitness().GetVerdict() != replicapb.Fitness_VERDICT_FIT {
 			m.Unfit = cmp.Or(shortList(live.GetFitness().GetReasons()), "it is not usable")

@@ -147,7 +147,9 @@ type Sites struct {
 	// Counts the times that the cluster may have been without a quorum.
 	Doubts uint64 `protobuf:"varint,9,opt,name=doubts,proto3" json:"doubts,omitempty"`
 	// What each node has said last, by its name. It changes without a new revision.
-	Nodes         map[string]*NodeTickets `protobuf:"bytes,10,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Nodes map[string]*NodeTickets `protobuf:"bytes,10,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The newest drills, oldest first. They change without a new revision.
+	Drills        []*v1.SiteDrill `protobuf:"bytes,11,rep,name=drills,proto3" json:"drills,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -248,6 +250,13 @@ func (x *Sites) GetDoubts() uint64 {
 func (x *Sites) GetNodes() map[string]*NodeTickets {
 	if x != nil {
 		return x.Nodes
+	}
+	return nil
+}
+
+func (x *Sites) GetDrills() []*v1.SiteDrill {
+	if x != nil {
+		return x.Drills
 	}
 	return nil
 }
@@ -527,7 +536,9 @@ type GroupNews struct {
 	// Ticket.hindrance.
 	Hindrance string `protobuf:"bytes,15,opt,name=hindrance,proto3" json:"hindrance,omitempty"`
 	// With automatic: the identities of its replicas, sorted.
-	Replicas      []string `protobuf:"bytes,16,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	Replicas []string `protobuf:"bytes,16,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	// Why its last drill has failed.
+	FailedDrill   string `protobuf:"bytes,17,opt,name=failed_drill,json=failedDrill,proto3" json:"failed_drill,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -672,6 +683,13 @@ func (x *GroupNews) GetReplicas() []string {
 		return x.Replicas
 	}
 	return nil
+}
+
+func (x *GroupNews) GetFailedDrill() string {
+	if x != nil {
+		return x.FailedDrill
+	}
+	return ""
 }
 
 // Ticket is what this site keeps of one.
@@ -820,7 +838,9 @@ type TicketReplica struct {
 	Pledge uint64   `protobuf:"fixed64,3,opt,name=pledge,proto3" json:"pledge,omitempty"`
 	Sites  []string `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`
 	// Why it can't take the role, or has not answered.
-	Trouble       string `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`
+	Trouble string `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`
+	// Each is DISKGROUP/VOLUME.
+	Volumes       []string `protobuf:"bytes,6,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -888,6 +908,13 @@ func (x *TicketReplica) GetTrouble() string {
 		return x.Trouble
 	}
 	return ""
+}
+
+func (x *TicketReplica) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
 }
 
 // TicketRecord is a Record of package ticket, with the default times.
@@ -1568,6 +1595,8 @@ type ChangeSites struct {
 	//	*ChangeSites_Force
 	//	*ChangeSites_Progress
 	//	*ChangeSites_Node
+	//	*ChangeSites_BeginDrill
+	//	*ChangeSites_EndDrill
 	What          isChangeSites_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1691,6 +1720,24 @@ func (x *ChangeSites) GetNode() *NodeTickets {
 	return nil
 }
 
+func (x *ChangeSites) GetBeginDrill() *v1.SiteDrill {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_BeginDrill); ok {
+			return x.BeginDrill
+		}
+	}
+	return nil
+}
+
+func (x *ChangeSites) GetEndDrill() *v1.SiteDrill {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_EndDrill); ok {
+			return x.EndDrill
+		}
+	}
+	return nil
+}
+
 type isChangeSites_What interface {
 	isChangeSites_What()
 }
@@ -1735,6 +1782,16 @@ type ChangeSites_Node struct {
 	Node *NodeTickets `protobuf:"bytes,9,opt,name=node,proto3,oneof"`
 }
 
+type ChangeSites_BeginDrill struct {
+	// Group, node, and whether it is scheduled.
+	BeginDrill *v1.SiteDrill `protobuf:"bytes,10,opt,name=begin_drill,json=beginDrill,proto3,oneof"`
+}
+
+type ChangeSites_EndDrill struct {
+	// The number of a running drill, and its result.
+	EndDrill *v1.SiteDrill `protobuf:"bytes,11,opt,name=end_drill,json=endDrill,proto3,oneof"`
+}
+
 func (*ChangeSites_Seed) isChangeSites_What() {}
 
 func (*ChangeSites_Invite) isChangeSites_What() {}
@@ -1752,6 +1809,10 @@ func (*ChangeSites_Force) isChangeSites_What() {}
 func (*ChangeSites_Progress) isChangeSites_What() {}
 
 func (*ChangeSites_Node) isChangeSites_What() {}
+
+func (*ChangeSites_BeginDrill) isChangeSites_What() {}
+
+func (*ChangeSites_EndDrill) isChangeSites_What() {}
 
 type SiteInvitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2021,7 +2082,7 @@ var File_internal_cluster_state_statepb_sites_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\"\xef\x05\n" +
+	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\"\x9f\x06\n" +
 	"\x05Sites\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1d\n" +
 	"\n" +
@@ -2034,7 +2095,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\atickets\x18\b \x03(\v2%.holdfast.state.v1.Sites.TicketsEntryR\atickets\x12\x16\n" +
 	"\x06doubts\x18\t \x01(\x04R\x06doubts\x129\n" +
 	"\x05nodes\x18\n" +
-	" \x03(\v2#.holdfast.state.v1.Sites.NodesEntryR\x05nodes\x1a>\n" +
+	" \x03(\v2#.holdfast.state.v1.Sites.NodesEntryR\x05nodes\x12.\n" +
+	"\x06drills\x18\v \x03(\v2\x16.holdfast.v1.SiteDrillR\x06drills\x1a>\n" +
 	"\x10InvitationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aQ\n" +
@@ -2074,7 +2136,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\barbiters\x18\x05 \x03(\tR\barbiters\x1aW\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\x84\x04\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xa7\x04\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -2094,7 +2156,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\foffered_node\x18\r \x01(\tR\vofferedNode\x12\x1c\n" +
 	"\tautomatic\x18\x0e \x01(\bR\tautomatic\x12\x1c\n" +
 	"\thindrance\x18\x0f \x01(\tR\thindrance\x12\x1a\n" +
-	"\breplicas\x18\x10 \x03(\tR\breplicas\"\xa2\x04\n" +
+	"\breplicas\x18\x10 \x03(\tR\breplicas\x12!\n" +
+	"\ffailed_drill\x18\x11 \x01(\tR\vfailedDrill\"\xa2\x04\n" +
 	"\x06Ticket\x127\n" +
 	"\x06record\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketRecordR\x06record\x12\x16\n" +
 	"\x06doubts\x18\x02 \x01(\x04R\x06doubts\x12\x14\n" +
@@ -2110,13 +2173,14 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\fstarted_term\x18\v \x01(\x04R\vstartedTerm\x1a]\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\x9b\x01\n" +
+	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\xb5\x01\n" +
 	"\rTicketReplica\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12&\n" +
 	"\x0fprimary_in_term\x18\x02 \x01(\x04R\rprimaryInTerm\x12\x16\n" +
 	"\x06pledge\x18\x03 \x01(\x06R\x06pledge\x12\x14\n" +
 	"\x05sites\x18\x04 \x03(\tR\x05sites\x12\x18\n" +
-	"\atrouble\x18\x05 \x01(\tR\atrouble\"\xc0\x05\n" +
+	"\atrouble\x18\x05 \x01(\tR\atrouble\x12\x18\n" +
+	"\avolumes\x18\x06 \x03(\tR\avolumes\"\xc0\x05\n" +
 	"\fTicketRecord\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12;\n" +
 	"\bpromised\x18\x02 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\bpromised\x12:\n" +
@@ -2192,7 +2256,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"BASIS_NONE\x10\x00\x12\x12\n" +
 	"\x0eBASIS_DEADLINE\x10\x01\x12\r\n" +
 	"\tBASIS_PIN\x10\x02\x12\x13\n" +
-	"\x0fBASIS_UNPINNING\x10\x03\"\xa9\x03\n" +
+	"\x0fBASIS_UNPINNING\x10\x03\"\x9b\x04\n" +
 	"\vChangeSites\x12\x19\n" +
 	"\x04seed\x18\x01 \x01(\fB\x03\x80\x01\x01H\x00R\x04seed\x12;\n" +
 	"\x06invite\x18\x02 \x01(\v2!.holdfast.state.v1.SiteInvitationH\x00R\x06invite\x121\n" +
@@ -2202,7 +2266,11 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x05doubt\x18\x06 \x01(\bH\x00R\x05doubt\x12\x16\n" +
 	"\x05force\x18\a \x01(\tH\x00R\x05force\x12>\n" +
 	"\bprogress\x18\b \x01(\v2 .holdfast.state.v1.SitesProgressH\x00R\bprogress\x124\n" +
-	"\x04node\x18\t \x01(\v2\x1e.holdfast.state.v1.NodeTicketsH\x00R\x04nodeB\x06\n" +
+	"\x04node\x18\t \x01(\v2\x1e.holdfast.state.v1.NodeTicketsH\x00R\x04node\x129\n" +
+	"\vbegin_drill\x18\n" +
+	" \x01(\v2\x16.holdfast.v1.SiteDrillH\x00R\n" +
+	"beginDrill\x125\n" +
+	"\tend_drill\x18\v \x01(\v2\x16.holdfast.v1.SiteDrillH\x00R\bendDrillB\x06\n" +
 	"\x04what\"C\n" +
 	"\x0eSiteInvitation\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1d\n" +
@@ -2281,63 +2349,67 @@ var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	nil,                    // 32: holdfast.state.v1.TicketValue.ListsEntry
 	nil,                    // 33: holdfast.state.v1.SitesProgress.PeersEntry
 	nil,                    // 34: holdfast.state.v1.SitesProgress.TicketsEntry
-	(v1.OperationState)(0), // 35: holdfast.v1.OperationState
-	(*v1.Operation)(nil),   // 36: holdfast.v1.Operation
+	(*v1.SiteDrill)(nil),   // 35: holdfast.v1.SiteDrill
+	(v1.OperationState)(0), // 36: holdfast.v1.OperationState
+	(*v1.Operation)(nil),   // 37: holdfast.v1.Operation
 }
 var file_internal_cluster_state_statepb_sites_proto_depIdxs = []int32{
 	23, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
 	24, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
 	25, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
 	26, // 3: holdfast.state.v1.Sites.nodes:type_name -> holdfast.state.v1.Sites.NodesEntry
-	27, // 4: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
-	5,  // 5: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
-	28, // 6: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
-	35, // 7: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
-	9,  // 8: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
-	12, // 9: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
-	29, // 10: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
-	11, // 11: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 12: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 13: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
-	17, // 14: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
-	30, // 15: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
-	31, // 16: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
-	11, // 17: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
-	0,  // 18: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
-	13, // 19: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
-	32, // 20: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
-	12, // 21: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
-	11, // 22: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
-	11, // 23: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 24: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 25: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
-	1,  // 26: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
-	11, // 27: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
-	13, // 28: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
-	19, // 29: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
-	20, // 30: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
-	21, // 31: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
-	22, // 32: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
-	3,  // 33: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
-	33, // 34: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
-	34, // 35: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
-	36, // 36: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
-	36, // 37: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
-	4,  // 38: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 39: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	3,  // 40: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
-	6,  // 41: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
-	8,  // 42: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
-	10, // 43: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 44: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 45: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
-	4,  // 46: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 47: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	48, // [48:48] is the sub-list for method output_type
-	48, // [48:48] is the sub-list for method input_type
-	48, // [48:48] is the sub-list for extension type_name
-	48, // [48:48] is the sub-list for extension extendee
-	0,  // [0:48] is the sub-list for field type_name
+	35, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
+	27, // 5: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
+	5,  // 6: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
+	28, // 7: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
+	36, // 8: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
+	9,  // 9: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
+	12, // 10: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
+	29, // 11: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
+	11, // 12: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 13: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 14: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
+	17, // 15: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
+	30, // 16: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
+	31, // 17: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
+	11, // 18: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
+	0,  // 19: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
+	13, // 20: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
+	32, // 21: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
+	12, // 22: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
+	11, // 23: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
+	11, // 24: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 25: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 26: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
+	1,  // 27: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
+	11, // 28: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
+	13, // 29: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
+	19, // 30: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
+	20, // 31: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
+	21, // 32: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
+	22, // 33: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
+	3,  // 34: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
+	35, // 35: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
+	35, // 36: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
+	33, // 37: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
+	34, // 38: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
+	37, // 39: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
+	37, // 40: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
+	4,  // 41: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 42: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	3,  // 43: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
+	6,  // 44: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
+	8,  // 45: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
+	10, // 46: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 47: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 48: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
+	4,  // 49: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 50: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	51, // [51:51] is the sub-list for method output_type
+	51, // [51:51] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_sites_proto_init() }
@@ -2355,6 +2427,8 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 		(*ChangeSites_Force)(nil),
 		(*ChangeSites_Progress)(nil),
 		(*ChangeSites_Node)(nil),
+		(*ChangeSites_BeginDrill)(nil),
+		(*ChangeSites_EndDrill)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

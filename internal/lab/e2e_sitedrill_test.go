@@ -1,0 +1,96 @@
+package lab
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+)
+
+// probeScript fails if it gets out of a drill. Its arguments are a file of the node, and the arbiter's address.
+const probeScript = `#!/bin/bash
+fail() { echo "UNSAFE: $*"; exit 1; }
+echo leak >"$1" && echo leak >` + databaseMount + `/leak || exit 2
+(exec 3<>/dev/tcp/$2/7947) 2>/dev/null && fail it reaches the arbiter
+[ -z "$(find /run -type s)" ] || fail it sees sockets
+[ "$(find /dev -type b)" = ` + databaseDevice + ` ] || fail it sees other devices
+mknod /dev/other b 7 0 2>/dev/null && fail it makes devices
+grep -qa 'cluster[d]' /proc/[0-9]*/cmdline && fail it sees clusterd
+(echo 60 >/proc/sys/kernel/hostname) 2>/dev/null && fail it changes settings
+setsid sleep 1000 >/dev/null 2>&1 &
+`
+
+// testDrills needs the database at east, and leaves it there.
+func testDrills(t *testing.T, l *siteLab) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*faultLimit)
+	defer cancel()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	east, west, dir := l.active, l.standby, l.lab.Dir()
+	script, leak := filepath.Join(dir, "probe"), filepath.Join(dir, "leak")
+	plain, probed := filepath.Join(dir, "west-replica.yaml"), filepath.Join(dir, "probed.yaml")
+	text, err := os.ReadFile(plain)
+	must(err)
+	start := fmt.Sprint(script, " ", leak, " ", l.lab.rec.Plan.Arbiters[0].Arbiter.Addr())
+	text = fmt.Appendf(text, "- {name: probe, type: Application, requires: [files], "+
+		"attributes: {StartProgram: %s, MonitorProcesses: sleep 1000}}\n", start)
+	must(os.WriteFile(probed, text, 0o600))
+	must(os.WriteFile(script, []byte(probeScript), 0o755))
+	must(west.run("apply", "-f", probed)(ctx))
+	say := func(s siteCluster, args ...string) string {
+		out, err := s.lab.Output(ctx, s.node(), append([]string{l.lab.rec.Binary}, args...)...)
+		return fmt.Sprint(string(out), err)
+	}
+	await := func(s siteCluster, want string, args ...string) {
+		t.Helper()
+		for out := say(s, args...); !strings.Contains(out, want); out = say(s, args...) {
+			if retry.Sleep(ctx, statusPoll) != nil {
+				t.Fatalf("%v does not say %q:\n%s", args, want, out)
+			}
+		}
+	}
+
+	must(east.run("site", "drill", databaseGroup)(ctx))
+	if _, err := os.Stat(leak); err == nil {
+		t.Fatal("UNSAFE: the drill has written a file of the node")
+	}
+
+	// A drill that hangs ends with its clusterd, and the next clusterd tidies up.
+	must(os.WriteFile(script, []byte("#!/bin/sh\nexec sleep 1001\n"), 0o755))
+	node, err := west.serving(ctx, replicationGroup)
+	must(err)
+	hangs := func() bool {
+		_, err := west.lab.Output(ctx, node, "pgrep", "-xf", "sleep 1001")
+		return err == nil
+	}
+	beginHanging := func() {
+		go say(west, "site", "drill", databaseGroup)
+		for !hangs() {
+			must(retry.Sleep(ctx, statusPoll))
+		}
+	}
+	beginHanging()
+	must(l.lab.killOn(node, "clusterd"))
+	await(east, "its last drill has failed: clusterd on "+node+" has restarted", "site", "ready")
+	if out := say(west, "snapshot", "list"); hangs() || strings.Contains(out, "drill-") {
+		t.Fatalf("something of the drill is left:\n%s", out)
+	}
+
+	// The real group does not wait for it, and has none of its writes.
+	beginHanging()
+	must(west.run("apply", "-f", plain)(ctx))
+	must(steps(ctx, l.ready, l.moveTo(west, east)))
+	await(east, "cancelled", "site", "drills", databaseGroup)
+	if _, err := west.lab.Output(ctx, node, "test", "!", "-e", databaseMount+"/leak"); err != nil || hangs() {
+		t.Fatalf("UNSAFE: the drill goes on, or has written the live volume: %v", err)
+	}
+	must(steps(ctx, l.ready, l.moveTo(east, east), l.standsBy))
+}

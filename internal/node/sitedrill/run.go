@@ -1,0 +1,176 @@
+//go:build linux
+
+package sitedrill
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+)
+
+const (
+	// startLimit is for the copy's start. Each resource has its own time-outs too.
+	startLimit = 30 * time.Minute
+	// storageLimit is for taking the snapshots, and again for deleting them.
+	storageLimit = 2 * time.Minute
+)
+
+// Results of a step.
+const (
+	stepOK         = "ok"
+	stepFailed     = "failed"
+	stepStub       = "stub"
+	stepNotReached = "not reached"
+)
+
+// ErrCancelled is the cause with which the caller ends a drill whose group has come to this site (D4).
+var ErrCancelled = errors.New("the group itself has come to this site")
+
+// Run carries a drill out on this node, and returns its result. It removes the snapshots even after the end of ctx.
+func Run(ctx context.Context, v Vold, begun *v1.SiteDrill, p *Plan) *v1.SiteDrill {
+	d := proto.CloneOf(begun)
+	err := step(d, "take the snapshots", func() error {
+		ctx, cancel := context.WithTimeout(ctx, storageLimit)
+		defer cancel()
+		p.Devices = map[string]uint64{}
+		err := v.sweep(ctx, d.GetGroup(), p.Replicas)
+		for i := 0; err == nil && i < len(p.Replicas); i++ {
+			err = v.snapshot(ctx, d, p.Replicas[i], p)
+		}
+		return err
+	})
+	if err == nil {
+		err = runCopy(ctx, d, p)
+	}
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	return Conclude(ctx, v, d, p.Replicas, err)
+}
+
+// Conclude removes what a drill has made, and gives it its result. It is also for one that could not begin, or whose
+// node has lost it.
+func Conclude(ctx context.Context, v Vold, d *v1.SiteDrill, replicas []string, failure error) *v1.SiteDrill {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storageLimit)
+	defer cancel()
+	removal := step(d, "remove the snapshots", func() error { return v.sweep(ctx, d.GetGroup(), replicas) })
+	switch {
+	case errors.Is(failure, ErrCancelled) && removal == nil:
+		d.State, d.Message = state.DrillCancelled, failure.Error()
+	case failure != nil || removal != nil:
+		d.State, d.Message = state.DrillFailed, audit.Line(cmp.Or(failure, removal).Error())
+	default:
+		checks := 0
+		for _, s := range d.GetSteps() {
+			checks += int(s.GetChecks())
+		}
+		d.State, d.Message = state.DrillPassed, d.GetGroup()+" has started, and has no checks"
+		if checks > 0 {
+			d.Message = fmt.Sprintf("%s has started, and has passed %s", d.GetGroup(), human.Count(checks, "check"))
+		}
+	}
+	return d
+}
+
+// step times one of the drill's own steps.
+func step(d *v1.SiteDrill, name string, do func() error) error {
+	began := time.Now()
+	err := do()
+	s := &v1.DrillStep{Name: name, Result: stepOK, TookMs: time.Since(began).Milliseconds()}
+	d.Steps = append(d.Steps, s)
+	if err != nil {
+		s.Result, s.Message = stepFailed, audit.Line(err.Error())
+		return fmt.Errorf("it could not %s: %w", name, err)
+	}
+	return nil
+}
+
+// runCopy adds the steps of the resources to the drill.
+func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
+	ctx, cancel := context.WithTimeout(ctx, startLimit+time.Minute) // the sandbox keeps the limit, and says more
+	defer cancel()
+	p.Addresses = append(p.Addresses, nodeAddresses()...)
+	out, err := runSandbox(ctx, p)
+	inside := &v1.SiteDrill{}
+	if err == nil {
+		err = proto.Unmarshal(out, inside)
+	}
+	if err != nil {
+		return fmt.Errorf("its sandbox has failed: %w", err)
+	}
+	d.Steps = append(d.Steps, inside.GetSteps()...)
+	for _, result := range []string{stepFailed, stepNotReached} {
+		if i := slices.IndexFunc(d.Steps, func(s *v1.DrillStep) bool { return s.GetResult() == result }); i >= 0 {
+			return fmt.Errorf("%s has not come online: %s", d.Steps[i].GetName(), d.Steps[i].GetMessage())
+		}
+	}
+	return nil
+}
+
+// nodeAddresses may stand in the configuration of a server.
+func nodeAddresses() (all []netip.Addr) {
+	addresses, _ := net.InterfaceAddrs() // a server that needs one then fails, and says so
+	for _, a := range addresses {
+		if prefix, err := netip.ParsePrefix(a.String()); err == nil && prefix.Addr().IsGlobalUnicast() {
+			all = append(all, prefix.Addr())
+		}
+	}
+	return all
+}
+
+// runSandbox returns what the sandbox has printed. All its processes and mounts end with its first process.
+func runSandbox(ctx context.Context, p *Plan) ([]byte, error) {
+	plan, err := planFile(p)
+	if err != nil {
+		return nil, err
+	}
+	defer plan.Close()
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", Command, stageBuild)
+	cmd.ExtraFiles = []*os.File{plan}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	cmd.SysProcAttr = &unix.SysProcAttr{
+		Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWPID | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
+	}
+	// The sandbox ends when this pipe closes, and so with clusterd (D5).
+	if _, err := cmd.StdinPipe(); err != nil {
+		return nil, err
+	}
+	var said bytes.Buffer
+	cmd.Stderr = &said
+	out, err := cmd.Output()
+	if err != nil && said.Len() > 0 {
+		return nil, errors.New(strings.TrimSpace(said.String()))
+	}
+	return out, err
+}
+
+// planFile is in memory, and outlasts the sandbox's change of its root.
+func planFile(p *Plan) (*os.File, error) {
+	fd, err := unix.MemfdCreate("plan", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	f := os.NewFile(uintptr(fd), "plan")
+	if err := json.NewEncoder(f).Encode(p); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}

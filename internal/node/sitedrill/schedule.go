@@ -1,0 +1,65 @@
+package sitedrill
+
+import (
+	"slices"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner"
+)
+
+// window is how long after its time a scheduled drill may still begin. Others may be ahead of it on its node.
+const window = 3 * time.Hour
+
+// Begin is the command that begins a drill.
+func Begin(d *v1.SiteDrill) *statepb.Command {
+	return command(&statepb.ChangeSites{What: &statepb.ChangeSites_BeginDrill{BeginDrill: d}})
+}
+
+// End is the command that records a drill's result.
+func End(d *v1.SiteDrill) *statepb.Command {
+	return command(&statepb.ChangeSites{What: &statepb.ChangeSites_EndDrill{EndDrill: d}})
+}
+
+func command(c *statepb.ChangeSites) *statepb.Command {
+	return &statepb.Command{Change: &statepb.Command_ChangeSites{ChangeSites: c}}
+}
+
+// Newest drill of a group; nil: it has none.
+func Newest(s *statepb.State, group string) *v1.SiteDrill {
+	return state.LastDrill(s, group, state.DrillRunning, state.DrillPassed, state.DrillFailed, state.DrillCancelled)
+}
+
+// ChooseNode prefers one that is ready for the group. On any other, the drill finds out what it lacks.
+func ChooseNode(s *statepb.State, group string) string {
+	ready := planner.Globals(s, planner.Env{Seeded: true})[group].ReadyNodes
+	for _, node := range slices.Concat(ready, s.GetGroups()[group].GetSystemList()) {
+		if state.MemberOf(s, node) != nil {
+			return node
+		}
+	}
+	return ""
+}
+
+// Due returns a scheduled drill that should begin now; nil: none should.
+func Due(s *statepb.State, now time.Time) *v1.SiteDrill {
+	for _, group := range state.SortedKeys(s.GetSites().GetTickets()) {
+		at, err := time.Parse(state.DrillTimeLayout, s.GetGroups()[group].GetSiteDrillAt())
+		if err != nil || state.HoldsTicket(s, group) {
+			continue
+		}
+		due := time.Date(now.Year(), now.Month(), now.Day(), at.Hour(), at.Minute(), 0, 0, now.Location())
+		if due.After(now) {
+			due = due.AddDate(0, 0, -1)
+		}
+		if now.Sub(due) >= window || Newest(s, group).GetStartedMs() >= due.UnixMilli() {
+			continue
+		}
+		if node := ChooseNode(s, group); state.MayDrill(s, group, node) == nil {
+			return &v1.SiteDrill{Group: group, Node: node, Scheduled: true}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package sitedrill_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
+	"github.com/holdfast-ha/holdfast/internal/node/sitedrill"
+)
+
+// standby has the group db, whose ticket is at another site.
+func standby(t *testing.T, more ...*v1.Resource) *statepb.State {
+	resources := []*v1.Resource{
+		{Name: "role", Type: "ReplicaPrimary", Attributes: map[string]string{"DiskGroup": "data"}},
+		{Name: "files", Type: "Mount", Requires: []string{"role"}, Attributes: map[string]string{
+			"MountPoint": "/srv/db", "BlockDevice": "/dev/holdfast/data/db", "FSType": "xfs",
+		}},
+		{Name: "address", Type: "IP", Attributes: map[string]string{"Address": "192.0.2.9/24"}},
+	}
+	s, err := state.Initial(&v1.Configuration{
+		Cluster: &v1.Cluster{Name: "north"}, Nodes: []*v1.Node{{Name: "n1"}}, Types: catalog.Types(),
+		Groups: []*v1.Group{{
+			Name: "db", SystemList: []string{"n1"}, SiteDrillAt: new("23:30"), Resources: append(resources, more...),
+		}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	apifake.Global(s, "db", "south")
+	return s
+}
+
+func TestEachListedTypeExists(t *testing.T) {
+	types := standby(t).GetTypes()
+	for _, name := range sitedrill.ListedTypes {
+		if types[name] == nil {
+			t.Errorf("there is no type %s", name)
+		}
+	}
+}
+
+func TestPlan(t *testing.T) {
+	s := standby(t, &v1.Resource{Name: "name", Type: "DNS"})
+	p, err := sitedrill.NewPlan(s, "db", "n1")
+	cfg := &v1.Configuration{}
+	if err != nil || proto.Unmarshal(p.Config, cfg) != nil {
+		t.Fatal(err)
+	}
+	for _, r := range cfg.Groups[0].Resources {
+		if (r.Type == "FileOnOff") == (r.Name == "files") {
+			t.Errorf("%s is a %s", r.Name, r.Type)
+		}
+	}
+	if files := cfg.Groups[0].Resources[1]; files.Attributes["MountOpt"] != "nouuid" || len(files.Requires) != 1 {
+		t.Errorf("the mount is %v", files)
+	}
+	if len(p.Addresses) != 1 || p.Addresses[0].String() != "192.0.2.9" {
+		t.Errorf("the addresses are %v", p.Addresses)
+	}
+	if s.Groups["db"].Resources[1].Attributes["MountOpt"] != "" {
+		t.Error("UNSAFE: the real group has changed")
+	}
+}
+
+// D3.
+func TestPlanRefuses(t *testing.T) {
+	for why, r := range map[string]*v1.Resource{
+		"can't isolate":         {Name: "unit", Type: "SystemdUnit"},
+		"would skip its checks": {Name: "name", Type: "DNS", Checks: []*v1.Check{{Tcp: "192.0.2.9:80"}}},
+	} {
+		_, err := sitedrill.NewPlan(standby(t, r), "db", "n1")
+		if err == nil || !strings.Contains(err.Error(), why) {
+			t.Errorf("%s: %v", why, err)
+		}
+	}
+}
+
+// A year of nights in a zone with summer time has one drill each, and the state keeps a month of them.
+func TestSchedule(t *testing.T) {
+	zone, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, at := range []string{"23:30", "02:30"} {
+		s := standby(t)
+		s.Groups["db"].SiteDrillAt = &at
+		apply := func(c *statepb.Command, now time.Time) {
+			if c.TimeMs = now.UnixMilli(); state.Apply(s, c).Refused != nil {
+				t.Fatalf("%v is refused", c)
+			}
+		}
+		first := time.Date(2027, 1, 1, 12, 0, 0, 0, zone)
+		for now := first; now.Before(first.AddDate(1, 0, 0)); now = now.Add(20 * time.Minute) {
+			if due := sitedrill.Due(s, now); due != nil {
+				apply(sitedrill.Begin(due), now)
+				number := sitedrill.Newest(s, "db").GetNumber()
+				apply(sitedrill.End(&v1.SiteDrill{Number: number, State: state.DrillPassed}), now)
+			}
+		}
+		if kept := s.GetSites().GetDrills(); len(kept) != 31 || sitedrill.Newest(s, "db").GetNumber() != 365 {
+			t.Errorf("at %s: it keeps %d drills, and the last is %v", at, len(kept), sitedrill.Newest(s, "db"))
+		}
+	}
+}
+
+func TestHolderDoesNotDrill(t *testing.T) {
+	s := standby(t)
+	apifake.Global(s, "db", "north")
+	due := sitedrill.Due(s, time.Date(2027, 1, 1, 23, 31, 0, 0, time.UTC))
+	if due != nil || state.MayDrill(s, "db", "n1") == nil {
+		t.Error("the site that serves drills")
+	}
+}
