@@ -39,6 +39,7 @@ var gfs2Steps = []struct {
 	{"n1 is paused beyond its lease", pauseNode},
 	{"the lock manager's link fails", cutFirstLink},
 	{"of two mounts without that link, one waits", mountWithoutLink},
+	{"a mount that waits for a fence holds up no other", mountBesideLostNode},
 	{"dlmd is killed", killDaemon},
 	{"fsck finds no damage, and both are adopted again", checkAndAdopt},
 }
@@ -371,6 +372,22 @@ func mountWithoutLink(n1, n2 *directed) {
 	n2.run("ip route del blackhole 10.9.0.1/32")
 	n1.await("holdfast fs list | grep vdd", "n1 n2")
 	n1.run("holdfast fs mount " + onVolume)
+	awaitMounts(n1, n2)
+}
+
+func mountBesideLostNode(n1, n2 *directed) {
+	n1.run("holdfast fs unmount " + onVolume + " --nodes n1 && holdfast fs unmount " + onSAN + " --nodes n1")
+	n2.run("ip route add blackhole 10.9.0.1/32")
+	for _, point := range []string{onSAN, onVolume} {
+		n1.start("holdfast fs mount " + point + " --nodes n1")
+		n1.await("holdfast fs show "+point, "mounting", "on the first link")
+	}
+	n1.run("holdfast explain group fs-vdd", "is mounted on n2")
+	n2.powerOff()
+	n1.await("grep gfs2 /proc/mounts", onVolume)
+	n1.await("holdfast fs show "+onSAN, "mounting", "confirm-down n2")
+	n1.await("holdfast node confirm-down n2 --yes")
+	boot(n2)
 	awaitMounts(n1, n2)
 }
 

@@ -91,6 +91,9 @@ func (l *look) fileSystemVolumes() []string {
 	return state.SortedKeys(volumes)
 }
 
+// mounting is the state of a mount that is under way.
+const mounting = "mounting"
+
 func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume string, _ *v1.ClusterFSMount) {
 	configured, attributes := l.attributesOn(g, r, node)
 	volume, _ = clusterfs.VolumeOf(attributes["BlockDevice"])
@@ -117,7 +120,7 @@ func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume 
 		mount.Mounted = status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && mount.Session != 0
 		mount.State = strings.ToLower(strings.TrimPrefix(status.GetState().String(), "RESOURCE_STATE_"))
 		if mount.State == "offline" && status.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE {
-			mount.State = "mounting"
+			mount.State = mounting
 		}
 		if failing(status) {
 			mount.Mounted, mount.State = false, "faulted"

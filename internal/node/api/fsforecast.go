@@ -48,10 +48,12 @@ func effectOn(fs *v1.ClusterFS, stays func(*v1.ClusterFSMount) bool, lostVolumes
 	return fsGoesOn
 }
 
-// mountingNodes are the nodes of some of the mounts that have a session.
+// mountingNodes are the nodes of some of the mounts that have a session. A GFS2 has one while it waits to mount,
+// which does not count.
 func mountingNodes(fs *v1.ClusterFS, wanted func(*v1.ClusterFSMount) bool) (nodes []string) {
 	for _, m := range fs.GetMounts() {
-		if m.GetSession() != 0 && wanted(m) && !slices.Contains(nodes, m.GetNode()) {
+		waits := fs.GetType() == gfs2.Type && m.GetState() == mounting
+		if m.GetSession() != 0 && !waits && wanted(m) && !slices.Contains(nodes, m.GetNode()) {
 			nodes = append(nodes, m.GetNode())
 		}
 	}

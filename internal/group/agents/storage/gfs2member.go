@@ -66,14 +66,14 @@ func (m gfs2Mount) submit(ctx context.Context, q *v1.ChangeLockspaceRequest) (er
 	return m.Host.Cluster.Submit(ctx, &statepb.Command{Change: &statepb.Command_ChangeLockspace{ChangeLockspace: q}})
 }
 
-// announce the mount, and wait until dlmd has prepared the kernel for it.
 func (m gfs2Mount) announce(ctx context.Context, name string) error {
-	err := m.submit(ctx, &v1.ChangeLockspaceRequest{
+	return m.submit(ctx, &v1.ChangeLockspaceRequest{
 		Kind: v1.ChangeLockspaceRequest_KIND_ANNOUNCE, Lockspace: name, Node: m.Host.Node, Device: m.device,
 	})
-	if err != nil {
-		return err
-	}
+}
+
+// awaitDaemon waits until dlmd runs and has prepared the kernel for an announced mount.
+func (m gfs2Mount) awaitDaemon(ctx context.Context, name string) error {
 	for told := ""; ; {
 		f, err := m.lockspace(ctx)
 		switch {

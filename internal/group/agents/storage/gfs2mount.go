@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -185,7 +186,7 @@ func (m gfs2Mount) join(ctx context.Context) error {
 	if err := m.announce(ctx, name); err != nil {
 		return err
 	}
-	if err := m.awaitFirstLink(ctx, name); err != nil {
+	if err := m.awaitClearWay(ctx, name); err != nil {
 		return err
 	}
 	// A repair marks the disk, and then asks the log. So it has seen the announcement, or this sees its mark.
@@ -195,12 +196,21 @@ func (m gfs2Mount) join(ctx context.Context) error {
 	if err := os.MkdirAll(m.point, 0o755); err != nil {
 		return err
 	}
+	return m.mount(ctx, name)
+}
+
+func (m gfs2Mount) mount(ctx context.Context, lockspace string) error {
+	ctx, cancel := context.WithCancel(ctx)
+	var reporter sync.WaitGroup
+	reporter.Go(func() { m.reportKernelWait(ctx) })
+	defer reporter.Wait()
+	defer cancel()
 	// A withdrawal would block the other nodes, and the unmount after it hangs or crashes the kernel.
-	data := fmt.Sprintf("lockproto=%s,locktable=%s:%s,errors=panic", gfs2.Protocol, gfs2.Cluster, name)
+	data := fmt.Sprintf("lockproto=%s,locktable=%s:%s,errors=panic", gfs2.Protocol, gfs2.Cluster, lockspace)
 	if m.options.data != "" {
 		data += "," + m.options.data
 	}
-	err = m.call(ctx, "mount", m.device, m.point, fmt.Sprint(m.options.flags&^unix.MS_REC), data)
+	err := m.call(ctx, "mount", m.device, m.point, fmt.Sprint(m.options.flags&^unix.MS_REC), data)
 	switch {
 	case errors.Is(err, unix.EUSERS):
 		return fmt.Errorf("%s has no free journal: add one with gfs2_jadd on a node that mounts it", m.device)
