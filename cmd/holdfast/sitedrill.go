@@ -12,7 +12,8 @@ import (
 // drillSandbox is the first process of a site drill. clusterd quotes its error.
 func drillSandbox() *cobra.Command {
 	return &cobra.Command{
-		Use: sitedrill.Command, Short: "Run the copy of a group for a site drill", Hidden: true, DisableFlagParsing: true,
+		Use: sitedrill.Command, Short: "Run the copy of a group for a site drill",
+		Hidden: true, DisableFlagParsing: true,
 		Run: func(_ *cobra.Command, args []string) {
 			if err := sitedrill.Main(args); err != nil {
 				fmt.Fprintln(os.Stderr, err)

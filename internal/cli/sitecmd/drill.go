@@ -53,7 +53,7 @@ replication go on. The exit status is 1 unless the drill passes.`,
 		}),
 	})
 	c.Flags().StringVar(&site, "site", "", "drill there (default: this site, or another if this one has the ticket)")
-	c.Flags().StringVar(&q.Node, "node", "", "drill on this node of that site")
+	a.NodeFlag(c, &q.Node, "node", "drill on this node of that site")
 	c.Flags().StringVar(&page, "html", "", "also write the report to this file")
 	return c
 }

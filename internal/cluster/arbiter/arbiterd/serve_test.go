@@ -209,7 +209,7 @@ func TestVersions(t *testing.T) {
 	w := newWorld(t)
 	n := w.registered("shop")
 	for _, h := range []*arbiterpb.Hello{
-		{ProtocolMin: 2, ProtocolMax: 3, Instance: n.point.Instance},
+		{ProtocolMin: arbiter.ProtocolMax + 1, ProtocolMax: arbiter.ProtocolMax + 2, Instance: n.point.Instance},
 		{Instance: n.point.Instance},
 	} {
 		c := w.dial(n.tls)
