@@ -84,6 +84,18 @@ func testDrills(t *testing.T, l *siteLab) {
 		t.Fatalf("something of the drill is left:\n%s", out)
 	}
 
+	// After the loss of its node, the cluster tidies up where the disk group arrives.
+	beginHanging()
+	_, err = l.lab.Kill(node)
+	must(err)
+	await(east, node+" has left the cluster", "site", "drills")
+	if out := say(west, "snapshot", "list"); strings.Contains(out, "drill-") {
+		t.Fatalf("snapshots of the drill are left:\n%s", out)
+	}
+	must(l.powerOn(ctx))
+	node, err = west.serving(ctx, replicationGroup)
+	must(err)
+
 	// The real group does not wait for it, and has none of its writes.
 	beginHanging()
 	must(west.run("apply", "-f", plain)(ctx))
@@ -93,4 +105,11 @@ func testDrills(t *testing.T, l *siteLab) {
 		t.Fatalf("UNSAFE: the drill goes on, or has written the live volume: %v", err)
 	}
 	must(steps(ctx, l.ready, l.moveTo(east, east), l.standsBy))
+
+	// The resources name no replica, so the role could not move beside a second one.
+	must(east.run("volume", "create", "data/second", "--size", "16M")(ctx))
+	must(east.run("replica", "create", "data/second", "--to", "west", "--log-size", "16M", "--wait")(ctx))
+	await(east, "has several replicas", "group", "switch", databaseGroup, "--to-site", "west", "--dry-run")
+	must(east.run("replica", "delete", "data/second")(ctx))
+	must(l.standsBy(ctx))
 }

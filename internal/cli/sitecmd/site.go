@@ -174,7 +174,7 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 			} else if at.GetFailedDrill() != "" {
 				ready, allReady = "doubtful: its last drill has failed: "+at.GetFailedDrill(), false
 			} else if at.GetNoTakeover() != "" {
-				ready, allReady = "by command only: "+at.GetNoTakeover(), false
+				ready, allReady = "not by itself: "+at.GetNoTakeover(), false
 			} else if at.GetTakesOver() {
 				ready = "yes, also by itself"
 			}

@@ -96,7 +96,7 @@ func Globals(s *statepb.State, env Env) map[string]Global {
 }
 
 func (gr *group) global() Global {
-	g := Global{Refusal: gr.frozen(), CannotStop: gr.frozen(), Held: or(gr.frozen(), gr.off)}
+	g := Global{Refusal: gr.frozen(), CannotStop: gr.frozen(), Held: or(gr.frozen(), gr.switchedOff())}
 	if node := gr.st.GetMaintenance(); node != "" {
 		g.Held = gr.g.GetName() + " is in maintenance on " + node
 	}

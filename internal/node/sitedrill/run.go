@@ -59,6 +59,7 @@ func Run(ctx context.Context, v Vold, begun *v1.SiteDrill, p *Plan) *v1.SiteDril
 	})
 	if err == nil {
 		err = runCopy(ctx, d, p)
+		err = cmp.Or(v.requireIntact(ctx, d, p.Replicas), err) // that would explain a failure too
 	}
 	if ctx.Err() != nil {
 		err = context.Cause(ctx)
@@ -71,7 +72,7 @@ func Run(ctx context.Context, v Vold, begun *v1.SiteDrill, p *Plan) *v1.SiteDril
 func Conclude(ctx context.Context, v Vold, d *v1.SiteDrill, replicas []string, failure error) *v1.SiteDrill {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storageLimit)
 	defer cancel()
-	removal := step(d, "remove the snapshots", func() error { return v.sweep(ctx, d.GetGroup(), replicas) })
+	removal := step(d, "remove the snapshots", func() error { return v.sweepAtLast(ctx, d.GetGroup(), replicas) })
 	switch {
 	case errors.Is(failure, ErrCancelled) && removal == nil:
 		d.State, d.Message = state.DrillCancelled, failure.Error()

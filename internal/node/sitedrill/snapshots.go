@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
 )
 
@@ -26,6 +28,9 @@ type Vold struct {
 
 // markOf a group is the comment of its drills' snapshots. It is on the disks, so each node finds what another has left.
 func markOf(group string) string { return "taken by a site drill of " + group }
+
+// labelOf a drill ends the names of its snapshots.
+func labelOf(d *v1.SiteDrill) string { return fmt.Sprint("drill-", d.GetNumber()) }
 
 // snapshot takes writable snapshots of a replica's volumes at one moment, and adds their devices to the plan.
 func (v Vold) snapshot(ctx context.Context, d *v1.SiteDrill, replica string, p *Plan) error {
@@ -40,8 +45,7 @@ func (v Vold) snapshot(ctx context.Context, d *v1.SiteDrill, replica string, p *
 	}
 	d.Replicas = append(d.Replicas, describe(info))
 	q := &v1.CreateSnapshotsRequest{
-		Group: diskGroup, Sources: &v1.SnapshotSources{}, Label: fmt.Sprint("drill-", d.GetNumber()),
-		Comment: markOf(d.GetGroup()),
+		Group: diskGroup, Sources: &v1.SnapshotSources{}, Label: labelOf(d), Comment: markOf(d.GetGroup()),
 	}
 	for _, volume := range info.GetVolumes() {
 		q.Sources.Volumes = append(q.Sources.Volumes, volume.GetName())
@@ -82,6 +86,36 @@ func describe(info *v1.ReplicaInfo) *v1.DrilledReplica {
 		}
 	}
 	return r
+}
+
+// requireIntact fails if a snapshot has broken under the copy, which may not have noticed.
+func (v Vold) requireIntact(ctx context.Context, d *v1.SiteDrill, replicas []string) error {
+	for _, replica := range replicas {
+		diskGroup, _, _ := strings.Cut(replica, "/")
+		all, err := v.Snapshots.List(ctx, connect.NewRequest(&v1.ListSnapshotsRequest{Group: diskGroup}))
+		if err != nil {
+			return storage.PlainError(err)
+		}
+		for _, s := range all.Msg.GetSnapshots() {
+			if strings.HasSuffix(s.GetName(), "."+labelOf(d)) && s.GetReason() != "" {
+				return fmt.Errorf("snapshot %s is %s: %s", s.GetName(), s.GetState(), s.GetReason())
+			}
+		}
+	}
+	return nil
+}
+
+// sweepAtLast tries until ctx ends: the disk group may be on its way from a lost node to another.
+func (v Vold) sweepAtLast(ctx context.Context, group string, replicas []string) error {
+	for {
+		err := v.sweep(ctx, group, replicas)
+		if err == nil {
+			return nil
+		}
+		if retry.Sleep(ctx, time.Second) != nil {
+			return fmt.Errorf("%w; delete those that holdfast snapshot list shows later", err)
+		}
+	}
 }
 
 // sweep deletes the snapshots of all of a group's drills.

@@ -12,6 +12,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -131,6 +133,9 @@ func (r replica) monitor(ctx context.Context, h *host.Host, c agent.Call, primar
 	switch info, err := r.show(ctx); {
 	case connect.CodeOf(err) == connect.CodeNotFound:
 		return host.Passing(host.Found(false, false, PlainError(err).Error()))
+	case !primary && r.isAmbiguous(ctx, h):
+		return redundant(h, c, []string{"disk group " + r.group + " has several replicas: set the attribute Replica " +
+			"in each of its Replica and ReplicaPrimary resources"})
 	case err != nil:
 		return host.Failed(PlainError(err))
 	case primary && info.Role == "secondary":
@@ -140,6 +145,24 @@ func (r replica) monitor(ctx context.Context, h *host.Host, c agent.Call, primar
 	default:
 		return redundant(h, c, info.Conditions)
 	}
+}
+
+// isAmbiguous says whether a resource relies on the disk group's only replica, though there are several. The role could
+// not come to this site then, which a move must know before it stops anything.
+func (r replica) isAmbiguous(ctx context.Context, h *host.Host) bool {
+	unnamed := r.name == ""
+	if !unnamed && h.Cluster != nil {
+		_ = h.Cluster.Read(ctx, func(s *statepb.State) { // the next monitor reads again
+			for _, g := range s.GetGroups() {
+				unnamed = unnamed || slices.Contains(state.ReplicasOf(g), r.group)
+			}
+		})
+	}
+	if !unnamed {
+		return false
+	}
+	_, err := replica{r.ReplicaServiceClient, r.group, ""}.show(ctx)
+	return connect.CodeOf(err) == connect.CodeInvalidArgument
 }
 
 // monitorSharedRole must not fault while the disk group moves: that would end the mounts above it on all nodes.
