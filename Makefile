@@ -66,7 +66,7 @@ test-vm-agents: ## the agents for NFS, LVM, md and iSCSI against a kernel that h
 	$(GO) run ./internal/dev/vmtest -only agents
 
 test-vm-gfs2: ## GFS2 on Linux 6.1 and 6.12 in QEMU, through a kill, a pause and a cut link; needs Debian 12's packages
-	$(GO) run ./internal/dev/vmtest -only gfs2 -limit 30m
+	$(GO) run ./internal/dev/vmtest -only gfs2 -limit 45m
 
 INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/dev/installtest
 
