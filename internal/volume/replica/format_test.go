@@ -65,11 +65,17 @@ func TestFormats(t *testing.T) {
 	if _, err := decodeHeader(ID{2}, encoded); err == nil {
 		t.Error("a header counts in another volume")
 	}
-	le.PutUint32(encoded[12:], lostVersion+1)
+	le.PutUint32(encoded[12:], pledgeVersion+1)
 	le.PutUint32(encoded[8:], checksum(checksum(0, append([]byte{1}, make([]byte, 15)...)), encoded[12:]))
 	if _, err := decodeHeader(ID{1}, encoded); err == nil || !strings.Contains(err.Error(), "upgrade") {
 		t.Errorf("a younger format: %v", err)
 	}
+	h.Pledge = &replicapb.Pledge{Id: 0x91ed, Members: []string{"b"}, Ending: []string{"c"}}
+	encoded, err := encodeHeader(ID{1}, h)
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "header-pledged", encoded)
 	entries, buffer := make([]int64, entriesPerPage), make([]byte, page)
 	entries[0], entries[2] = page, 1<<40
 	encodeMapPage(ID{1}, 5, entries, buffer)
