@@ -4,7 +4,7 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
-	"html/template"
+	"html"
 	"io"
 	"os"
 	"slices"
@@ -76,25 +76,62 @@ func writeDrills(w io.Writer, drills []*v1.SiteDrill) {
 	kit.Table(w, rows...)
 }
 
+// pageHead is all above the drills. The rest is no template, which would add megabytes to the program.
+//
 //go:embed drillreport.html
-var pageText string
+var pageHead string
 
 // writePage writes the newest drill first. Without a file it does nothing.
 func writePage(file string, drills ...*v1.SiteDrill) error {
 	if file == "" {
 		return nil
 	}
-	page := template.Must(template.New("").Funcs(template.FuncMap{
-		"moment": moment, "duration": duration, "replicaRows": replicaRows, "stepRows": stepRows,
-	}).Parse(pageText))
-	newestFirst := slices.Clone(drills)
-	slices.Reverse(newestFirst)
-	var text bytes.Buffer
-	if err := page.Execute(&text, newestFirst); err != nil {
-		return err
+	page := bytes.NewBufferString(pageHead)
+	for _, d := range slices.Backward(drills) {
+		writeSection(page, d)
 	}
-	if err := os.WriteFile(file, text.Bytes(), 0o644); err != nil {
+	if len(drills) == 0 {
+		writeElement(page, "p", "There has been no drill.")
+	}
+	fmt.Fprintln(page, "</html>")
+	if err := os.WriteFile(file, page.Bytes(), 0o644); err != nil {
 		return fmt.Errorf("the report is not written; holdfast site drills --html writes it again: %w", err)
 	}
 	return nil
+}
+
+func writeSection(w io.Writer, d *v1.SiteDrill) {
+	fmt.Fprintf(w, "<section class=\"%s\">\n", html.EscapeString(d.GetState()))
+	writeElement(w, "h2", fmt.Sprintf("%s at %s: %s", d.GetGroup(), d.GetSite(), d.GetState()))
+	writeElement(w, "p", d.GetMessage())
+	course := fmt.Sprintf("Drill %d began on %s at %s, by %s.", d.GetNumber(), d.GetNode(), moment(d.GetStartedMs()),
+		kit.Either(d.GetScheduled(), "its schedule", "a command"))
+	if took := duration(d); took != "" {
+		course += " It took " + took + "."
+	}
+	writeElement(w, "p", course)
+	writeTable(w, replicaRows(d))
+	writeTable(w, stepRows(d))
+	fmt.Fprintln(w, "</section>")
+}
+
+// writeTable leaves out one that has only its heading.
+func writeTable(w io.Writer, rows [][]string) {
+	if len(rows) < 2 {
+		return
+	}
+	fmt.Fprintln(w, "<table>")
+	for i, row := range rows {
+		fmt.Fprintln(w, "<tr>")
+		for _, cell := range row {
+			writeElement(w, kit.Either(i == 0, "th", "td"), cell)
+		}
+		fmt.Fprintln(w, "</tr>")
+	}
+	fmt.Fprintln(w, "</table>")
+}
+
+// writeElement escapes its text.
+func writeElement(w io.Writer, tag, text string) {
+	fmt.Fprintf(w, "<%s>%s</%[1]s>\n", tag, html.EscapeString(text))
 }
