@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -46,6 +48,9 @@ var manual = []struct {
 	{"takeover", Options{Nodes: 4, Clusters: []string{"east", "west"}, Arbiters: 1, Sample: "volumes"},
 		[]string{"tasks/sites-takeover"}},
 }
+
+// readers counts those that have got a lab.
+var readers atomic.Int32
 
 // TestManual follows the manual as a reader would. Each command must succeed and print the lines shown below it.
 // A comment <!-- test: STEP --> prepares what the text assumes: a command, "kill NODE", or "lose NODE" with its state.
@@ -120,7 +125,9 @@ func newReader(t *testing.T, o Options) *reader {
 	t.Cleanup(cancel)
 	r := &reader{site: &site{t: t, ctx: ctx}, home: t.TempDir()}
 	r.must(err)
-	o.Name, o.Dir, o.Attached = testName(t), filepath.Join(t.TempDir(), "lab"), true
+	// testName is too short to tell apart the rows that run at once.
+	o.Name = fmt.Sprintf("manual%02d%d", readers.Add(1), os.Getpid()%1000000)
+	o.Dir, o.Attached = filepath.Join(t.TempDir(), "lab"), true
 	o.Tune.PeerInact = 2 * time.Second // no example is about speed
 	r.Lab, err = Make(ctx, o)
 	r.must(err)
