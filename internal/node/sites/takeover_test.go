@@ -150,7 +150,9 @@ func TestOneFailureStopsNothing(t *testing.T) {
 		"data/other is in no replica": func(east, _ *site) {
 			east.s.Groups[group].Resources[0].Attributes = map[string]string{"Disks": "/dev/holdfast/data/other"}
 		},
-		"at site east, switching of " + group + " is off": func(east, _ *site) { east.s.GroupStatus[group].SwitchingOff = "not by itself" },
+		"at site east, switching of " + group + " is off": func(east, _ *site) {
+			east.s.GroupStatus[group].SwitchingOff = "not by itself"
+		},
 		"at site west, switching of " + group + " is off": func(_, west *site) {
 			west.s.GroupStatus[group].SwitchingOff = "not by itself"
 			west.elect()
