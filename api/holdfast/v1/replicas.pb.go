@@ -963,7 +963,7 @@ type ReplicaInfo struct {
 	// Names of this site, and of the Primary's as this one knows it.
 	Site    string `protobuf:"bytes,4,opt,name=site,proto3" json:"site,omitempty"`
 	Primary string `protobuf:"bytes,5,opt,name=primary,proto3" json:"primary,omitempty"`
-	// Here: "primary", "secondary" or "unknown".
+	// Here: "primary", "secondary", "bunker" or "unknown".
 	Role string `protobuf:"bytes,6,opt,name=role,proto3" json:"role,omitempty"`
 	Term uint64 `protobuf:"varint,7,opt,name=term,proto3" json:"term,omitempty"`
 	// "ok", "degraded" (a Secondary is not connected or not usable), "failed" (this member does not work), "starting",
@@ -992,7 +992,7 @@ type ReplicaInfo struct {
 	Applied  int64 `protobuf:"varint,21,opt,name=applied,proto3" json:"applied,omitempty"`
 	// Of the newest write here, by the Primary's clock.
 	LastWrite *timestamppb.Timestamp `protobuf:"bytes,22,opt,name=last_write,json=lastWrite,proto3" json:"last_write,omitempty"`
-	// The other members, sorted by site.
+	// The other members that have volumes, sorted by site.
 	Members     []*ReplicaMember     `protobuf:"bytes,23,rep,name=members,proto3" json:"members,omitempty"`
 	Checkpoints []*ReplicaCheckpoint `protobuf:"bytes,24,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
 	// Writes that this member gave up when another one had taken over.
@@ -1009,7 +1009,18 @@ type ReplicaInfo struct {
 	Settings *ReplicaSettings `protobuf:"bytes,30,opt,name=settings,proto3" json:"settings,omitempty"`
 	Fitness  *ReplicaFitness  `protobuf:"bytes,31,opt,name=fitness,proto3" json:"fitness,omitempty"`
 	// Why this site could not replace a log that fails, although its setting says so. Empty: it could, or is not to.
-	NoSpareLog    string `protobuf:"bytes,32,opt,name=no_spare_log,json=noSpareLog,proto3" json:"no_spare_log,omitempty"`
+	NoSpareLog string `protobuf:"bytes,32,opt,name=no_spare_log,json=noSpareLog,proto3" json:"no_spare_log,omitempty"`
+	// This member is a bunker: it keeps only the log, while the site of this name is the Primary.
+	BunkerOf string `protobuf:"bytes,33,opt,name=bunker_of,json=bunkerOf,proto3" json:"bunker_of,omitempty"`
+	// A takeover is decided here, and replays a bunker's log.
+	Replay *ReplicaReplay `protobuf:"bytes,34,opt,name=replay,proto3" json:"replay,omitempty"`
+	// Of a Secondary: the bunker whose log a takeover replays, and why that would not work now.
+	ReliesOn       string `protobuf:"bytes,35,opt,name=relies_on,json=reliesOn,proto3" json:"relies_on,omitempty"`
+	BunkerObstacle string `protobuf:"bytes,36,opt,name=bunker_obstacle,json=bunkerObstacle,proto3" json:"bunker_obstacle,omitempty"`
+	// The Primary has taken over provisionally, and no person has elected it yet.
+	Provisional bool `protobuf:"varint,37,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	// The other members that are bunkers, sorted by site.
+	Bunkers       []*ReplicaMember `protobuf:"bytes,38,rep,name=bunkers,proto3" json:"bunkers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1268,6 +1279,181 @@ func (x *ReplicaInfo) GetNoSpareLog() string {
 	return ""
 }
 
+func (x *ReplicaInfo) GetBunkerOf() string {
+	if x != nil {
+		return x.BunkerOf
+	}
+	return ""
+}
+
+func (x *ReplicaInfo) GetReplay() *ReplicaReplay {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
+func (x *ReplicaInfo) GetReliesOn() string {
+	if x != nil {
+		return x.ReliesOn
+	}
+	return ""
+}
+
+func (x *ReplicaInfo) GetBunkerObstacle() string {
+	if x != nil {
+		return x.BunkerObstacle
+	}
+	return ""
+}
+
+func (x *ReplicaInfo) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
+func (x *ReplicaInfo) GetBunkers() []*ReplicaMember {
+	if x != nil {
+		return x.Bunkers
+	}
+	return nil
+}
+
+type ReplicaReplay struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bunker string                 `protobuf:"bytes,1,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	// What is still to come: bytes of the log, and the time that they span.
+	MissingBytes int64                `protobuf:"varint,2,opt,name=missing_bytes,json=missingBytes,proto3" json:"missing_bytes,omitempty"`
+	Missing      *durationpb.Duration `protobuf:"bytes,3,opt,name=missing,proto3" json:"missing,omitempty"`
+	// Why it does not go on now.
+	Obstacle      string `protobuf:"bytes,4,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaReplay) Reset() {
+	*x = ReplicaReplay{}
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaReplay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaReplay) ProtoMessage() {}
+
+func (x *ReplicaReplay) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaReplay.ProtoReflect.Descriptor instead.
+func (*ReplicaReplay) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ReplicaReplay) GetBunker() string {
+	if x != nil {
+		return x.Bunker
+	}
+	return ""
+}
+
+func (x *ReplicaReplay) GetMissingBytes() int64 {
+	if x != nil {
+		return x.MissingBytes
+	}
+	return 0
+}
+
+func (x *ReplicaReplay) GetMissing() *durationpb.Duration {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *ReplicaReplay) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+// ReplicaConflict is one between two connected Primaries.
+type ReplicaConflict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names both histories, and is the same at both sites.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// What each has written since they parted. No snapshots keep that yet. Unset: an older release does not tell.
+	Here          *ReplicaBranch `protobuf:"bytes,2,opt,name=here,proto3" json:"here,omitempty"`
+	There         *ReplicaBranch `protobuf:"bytes,3,opt,name=there,proto3" json:"there,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplicaConflict) Reset() {
+	*x = ReplicaConflict{}
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplicaConflict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplicaConflict) ProtoMessage() {}
+
+func (x *ReplicaConflict) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplicaConflict.ProtoReflect.Descriptor instead.
+func (*ReplicaConflict) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *ReplicaConflict) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ReplicaConflict) GetHere() *ReplicaBranch {
+	if x != nil {
+		return x.Here
+	}
+	return nil
+}
+
+func (x *ReplicaConflict) GetThere() *ReplicaBranch {
+	if x != nil {
+		return x.There
+	}
+	return nil
+}
+
 // ReplicaFitness says whether a member can take the Primary's role. Takeovers and migrations go by it.
 type ReplicaFitness struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1286,7 +1472,7 @@ type ReplicaFitness struct {
 
 func (x *ReplicaFitness) Reset() {
 	*x = ReplicaFitness{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1484,7 @@ func (x *ReplicaFitness) String() string {
 func (*ReplicaFitness) ProtoMessage() {}
 
 func (x *ReplicaFitness) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1497,7 @@ func (x *ReplicaFitness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFitness.ProtoReflect.Descriptor instead.
 func (*ReplicaFitness) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReplicaFitness) GetVerdict() string {
@@ -1360,7 +1546,7 @@ type ReplicaVolume struct {
 
 func (x *ReplicaVolume) Reset() {
 	*x = ReplicaVolume{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1558,7 @@ func (x *ReplicaVolume) String() string {
 func (*ReplicaVolume) ProtoMessage() {}
 
 func (x *ReplicaVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1571,7 @@ func (x *ReplicaVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVolume.ProtoReflect.Descriptor instead.
 func (*ReplicaVolume) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReplicaVolume) GetName() string {
@@ -1469,15 +1655,21 @@ type ReplicaMember struct {
 	Traffic   *ReplicaTraffic      `protobuf:"bytes,22,opt,name=traffic,proto3" json:"traffic,omitempty"`
 	Addresses []string             `protobuf:"bytes,23,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// The last one.
-	Verification  *ReplicaVerification `protobuf:"bytes,24,opt,name=verification,proto3" json:"verification,omitempty"`
-	Fitness       *ReplicaFitness      `protobuf:"bytes,25,opt,name=fitness,proto3" json:"fitness,omitempty"`
+	Verification *ReplicaVerification `protobuf:"bytes,24,opt,name=verification,proto3" json:"verification,omitempty"`
+	Fitness      *ReplicaFitness      `protobuf:"bytes,25,opt,name=fitness,proto3" json:"fitness,omitempty"`
+	// It is the bunker of the site with this name. While another one is the Primary, its state is "idle".
+	BunkerOf string `protobuf:"bytes,26,opt,name=bunker_of,json=bunkerOf,proto3" json:"bunker_of,omitempty"`
+	// On the Primary: the bunker that this Secondary relies on, and why the two together may lack a flushed write.
+	ReliesOn      string           `protobuf:"bytes,27,opt,name=relies_on,json=reliesOn,proto3" json:"relies_on,omitempty"`
+	WhyNotCovered string           `protobuf:"bytes,28,opt,name=why_not_covered,json=whyNotCovered,proto3" json:"why_not_covered,omitempty"`
+	Conflict      *ReplicaConflict `protobuf:"bytes,29,opt,name=conflict,proto3" json:"conflict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReplicaMember) Reset() {
 	*x = ReplicaMember{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1489,7 +1681,7 @@ func (x *ReplicaMember) String() string {
 func (*ReplicaMember) ProtoMessage() {}
 
 func (x *ReplicaMember) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1502,7 +1694,7 @@ func (x *ReplicaMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaMember.ProtoReflect.Descriptor instead.
 func (*ReplicaMember) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReplicaMember) GetSite() string {
@@ -1680,6 +1872,34 @@ func (x *ReplicaMember) GetFitness() *ReplicaFitness {
 	return nil
 }
 
+func (x *ReplicaMember) GetBunkerOf() string {
+	if x != nil {
+		return x.BunkerOf
+	}
+	return ""
+}
+
+func (x *ReplicaMember) GetReliesOn() string {
+	if x != nil {
+		return x.ReliesOn
+	}
+	return ""
+}
+
+func (x *ReplicaMember) GetWhyNotCovered() string {
+	if x != nil {
+		return x.WhyNotCovered
+	}
+	return ""
+}
+
+func (x *ReplicaMember) GetConflict() *ReplicaConflict {
+	if x != nil {
+		return x.Conflict
+	}
+	return nil
+}
+
 // ReplicaSettings of a link. In a request, what is unset stays as it is, or gets its default. Answers set all.
 type ReplicaSettings struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1714,7 +1934,7 @@ type ReplicaSettings struct {
 
 func (x *ReplicaSettings) Reset() {
 	*x = ReplicaSettings{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1946,7 @@ func (x *ReplicaSettings) String() string {
 func (*ReplicaSettings) ProtoMessage() {}
 
 func (x *ReplicaSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1959,7 @@ func (x *ReplicaSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaSettings.ProtoReflect.Descriptor instead.
 func (*ReplicaSettings) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReplicaSettings) GetSynchronous() string {
@@ -1860,7 +2080,7 @@ type BandwidthWindow struct {
 
 func (x *BandwidthWindow) Reset() {
 	*x = BandwidthWindow{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1872,7 +2092,7 @@ func (x *BandwidthWindow) String() string {
 func (*BandwidthWindow) ProtoMessage() {}
 
 func (x *BandwidthWindow) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1885,7 +2105,7 @@ func (x *BandwidthWindow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BandwidthWindow.ProtoReflect.Descriptor instead.
 func (*BandwidthWindow) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BandwidthWindow) GetFrom() string {
@@ -1933,7 +2153,7 @@ type ReplicaTraffic struct {
 
 func (x *ReplicaTraffic) Reset() {
 	*x = ReplicaTraffic{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1945,7 +2165,7 @@ func (x *ReplicaTraffic) String() string {
 func (*ReplicaTraffic) ProtoMessage() {}
 
 func (x *ReplicaTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1958,7 +2178,7 @@ func (x *ReplicaTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTraffic.ProtoReflect.Descriptor instead.
 func (*ReplicaTraffic) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReplicaTraffic) GetAddress() string {
@@ -2058,7 +2278,7 @@ type ReplicaCheckpoint struct {
 
 func (x *ReplicaCheckpoint) Reset() {
 	*x = ReplicaCheckpoint{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2070,7 +2290,7 @@ func (x *ReplicaCheckpoint) String() string {
 func (*ReplicaCheckpoint) ProtoMessage() {}
 
 func (x *ReplicaCheckpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2083,7 +2303,7 @@ func (x *ReplicaCheckpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaCheckpoint.ProtoReflect.Descriptor instead.
 func (*ReplicaCheckpoint) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReplicaCheckpoint) GetName() string {
@@ -2128,7 +2348,7 @@ type ReplicaBranch struct {
 
 func (x *ReplicaBranch) Reset() {
 	*x = ReplicaBranch{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2360,7 @@ func (x *ReplicaBranch) String() string {
 func (*ReplicaBranch) ProtoMessage() {}
 
 func (x *ReplicaBranch) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2373,7 @@ func (x *ReplicaBranch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaBranch.ProtoReflect.Descriptor instead.
 func (*ReplicaBranch) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReplicaBranch) GetSnapshots() []string {
@@ -2204,7 +2424,7 @@ type ReplicaVerification struct {
 
 func (x *ReplicaVerification) Reset() {
 	*x = ReplicaVerification{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2436,7 @@ func (x *ReplicaVerification) String() string {
 func (*ReplicaVerification) ProtoMessage() {}
 
 func (x *ReplicaVerification) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2449,7 @@ func (x *ReplicaVerification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaVerification.ProtoReflect.Descriptor instead.
 func (*ReplicaVerification) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReplicaVerification) GetState() string {
@@ -2306,7 +2526,7 @@ type ReplicaDifference struct {
 
 func (x *ReplicaDifference) Reset() {
 	*x = ReplicaDifference{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2318,7 +2538,7 @@ func (x *ReplicaDifference) String() string {
 func (*ReplicaDifference) ProtoMessage() {}
 
 func (x *ReplicaDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2331,7 +2551,7 @@ func (x *ReplicaDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDifference.ProtoReflect.Descriptor instead.
 func (*ReplicaDifference) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{24}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReplicaDifference) GetVolume() string {
@@ -2367,7 +2587,7 @@ type ListReplicasRequest struct {
 
 func (x *ListReplicasRequest) Reset() {
 	*x = ListReplicasRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2599,7 @@ func (x *ListReplicasRequest) String() string {
 func (*ListReplicasRequest) ProtoMessage() {}
 
 func (x *ListReplicasRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2392,7 +2612,7 @@ func (x *ListReplicasRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReplicasRequest.ProtoReflect.Descriptor instead.
 func (*ListReplicasRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{25}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListReplicasRequest) GetGroup() string {
@@ -2418,7 +2638,7 @@ type ListReplicasResponse struct {
 
 func (x *ListReplicasResponse) Reset() {
 	*x = ListReplicasResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2650,7 @@ func (x *ListReplicasResponse) String() string {
 func (*ListReplicasResponse) ProtoMessage() {}
 
 func (x *ListReplicasResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2663,7 @@ func (x *ListReplicasResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListReplicasResponse.ProtoReflect.Descriptor instead.
 func (*ListReplicasResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{26}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ListReplicasResponse) GetReplicas() []*ReplicaInfo {
@@ -2463,7 +2683,7 @@ type ShowReplicaRequest struct {
 
 func (x *ShowReplicaRequest) Reset() {
 	*x = ShowReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2695,7 @@ func (x *ShowReplicaRequest) String() string {
 func (*ShowReplicaRequest) ProtoMessage() {}
 
 func (x *ShowReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2708,7 @@ func (x *ShowReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ShowReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{27}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ShowReplicaRequest) GetGroup() string {
@@ -2514,7 +2734,7 @@ type ShowReplicaResponse struct {
 
 func (x *ShowReplicaResponse) Reset() {
 	*x = ShowReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2526,7 +2746,7 @@ func (x *ShowReplicaResponse) String() string {
 func (*ShowReplicaResponse) ProtoMessage() {}
 
 func (x *ShowReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2539,7 +2759,7 @@ func (x *ShowReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowReplicaResponse.ProtoReflect.Descriptor instead.
 func (*ShowReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{28}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ShowReplicaResponse) GetReplica() *ReplicaInfo {
@@ -2564,6 +2784,8 @@ type NewSecondary struct {
 	Rules *VolumeRules `protobuf:"bytes,6,opt,name=rules,proto3" json:"rules,omitempty"`
 	// It gets nothing until it is resumed.
 	Stopped bool `protobuf:"varint,7,opt,name=stopped,proto3" json:"stopped,omitempty"`
+	// It gets only a log, and is the bunker of the site that is the Primary now. Its link is synchronous by default.
+	Bunker bool `protobuf:"varint,8,opt,name=bunker,proto3" json:"bunker,omitempty"`
 	// Of the log there. Unset: rules.
 	LogRules      *VolumeRules `protobuf:"bytes,60,opt,name=log_rules,json=logRules,proto3" json:"log_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2572,7 +2794,7 @@ type NewSecondary struct {
 
 func (x *NewSecondary) Reset() {
 	*x = NewSecondary{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2584,7 +2806,7 @@ func (x *NewSecondary) String() string {
 func (*NewSecondary) ProtoMessage() {}
 
 func (x *NewSecondary) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2597,7 +2819,7 @@ func (x *NewSecondary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewSecondary.ProtoReflect.Descriptor instead.
 func (*NewSecondary) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{29}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *NewSecondary) GetSite() string {
@@ -2649,6 +2871,13 @@ func (x *NewSecondary) GetStopped() bool {
 	return false
 }
 
+func (x *NewSecondary) GetBunker() bool {
+	if x != nil {
+		return x.Bunker
+	}
+	return false
+}
+
 func (x *NewSecondary) GetLogRules() *VolumeRules {
 	if x != nil {
 		return x.LogRules
@@ -2678,7 +2907,7 @@ type CreateReplicaRequest struct {
 
 func (x *CreateReplicaRequest) Reset() {
 	*x = CreateReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2690,7 +2919,7 @@ func (x *CreateReplicaRequest) String() string {
 func (*CreateReplicaRequest) ProtoMessage() {}
 
 func (x *CreateReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2703,7 +2932,7 @@ func (x *CreateReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateReplicaRequest.ProtoReflect.Descriptor instead.
 func (*CreateReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{30}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CreateReplicaRequest) GetGroup() string {
@@ -2782,7 +3011,7 @@ type CreateReplicaResponse struct {
 
 func (x *CreateReplicaResponse) Reset() {
 	*x = CreateReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2794,7 +3023,7 @@ func (x *CreateReplicaResponse) String() string {
 func (*CreateReplicaResponse) ProtoMessage() {}
 
 func (x *CreateReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2807,7 +3036,7 @@ func (x *CreateReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateReplicaResponse.ProtoReflect.Descriptor instead.
 func (*CreateReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{31}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CreateReplicaResponse) GetReplica() *ReplicaInfo {
@@ -2845,7 +3074,7 @@ type DeleteReplicaRequest struct {
 
 func (x *DeleteReplicaRequest) Reset() {
 	*x = DeleteReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +3086,7 @@ func (x *DeleteReplicaRequest) String() string {
 func (*DeleteReplicaRequest) ProtoMessage() {}
 
 func (x *DeleteReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +3099,7 @@ func (x *DeleteReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReplicaRequest.ProtoReflect.Descriptor instead.
 func (*DeleteReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{32}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DeleteReplicaRequest) GetGroup() string {
@@ -2910,7 +3139,7 @@ type DeleteReplicaResponse struct {
 
 func (x *DeleteReplicaResponse) Reset() {
 	*x = DeleteReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2922,7 +3151,7 @@ func (x *DeleteReplicaResponse) String() string {
 func (*DeleteReplicaResponse) ProtoMessage() {}
 
 func (x *DeleteReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2935,7 +3164,7 @@ func (x *DeleteReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteReplicaResponse.ProtoReflect.Descriptor instead.
 func (*DeleteReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{33}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DeleteReplicaResponse) GetNotes() []string {
@@ -2957,7 +3186,7 @@ type AddSecondaryRequest struct {
 
 func (x *AddSecondaryRequest) Reset() {
 	*x = AddSecondaryRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2969,7 +3198,7 @@ func (x *AddSecondaryRequest) String() string {
 func (*AddSecondaryRequest) ProtoMessage() {}
 
 func (x *AddSecondaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2982,7 +3211,7 @@ func (x *AddSecondaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSecondaryRequest.ProtoReflect.Descriptor instead.
 func (*AddSecondaryRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{34}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AddSecondaryRequest) GetGroup() string {
@@ -3024,7 +3253,7 @@ type AddSecondaryResponse struct {
 
 func (x *AddSecondaryResponse) Reset() {
 	*x = AddSecondaryResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3036,7 +3265,7 @@ func (x *AddSecondaryResponse) String() string {
 func (*AddSecondaryResponse) ProtoMessage() {}
 
 func (x *AddSecondaryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3049,7 +3278,7 @@ func (x *AddSecondaryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddSecondaryResponse.ProtoReflect.Descriptor instead.
 func (*AddSecondaryResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{35}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AddSecondaryResponse) GetReplica() *ReplicaInfo {
@@ -3086,7 +3315,7 @@ type RemoveSecondaryRequest struct {
 
 func (x *RemoveSecondaryRequest) Reset() {
 	*x = RemoveSecondaryRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3098,7 +3327,7 @@ func (x *RemoveSecondaryRequest) String() string {
 func (*RemoveSecondaryRequest) ProtoMessage() {}
 
 func (x *RemoveSecondaryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3111,7 +3340,7 @@ func (x *RemoveSecondaryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecondaryRequest.ProtoReflect.Descriptor instead.
 func (*RemoveSecondaryRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{36}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RemoveSecondaryRequest) GetGroup() string {
@@ -3151,7 +3380,7 @@ type RemoveSecondaryResponse struct {
 
 func (x *RemoveSecondaryResponse) Reset() {
 	*x = RemoveSecondaryResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3163,7 +3392,7 @@ func (x *RemoveSecondaryResponse) String() string {
 func (*RemoveSecondaryResponse) ProtoMessage() {}
 
 func (x *RemoveSecondaryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3176,7 +3405,7 @@ func (x *RemoveSecondaryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecondaryResponse.ProtoReflect.Descriptor instead.
 func (*RemoveSecondaryResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{37}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RemoveSecondaryResponse) GetNotes() []string {
@@ -3201,7 +3430,7 @@ type AddReplicaVolumesRequest struct {
 
 func (x *AddReplicaVolumesRequest) Reset() {
 	*x = AddReplicaVolumesRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3213,7 +3442,7 @@ func (x *AddReplicaVolumesRequest) String() string {
 func (*AddReplicaVolumesRequest) ProtoMessage() {}
 
 func (x *AddReplicaVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3226,7 +3455,7 @@ func (x *AddReplicaVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddReplicaVolumesRequest.ProtoReflect.Descriptor instead.
 func (*AddReplicaVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{38}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AddReplicaVolumesRequest) GetGroup() string {
@@ -3273,7 +3502,7 @@ type AddReplicaVolumesResponse struct {
 
 func (x *AddReplicaVolumesResponse) Reset() {
 	*x = AddReplicaVolumesResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3285,7 +3514,7 @@ func (x *AddReplicaVolumesResponse) String() string {
 func (*AddReplicaVolumesResponse) ProtoMessage() {}
 
 func (x *AddReplicaVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3298,7 +3527,7 @@ func (x *AddReplicaVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddReplicaVolumesResponse.ProtoReflect.Descriptor instead.
 func (*AddReplicaVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{39}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AddReplicaVolumesResponse) GetReplica() *ReplicaInfo {
@@ -3319,7 +3548,7 @@ type RemoveReplicaVolumesRequest struct {
 
 func (x *RemoveReplicaVolumesRequest) Reset() {
 	*x = RemoveReplicaVolumesRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3331,7 +3560,7 @@ func (x *RemoveReplicaVolumesRequest) String() string {
 func (*RemoveReplicaVolumesRequest) ProtoMessage() {}
 
 func (x *RemoveReplicaVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3344,7 +3573,7 @@ func (x *RemoveReplicaVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveReplicaVolumesRequest.ProtoReflect.Descriptor instead.
 func (*RemoveReplicaVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{40}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RemoveReplicaVolumesRequest) GetGroup() string {
@@ -3377,7 +3606,7 @@ type RemoveReplicaVolumesResponse struct {
 
 func (x *RemoveReplicaVolumesResponse) Reset() {
 	*x = RemoveReplicaVolumesResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3389,7 +3618,7 @@ func (x *RemoveReplicaVolumesResponse) String() string {
 func (*RemoveReplicaVolumesResponse) ProtoMessage() {}
 
 func (x *RemoveReplicaVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3402,7 +3631,7 @@ func (x *RemoveReplicaVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveReplicaVolumesResponse.ProtoReflect.Descriptor instead.
 func (*RemoveReplicaVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{41}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *RemoveReplicaVolumesResponse) GetReplica() *ReplicaInfo {
@@ -3428,7 +3657,7 @@ type ResizeReplicaRequest struct {
 
 func (x *ResizeReplicaRequest) Reset() {
 	*x = ResizeReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3669,7 @@ func (x *ResizeReplicaRequest) String() string {
 func (*ResizeReplicaRequest) ProtoMessage() {}
 
 func (x *ResizeReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3682,7 @@ func (x *ResizeReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ResizeReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{42}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ResizeReplicaRequest) GetGroup() string {
@@ -3500,7 +3729,7 @@ type ResizeReplicaResponse struct {
 
 func (x *ResizeReplicaResponse) Reset() {
 	*x = ResizeReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3512,7 +3741,7 @@ func (x *ResizeReplicaResponse) String() string {
 func (*ResizeReplicaResponse) ProtoMessage() {}
 
 func (x *ResizeReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3525,7 +3754,7 @@ func (x *ResizeReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeReplicaResponse.ProtoReflect.Descriptor instead.
 func (*ResizeReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{43}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ResizeReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3548,7 +3777,7 @@ type SetReplicaRequest struct {
 
 func (x *SetReplicaRequest) Reset() {
 	*x = SetReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3560,7 +3789,7 @@ func (x *SetReplicaRequest) String() string {
 func (*SetReplicaRequest) ProtoMessage() {}
 
 func (x *SetReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3573,7 +3802,7 @@ func (x *SetReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicaRequest.ProtoReflect.Descriptor instead.
 func (*SetReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{44}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetReplicaRequest) GetGroup() string {
@@ -3613,7 +3842,7 @@ type SetReplicaResponse struct {
 
 func (x *SetReplicaResponse) Reset() {
 	*x = SetReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3625,7 +3854,7 @@ func (x *SetReplicaResponse) String() string {
 func (*SetReplicaResponse) ProtoMessage() {}
 
 func (x *SetReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3638,7 +3867,7 @@ func (x *SetReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetReplicaResponse.ProtoReflect.Descriptor instead.
 func (*SetReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{45}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SetReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3660,7 +3889,7 @@ type PauseReplicaRequest struct {
 
 func (x *PauseReplicaRequest) Reset() {
 	*x = PauseReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3672,7 +3901,7 @@ func (x *PauseReplicaRequest) String() string {
 func (*PauseReplicaRequest) ProtoMessage() {}
 
 func (x *PauseReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3685,7 +3914,7 @@ func (x *PauseReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseReplicaRequest.ProtoReflect.Descriptor instead.
 func (*PauseReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{46}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PauseReplicaRequest) GetGroup() string {
@@ -3718,7 +3947,7 @@ type PauseReplicaResponse struct {
 
 func (x *PauseReplicaResponse) Reset() {
 	*x = PauseReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +3959,7 @@ func (x *PauseReplicaResponse) String() string {
 func (*PauseReplicaResponse) ProtoMessage() {}
 
 func (x *PauseReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3743,7 +3972,7 @@ func (x *PauseReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseReplicaResponse.ProtoReflect.Descriptor instead.
 func (*PauseReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{47}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PauseReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3764,7 +3993,7 @@ type ResumeReplicaRequest struct {
 
 func (x *ResumeReplicaRequest) Reset() {
 	*x = ResumeReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3776,7 +4005,7 @@ func (x *ResumeReplicaRequest) String() string {
 func (*ResumeReplicaRequest) ProtoMessage() {}
 
 func (x *ResumeReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3789,7 +4018,7 @@ func (x *ResumeReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ResumeReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{48}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ResumeReplicaRequest) GetGroup() string {
@@ -3822,7 +4051,7 @@ type ResumeReplicaResponse struct {
 
 func (x *ResumeReplicaResponse) Reset() {
 	*x = ResumeReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3834,7 +4063,7 @@ func (x *ResumeReplicaResponse) String() string {
 func (*ResumeReplicaResponse) ProtoMessage() {}
 
 func (x *ResumeReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3847,7 +4076,7 @@ func (x *ResumeReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeReplicaResponse.ProtoReflect.Descriptor instead.
 func (*ResumeReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{49}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ResumeReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3868,7 +4097,7 @@ type StopReplicaRequest struct {
 
 func (x *StopReplicaRequest) Reset() {
 	*x = StopReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3880,7 +4109,7 @@ func (x *StopReplicaRequest) String() string {
 func (*StopReplicaRequest) ProtoMessage() {}
 
 func (x *StopReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3893,7 +4122,7 @@ func (x *StopReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReplicaRequest.ProtoReflect.Descriptor instead.
 func (*StopReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{50}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StopReplicaRequest) GetGroup() string {
@@ -3926,7 +4155,7 @@ type StopReplicaResponse struct {
 
 func (x *StopReplicaResponse) Reset() {
 	*x = StopReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3938,7 +4167,7 @@ func (x *StopReplicaResponse) String() string {
 func (*StopReplicaResponse) ProtoMessage() {}
 
 func (x *StopReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3951,7 +4180,7 @@ func (x *StopReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopReplicaResponse.ProtoReflect.Descriptor instead.
 func (*StopReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{51}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *StopReplicaResponse) GetReplica() *ReplicaInfo {
@@ -3972,7 +4201,7 @@ type CreateCheckpointRequest struct {
 
 func (x *CreateCheckpointRequest) Reset() {
 	*x = CreateCheckpointRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3984,7 +4213,7 @@ func (x *CreateCheckpointRequest) String() string {
 func (*CreateCheckpointRequest) ProtoMessage() {}
 
 func (x *CreateCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3997,7 +4226,7 @@ func (x *CreateCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CreateCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{52}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CreateCheckpointRequest) GetGroup() string {
@@ -4030,7 +4259,7 @@ type CreateCheckpointResponse struct {
 
 func (x *CreateCheckpointResponse) Reset() {
 	*x = CreateCheckpointResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4042,7 +4271,7 @@ func (x *CreateCheckpointResponse) String() string {
 func (*CreateCheckpointResponse) ProtoMessage() {}
 
 func (x *CreateCheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4055,7 +4284,7 @@ func (x *CreateCheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateCheckpointResponse.ProtoReflect.Descriptor instead.
 func (*CreateCheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{53}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CreateCheckpointResponse) GetCheckpoint() *ReplicaCheckpoint {
@@ -4076,7 +4305,7 @@ type DeleteCheckpointRequest struct {
 
 func (x *DeleteCheckpointRequest) Reset() {
 	*x = DeleteCheckpointRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4088,7 +4317,7 @@ func (x *DeleteCheckpointRequest) String() string {
 func (*DeleteCheckpointRequest) ProtoMessage() {}
 
 func (x *DeleteCheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4101,7 +4330,7 @@ func (x *DeleteCheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCheckpointRequest.ProtoReflect.Descriptor instead.
 func (*DeleteCheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{54}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteCheckpointRequest) GetGroup() string {
@@ -4133,7 +4362,7 @@ type DeleteCheckpointResponse struct {
 
 func (x *DeleteCheckpointResponse) Reset() {
 	*x = DeleteCheckpointResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4374,7 @@ func (x *DeleteCheckpointResponse) String() string {
 func (*DeleteCheckpointResponse) ProtoMessage() {}
 
 func (x *DeleteCheckpointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4387,7 @@ func (x *DeleteCheckpointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteCheckpointResponse.ProtoReflect.Descriptor instead.
 func (*DeleteCheckpointResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{55}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{57}
 }
 
 type MigrateReplicaRequest struct {
@@ -4175,7 +4404,7 @@ type MigrateReplicaRequest struct {
 
 func (x *MigrateReplicaRequest) Reset() {
 	*x = MigrateReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4187,7 +4416,7 @@ func (x *MigrateReplicaRequest) String() string {
 func (*MigrateReplicaRequest) ProtoMessage() {}
 
 func (x *MigrateReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4200,7 +4429,7 @@ func (x *MigrateReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateReplicaRequest.ProtoReflect.Descriptor instead.
 func (*MigrateReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{56}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *MigrateReplicaRequest) GetGroup() string {
@@ -4242,7 +4471,7 @@ type MigrateReplicaResponse struct {
 
 func (x *MigrateReplicaResponse) Reset() {
 	*x = MigrateReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4254,7 +4483,7 @@ func (x *MigrateReplicaResponse) String() string {
 func (*MigrateReplicaResponse) ProtoMessage() {}
 
 func (x *MigrateReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4267,7 +4496,7 @@ func (x *MigrateReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateReplicaResponse.ProtoReflect.Descriptor instead.
 func (*MigrateReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *MigrateReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4291,14 +4520,20 @@ type TakeoverReplicaRequest struct {
 	// Also from a Primary that answers, against a rival Primary, or with a copy that is not usable.
 	Force bool `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	// Only check, and report.
-	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	DryRun bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Go on without what a bunker has and this site can't get. It also ends a replay that is under way.
+	AcceptLoss bool `protobuf:"varint,5,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	// Depose nobody. If the Primary lives, both sites take writes until a person elects one.
+	Provisional bool `protobuf:"varint,6,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	// Elect this Primary in the conflict with this id, and refuse if there is no such conflict. It implies force.
+	Conflict      string `protobuf:"bytes,7,opt,name=conflict,proto3" json:"conflict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TakeoverReplicaRequest) Reset() {
 	*x = TakeoverReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4310,7 +4545,7 @@ func (x *TakeoverReplicaRequest) String() string {
 func (*TakeoverReplicaRequest) ProtoMessage() {}
 
 func (x *TakeoverReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4323,7 +4558,7 @@ func (x *TakeoverReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverReplicaRequest.ProtoReflect.Descriptor instead.
 func (*TakeoverReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *TakeoverReplicaRequest) GetGroup() string {
@@ -4354,6 +4589,27 @@ func (x *TakeoverReplicaRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *TakeoverReplicaRequest) GetAcceptLoss() bool {
+	if x != nil {
+		return x.AcceptLoss
+	}
+	return false
+}
+
+func (x *TakeoverReplicaRequest) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
+func (x *TakeoverReplicaRequest) GetConflict() string {
+	if x != nil {
+		return x.Conflict
+	}
+	return ""
+}
+
 type TakeoverReplicaResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Replica *ReplicaInfo           `protobuf:"bytes,1,opt,name=replica,proto3" json:"replica,omitempty"`
@@ -4371,7 +4627,7 @@ type TakeoverReplicaResponse struct {
 
 func (x *TakeoverReplicaResponse) Reset() {
 	*x = TakeoverReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4383,7 +4639,7 @@ func (x *TakeoverReplicaResponse) String() string {
 func (*TakeoverReplicaResponse) ProtoMessage() {}
 
 func (x *TakeoverReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4396,7 +4652,7 @@ func (x *TakeoverReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverReplicaResponse.ProtoReflect.Descriptor instead.
 func (*TakeoverReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *TakeoverReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4453,7 +4709,7 @@ type SnapshotReplicaRequest struct {
 
 func (x *SnapshotReplicaRequest) Reset() {
 	*x = SnapshotReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4465,7 +4721,7 @@ func (x *SnapshotReplicaRequest) String() string {
 func (*SnapshotReplicaRequest) ProtoMessage() {}
 
 func (x *SnapshotReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4478,7 +4734,7 @@ func (x *SnapshotReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotReplicaRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SnapshotReplicaRequest) GetGroup() string {
@@ -4546,7 +4802,7 @@ type SnapshotReplicaResponse struct {
 
 func (x *SnapshotReplicaResponse) Reset() {
 	*x = SnapshotReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4558,7 +4814,7 @@ func (x *SnapshotReplicaResponse) String() string {
 func (*SnapshotReplicaResponse) ProtoMessage() {}
 
 func (x *SnapshotReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4571,7 +4827,7 @@ func (x *SnapshotReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotReplicaResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SnapshotReplicaResponse) GetSnapshots() []*SnapshotInfo {
@@ -4594,7 +4850,7 @@ type VerifyReplicaRequest struct {
 
 func (x *VerifyReplicaRequest) Reset() {
 	*x = VerifyReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4606,7 +4862,7 @@ func (x *VerifyReplicaRequest) String() string {
 func (*VerifyReplicaRequest) ProtoMessage() {}
 
 func (x *VerifyReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4619,7 +4875,7 @@ func (x *VerifyReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyReplicaRequest.ProtoReflect.Descriptor instead.
 func (*VerifyReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *VerifyReplicaRequest) GetGroup() string {
@@ -4659,7 +4915,7 @@ type VerifyReplicaResponse struct {
 
 func (x *VerifyReplicaResponse) Reset() {
 	*x = VerifyReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4927,7 @@ func (x *VerifyReplicaResponse) String() string {
 func (*VerifyReplicaResponse) ProtoMessage() {}
 
 func (x *VerifyReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4940,7 @@ func (x *VerifyReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyReplicaResponse.ProtoReflect.Descriptor instead.
 func (*VerifyReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *VerifyReplicaResponse) GetMember() *ReplicaMember {
@@ -4711,7 +4967,7 @@ type RepairReplicaRequest struct {
 
 func (x *RepairReplicaRequest) Reset() {
 	*x = RepairReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4723,7 +4979,7 @@ func (x *RepairReplicaRequest) String() string {
 func (*RepairReplicaRequest) ProtoMessage() {}
 
 func (x *RepairReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4736,7 +4992,7 @@ func (x *RepairReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairReplicaRequest.ProtoReflect.Descriptor instead.
 func (*RepairReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RepairReplicaRequest) GetGroup() string {
@@ -4795,7 +5051,7 @@ type RepairReplicaResponse struct {
 
 func (x *RepairReplicaResponse) Reset() {
 	*x = RepairReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4807,7 +5063,7 @@ func (x *RepairReplicaResponse) String() string {
 func (*RepairReplicaResponse) ProtoMessage() {}
 
 func (x *RepairReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4820,7 +5076,7 @@ func (x *RepairReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepairReplicaResponse.ProtoReflect.Descriptor instead.
 func (*RepairReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RepairReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4863,7 +5119,7 @@ type AcceptReplicaRequest struct {
 
 func (x *AcceptReplicaRequest) Reset() {
 	*x = AcceptReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4875,7 +5131,7 @@ func (x *AcceptReplicaRequest) String() string {
 func (*AcceptReplicaRequest) ProtoMessage() {}
 
 func (x *AcceptReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4888,7 +5144,7 @@ func (x *AcceptReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptReplicaRequest.ProtoReflect.Descriptor instead.
 func (*AcceptReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *AcceptReplicaRequest) GetGroup() string {
@@ -4921,7 +5177,7 @@ type AcceptReplicaResponse struct {
 
 func (x *AcceptReplicaResponse) Reset() {
 	*x = AcceptReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4933,7 +5189,7 @@ func (x *AcceptReplicaResponse) String() string {
 func (*AcceptReplicaResponse) ProtoMessage() {}
 
 func (x *AcceptReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4946,7 +5202,7 @@ func (x *AcceptReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcceptReplicaResponse.ProtoReflect.Descriptor instead.
 func (*AcceptReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *AcceptReplicaResponse) GetReplica() *ReplicaInfo {
@@ -4969,7 +5225,7 @@ type ResyncReplicaRequest struct {
 
 func (x *ResyncReplicaRequest) Reset() {
 	*x = ResyncReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4981,7 +5237,7 @@ func (x *ResyncReplicaRequest) String() string {
 func (*ResyncReplicaRequest) ProtoMessage() {}
 
 func (x *ResyncReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4994,7 +5250,7 @@ func (x *ResyncReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ResyncReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ResyncReplicaRequest) GetGroup() string {
@@ -5036,7 +5292,7 @@ type ResyncReplicaResponse struct {
 
 func (x *ResyncReplicaResponse) Reset() {
 	*x = ResyncReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5048,7 +5304,7 @@ func (x *ResyncReplicaResponse) String() string {
 func (*ResyncReplicaResponse) ProtoMessage() {}
 
 func (x *ResyncReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5061,7 +5317,7 @@ func (x *ResyncReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResyncReplicaResponse.ProtoReflect.Descriptor instead.
 func (*ResyncReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ResyncReplicaResponse) GetReplica() *ReplicaInfo {
@@ -5091,7 +5347,7 @@ type RegisterApplicationRequest struct {
 
 func (x *RegisterApplicationRequest) Reset() {
 	*x = RegisterApplicationRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5103,7 +5359,7 @@ func (x *RegisterApplicationRequest) String() string {
 func (*RegisterApplicationRequest) ProtoMessage() {}
 
 func (x *RegisterApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5116,7 +5372,7 @@ func (x *RegisterApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterApplicationRequest.ProtoReflect.Descriptor instead.
 func (*RegisterApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RegisterApplicationRequest) GetGroup() string {
@@ -5155,7 +5411,7 @@ type RegisterApplicationResponse struct {
 
 func (x *RegisterApplicationResponse) Reset() {
 	*x = RegisterApplicationResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5167,7 +5423,7 @@ func (x *RegisterApplicationResponse) String() string {
 func (*RegisterApplicationResponse) ProtoMessage() {}
 
 func (x *RegisterApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5180,7 +5436,7 @@ func (x *RegisterApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegisterApplicationResponse.ProtoReflect.Descriptor instead.
 func (*RegisterApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{73}
 }
 
 type UnregisterApplicationRequest struct {
@@ -5194,7 +5450,7 @@ type UnregisterApplicationRequest struct {
 
 func (x *UnregisterApplicationRequest) Reset() {
 	*x = UnregisterApplicationRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5206,7 +5462,7 @@ func (x *UnregisterApplicationRequest) String() string {
 func (*UnregisterApplicationRequest) ProtoMessage() {}
 
 func (x *UnregisterApplicationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5219,7 +5475,7 @@ func (x *UnregisterApplicationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterApplicationRequest.ProtoReflect.Descriptor instead.
 func (*UnregisterApplicationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *UnregisterApplicationRequest) GetGroup() string {
@@ -5251,7 +5507,7 @@ type UnregisterApplicationResponse struct {
 
 func (x *UnregisterApplicationResponse) Reset() {
 	*x = UnregisterApplicationResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5263,7 +5519,7 @@ func (x *UnregisterApplicationResponse) String() string {
 func (*UnregisterApplicationResponse) ProtoMessage() {}
 
 func (x *UnregisterApplicationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5276,7 +5532,7 @@ func (x *UnregisterApplicationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnregisterApplicationResponse.ProtoReflect.Descriptor instead.
 func (*UnregisterApplicationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{75}
 }
 
 type SendMessageRequest struct {
@@ -5300,7 +5556,7 @@ type SendMessageRequest struct {
 
 func (x *SendMessageRequest) Reset() {
 	*x = SendMessageRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5312,7 +5568,7 @@ func (x *SendMessageRequest) String() string {
 func (*SendMessageRequest) ProtoMessage() {}
 
 func (x *SendMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5325,7 +5581,7 @@ func (x *SendMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendMessageRequest.ProtoReflect.Descriptor instead.
 func (*SendMessageRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SendMessageRequest) GetGroup() string {
@@ -5402,7 +5658,7 @@ type SendMessageResponse struct {
 
 func (x *SendMessageResponse) Reset() {
 	*x = SendMessageResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5414,7 +5670,7 @@ func (x *SendMessageResponse) String() string {
 func (*SendMessageResponse) ProtoMessage() {}
 
 func (x *SendMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5427,7 +5683,7 @@ func (x *SendMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SendMessageResponse.ProtoReflect.Descriptor instead.
 func (*SendMessageResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *SendMessageResponse) GetPosition() int64 {
@@ -5457,7 +5713,7 @@ type ReceiveMessageRequest struct {
 
 func (x *ReceiveMessageRequest) Reset() {
 	*x = ReceiveMessageRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5469,7 +5725,7 @@ func (x *ReceiveMessageRequest) String() string {
 func (*ReceiveMessageRequest) ProtoMessage() {}
 
 func (x *ReceiveMessageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5482,7 +5738,7 @@ func (x *ReceiveMessageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveMessageRequest.ProtoReflect.Descriptor instead.
 func (*ReceiveMessageRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReceiveMessageRequest) GetGroup() string {
@@ -5530,7 +5786,7 @@ type ReceiveMessageResponse struct {
 
 func (x *ReceiveMessageResponse) Reset() {
 	*x = ReceiveMessageResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +5798,7 @@ func (x *ReceiveMessageResponse) String() string {
 func (*ReceiveMessageResponse) ProtoMessage() {}
 
 func (x *ReceiveMessageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +5811,7 @@ func (x *ReceiveMessageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReceiveMessageResponse.ProtoReflect.Descriptor instead.
 func (*ReceiveMessageResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ReceiveMessageResponse) GetBody() []byte {
@@ -5611,7 +5867,7 @@ type UnfreezeReplicaRequest struct {
 
 func (x *UnfreezeReplicaRequest) Reset() {
 	*x = UnfreezeReplicaRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5623,7 +5879,7 @@ func (x *UnfreezeReplicaRequest) String() string {
 func (*UnfreezeReplicaRequest) ProtoMessage() {}
 
 func (x *UnfreezeReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5636,7 +5892,7 @@ func (x *UnfreezeReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeReplicaRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *UnfreezeReplicaRequest) GetGroup() string {
@@ -5668,7 +5924,7 @@ type UnfreezeReplicaResponse struct {
 
 func (x *UnfreezeReplicaResponse) Reset() {
 	*x = UnfreezeReplicaResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5680,7 +5936,7 @@ func (x *UnfreezeReplicaResponse) String() string {
 func (*UnfreezeReplicaResponse) ProtoMessage() {}
 
 func (x *UnfreezeReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5693,7 +5949,7 @@ func (x *UnfreezeReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeReplicaResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{81}
 }
 
 type MessageStatusRequest struct {
@@ -5706,7 +5962,7 @@ type MessageStatusRequest struct {
 
 func (x *MessageStatusRequest) Reset() {
 	*x = MessageStatusRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5718,7 +5974,7 @@ func (x *MessageStatusRequest) String() string {
 func (*MessageStatusRequest) ProtoMessage() {}
 
 func (x *MessageStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5731,7 +5987,7 @@ func (x *MessageStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageStatusRequest.ProtoReflect.Descriptor instead.
 func (*MessageStatusRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *MessageStatusRequest) GetGroup() string {
@@ -5759,7 +6015,7 @@ type MessageStatusResponse struct {
 
 func (x *MessageStatusResponse) Reset() {
 	*x = MessageStatusResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5771,7 +6027,7 @@ func (x *MessageStatusResponse) String() string {
 func (*MessageStatusResponse) ProtoMessage() {}
 
 func (x *MessageStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5784,7 +6040,7 @@ func (x *MessageStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageStatusResponse.ProtoReflect.Descriptor instead.
 func (*MessageStatusResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *MessageStatusResponse) GetApplications() []*MessageApplication {
@@ -5814,7 +6070,7 @@ type MessageApplication struct {
 
 func (x *MessageApplication) Reset() {
 	*x = MessageApplication{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5826,7 +6082,7 @@ func (x *MessageApplication) String() string {
 func (*MessageApplication) ProtoMessage() {}
 
 func (x *MessageApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5839,7 +6095,7 @@ func (x *MessageApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MessageApplication.ProtoReflect.Descriptor instead.
 func (*MessageApplication) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *MessageApplication) GetName() string {
@@ -5882,7 +6138,7 @@ type CollectLoadRequest struct {
 
 func (x *CollectLoadRequest) Reset() {
 	*x = CollectLoadRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5894,7 +6150,7 @@ func (x *CollectLoadRequest) String() string {
 func (*CollectLoadRequest) ProtoMessage() {}
 
 func (x *CollectLoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5907,7 +6163,7 @@ func (x *CollectLoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectLoadRequest.ProtoReflect.Descriptor instead.
 func (*CollectLoadRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *CollectLoadRequest) GetGroup() string {
@@ -5939,7 +6195,7 @@ type CollectLoadResponse struct {
 
 func (x *CollectLoadResponse) Reset() {
 	*x = CollectLoadResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5951,7 +6207,7 @@ func (x *CollectLoadResponse) String() string {
 func (*CollectLoadResponse) ProtoMessage() {}
 
 func (x *CollectLoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5964,7 +6220,7 @@ func (x *CollectLoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectLoadResponse.ProtoReflect.Descriptor instead.
 func (*CollectLoadResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{86}
 }
 
 type AdviseRequest struct {
@@ -5981,7 +6237,7 @@ type AdviseRequest struct {
 
 func (x *AdviseRequest) Reset() {
 	*x = AdviseRequest{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5993,7 +6249,7 @@ func (x *AdviseRequest) String() string {
 func (*AdviseRequest) ProtoMessage() {}
 
 func (x *AdviseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6006,7 +6262,7 @@ func (x *AdviseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdviseRequest.ProtoReflect.Descriptor instead.
 func (*AdviseRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AdviseRequest) GetGroup() string {
@@ -6050,7 +6306,7 @@ type AdviseResponse struct {
 
 func (x *AdviseResponse) Reset() {
 	*x = AdviseResponse{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6062,7 +6318,7 @@ func (x *AdviseResponse) String() string {
 func (*AdviseResponse) ProtoMessage() {}
 
 func (x *AdviseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6075,7 +6331,7 @@ func (x *AdviseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdviseResponse.ProtoReflect.Descriptor instead.
 func (*AdviseResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *AdviseResponse) GetSamples() []*LoadSample {
@@ -6116,7 +6372,7 @@ type LoadSample struct {
 
 func (x *LoadSample) Reset() {
 	*x = LoadSample{}
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6128,7 +6384,7 @@ func (x *LoadSample) String() string {
 func (*LoadSample) ProtoMessage() {}
 
 func (x *LoadSample) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6141,7 +6397,7 @@ func (x *LoadSample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadSample.ProtoReflect.Descriptor instead.
 func (*LoadSample) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *LoadSample) GetTime() *timestamppb.Timestamp {
@@ -6256,7 +6512,8 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x06pledge\x18\x04 \x01(\x06R\x06pledge\x12\x14\n" +
 	"\x05sites\x18\x05 \x03(\tR\x05sites\x12\x14\n" +
 	"\x05unfit\x18\x06 \x01(\tR\x05unfit\x12\x18\n" +
-	"\avolumes\x18\a \x03(\tR\avolumes\"\xbb\b\n" +
+	"\avolumes\x18\a \x03(\tR\avolumes\"\xaa\n" +
+	"\n" +
 	"\vReplicaInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -6295,7 +6552,22 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\bsettings\x18\x1e \x01(\v2\x1c.holdfast.v1.ReplicaSettingsR\bsettings\x125\n" +
 	"\afitness\x18\x1f \x01(\v2\x1b.holdfast.v1.ReplicaFitnessR\afitness\x12 \n" +
 	"\fno_spare_log\x18  \x01(\tR\n" +
-	"noSpareLog\"\x85\x01\n" +
+	"noSpareLog\x12\x1b\n" +
+	"\tbunker_of\x18! \x01(\tR\bbunkerOf\x122\n" +
+	"\x06replay\x18\" \x01(\v2\x1a.holdfast.v1.ReplicaReplayR\x06replay\x12\x1b\n" +
+	"\trelies_on\x18# \x01(\tR\breliesOn\x12'\n" +
+	"\x0fbunker_obstacle\x18$ \x01(\tR\x0ebunkerObstacle\x12 \n" +
+	"\vprovisional\x18% \x01(\bR\vprovisional\x124\n" +
+	"\abunkers\x18& \x03(\v2\x1a.holdfast.v1.ReplicaMemberR\abunkers\"\x9d\x01\n" +
+	"\rReplicaReplay\x12\x16\n" +
+	"\x06bunker\x18\x01 \x01(\tR\x06bunker\x12#\n" +
+	"\rmissing_bytes\x18\x02 \x01(\x03R\fmissingBytes\x123\n" +
+	"\amissing\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\amissing\x12\x1a\n" +
+	"\bobstacle\x18\x04 \x01(\tR\bobstacle\"\x83\x01\n" +
+	"\x0fReplicaConflict\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12.\n" +
+	"\x04here\x18\x02 \x01(\v2\x1a.holdfast.v1.ReplicaBranchR\x04here\x120\n" +
+	"\x05there\x18\x03 \x01(\v2\x1a.holdfast.v1.ReplicaBranchR\x05there\"\x85\x01\n" +
 	"\x0eReplicaFitness\x12\x18\n" +
 	"\averdict\x18\x01 \x01(\tR\averdict\x12\x18\n" +
 	"\areasons\x18\x02 \x03(\tR\areasons\x12\x12\n" +
@@ -6307,7 +6579,7 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\buncopied\x18\x03 \x01(\x03R\buncopied\x12\x18\n" +
 	"\alacking\x18\x04 \x01(\x03R\alacking\x12\x12\n" +
 	"\x04torn\x18\x05 \x01(\bR\x04torn\x12\x1a\n" +
-	"\bobstacle\x18\x06 \x01(\tR\bobstacle\"\x96\a\n" +
+	"\bobstacle\x18\x06 \x01(\tR\bobstacle\"\xb2\b\n" +
 	"\rReplicaMember\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x16\n" +
@@ -6337,7 +6609,11 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\atraffic\x18\x16 \x01(\v2\x1b.holdfast.v1.ReplicaTrafficR\atraffic\x12\x1c\n" +
 	"\taddresses\x18\x17 \x03(\tR\taddresses\x12D\n" +
 	"\fverification\x18\x18 \x01(\v2 .holdfast.v1.ReplicaVerificationR\fverification\x125\n" +
-	"\afitness\x18\x19 \x01(\v2\x1b.holdfast.v1.ReplicaFitnessR\afitness\"\xbb\x06\n" +
+	"\afitness\x18\x19 \x01(\v2\x1b.holdfast.v1.ReplicaFitnessR\afitness\x12\x1b\n" +
+	"\tbunker_of\x18\x1a \x01(\tR\bbunkerOf\x12\x1b\n" +
+	"\trelies_on\x18\x1b \x01(\tR\breliesOn\x12&\n" +
+	"\x0fwhy_not_covered\x18\x1c \x01(\tR\rwhyNotCovered\x128\n" +
+	"\bconflict\x18\x1d \x01(\v2\x1c.holdfast.v1.ReplicaConflictR\bconflict\"\xbb\x06\n" +
 	"\x0fReplicaSettings\x12%\n" +
 	"\vsynchronous\x18\x01 \x01(\tH\x00R\vsynchronous\x88\x01\x01\x12$\n" +
 	"\vevery_write\x18\x02 \x01(\bH\x01R\n" +
@@ -6427,7 +6703,7 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\"I\n" +
 	"\x13ShowReplicaResponse\x122\n" +
-	"\areplica\x18\x01 \x01(\v2\x18.holdfast.v1.ReplicaInfoR\areplica\"\xaf\x02\n" +
+	"\areplica\x18\x01 \x01(\v2\x18.holdfast.v1.ReplicaInfoR\areplica\"\xc7\x02\n" +
 	"\fNewSecondary\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x128\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1c.holdfast.v1.ReplicaSettingsR\bsettings\x12\x1a\n" +
@@ -6437,7 +6713,8 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"checkpoint\x12\x14\n" +
 	"\x05equal\x18\x05 \x01(\bR\x05equal\x12.\n" +
 	"\x05rules\x18\x06 \x01(\v2\x18.holdfast.v1.VolumeRulesR\x05rules\x12\x18\n" +
-	"\astopped\x18\a \x01(\bR\astopped\x125\n" +
+	"\astopped\x18\a \x01(\bR\astopped\x12\x16\n" +
+	"\x06bunker\x18\b \x01(\bR\x06bunker\x125\n" +
 	"\tlog_rules\x18< \x01(\v2\x18.holdfast.v1.VolumeRulesR\blogRules\"\xb9\x02\n" +
 	"\x14CreateReplicaRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
@@ -6548,12 +6825,16 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\tif_unused\x18\x04 \x01(\bR\bifUnused\"{\n" +
 	"\x16MigrateReplicaResponse\x122\n" +
 	"\areplica\x18\x01 \x01(\v2\x18.holdfast.v1.ReplicaInfoR\areplica\x12-\n" +
-	"\x04held\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04held\"w\n" +
+	"\x04held\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x04held\"\xd6\x01\n" +
 	"\x16TakeoverReplicaRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
-	"\adry_run\x18\x04 \x01(\bR\x06dryRun\"\xdc\x01\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x12\x1f\n" +
+	"\vaccept_loss\x18\x05 \x01(\bR\n" +
+	"acceptLoss\x12 \n" +
+	"\vprovisional\x18\x06 \x01(\bR\vprovisional\x12\x1a\n" +
+	"\bconflict\x18\a \x01(\tR\bconflict\"\xdc\x01\n" +
 	"\x17TakeoverReplicaResponse\x122\n" +
 	"\areplica\x18\x01 \x01(\v2\x18.holdfast.v1.ReplicaInfoR\areplica\x129\n" +
 	"\n" +
@@ -6739,7 +7020,7 @@ func file_api_holdfast_v1_replicas_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_replicas_proto_rawDescData
 }
 
-var file_api_holdfast_v1_replicas_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
+var file_api_holdfast_v1_replicas_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
 var file_api_holdfast_v1_replicas_proto_goTypes = []any{
 	(*SiteIdentity)(nil),                  // 0: holdfast.v1.SiteIdentity
 	(*SiteInfo)(nil),                      // 1: holdfast.v1.SiteInfo
@@ -6756,233 +7037,241 @@ var file_api_holdfast_v1_replicas_proto_goTypes = []any{
 	(*PledgeReplicaRequest)(nil),          // 12: holdfast.v1.PledgeReplicaRequest
 	(*PledgeReplicaResponse)(nil),         // 13: holdfast.v1.PledgeReplicaResponse
 	(*ReplicaInfo)(nil),                   // 14: holdfast.v1.ReplicaInfo
-	(*ReplicaFitness)(nil),                // 15: holdfast.v1.ReplicaFitness
-	(*ReplicaVolume)(nil),                 // 16: holdfast.v1.ReplicaVolume
-	(*ReplicaMember)(nil),                 // 17: holdfast.v1.ReplicaMember
-	(*ReplicaSettings)(nil),               // 18: holdfast.v1.ReplicaSettings
-	(*BandwidthWindow)(nil),               // 19: holdfast.v1.BandwidthWindow
-	(*ReplicaTraffic)(nil),                // 20: holdfast.v1.ReplicaTraffic
-	(*ReplicaCheckpoint)(nil),             // 21: holdfast.v1.ReplicaCheckpoint
-	(*ReplicaBranch)(nil),                 // 22: holdfast.v1.ReplicaBranch
-	(*ReplicaVerification)(nil),           // 23: holdfast.v1.ReplicaVerification
-	(*ReplicaDifference)(nil),             // 24: holdfast.v1.ReplicaDifference
-	(*ListReplicasRequest)(nil),           // 25: holdfast.v1.ListReplicasRequest
-	(*ListReplicasResponse)(nil),          // 26: holdfast.v1.ListReplicasResponse
-	(*ShowReplicaRequest)(nil),            // 27: holdfast.v1.ShowReplicaRequest
-	(*ShowReplicaResponse)(nil),           // 28: holdfast.v1.ShowReplicaResponse
-	(*NewSecondary)(nil),                  // 29: holdfast.v1.NewSecondary
-	(*CreateReplicaRequest)(nil),          // 30: holdfast.v1.CreateReplicaRequest
-	(*CreateReplicaResponse)(nil),         // 31: holdfast.v1.CreateReplicaResponse
-	(*DeleteReplicaRequest)(nil),          // 32: holdfast.v1.DeleteReplicaRequest
-	(*DeleteReplicaResponse)(nil),         // 33: holdfast.v1.DeleteReplicaResponse
-	(*AddSecondaryRequest)(nil),           // 34: holdfast.v1.AddSecondaryRequest
-	(*AddSecondaryResponse)(nil),          // 35: holdfast.v1.AddSecondaryResponse
-	(*RemoveSecondaryRequest)(nil),        // 36: holdfast.v1.RemoveSecondaryRequest
-	(*RemoveSecondaryResponse)(nil),       // 37: holdfast.v1.RemoveSecondaryResponse
-	(*AddReplicaVolumesRequest)(nil),      // 38: holdfast.v1.AddReplicaVolumesRequest
-	(*AddReplicaVolumesResponse)(nil),     // 39: holdfast.v1.AddReplicaVolumesResponse
-	(*RemoveReplicaVolumesRequest)(nil),   // 40: holdfast.v1.RemoveReplicaVolumesRequest
-	(*RemoveReplicaVolumesResponse)(nil),  // 41: holdfast.v1.RemoveReplicaVolumesResponse
-	(*ResizeReplicaRequest)(nil),          // 42: holdfast.v1.ResizeReplicaRequest
-	(*ResizeReplicaResponse)(nil),         // 43: holdfast.v1.ResizeReplicaResponse
-	(*SetReplicaRequest)(nil),             // 44: holdfast.v1.SetReplicaRequest
-	(*SetReplicaResponse)(nil),            // 45: holdfast.v1.SetReplicaResponse
-	(*PauseReplicaRequest)(nil),           // 46: holdfast.v1.PauseReplicaRequest
-	(*PauseReplicaResponse)(nil),          // 47: holdfast.v1.PauseReplicaResponse
-	(*ResumeReplicaRequest)(nil),          // 48: holdfast.v1.ResumeReplicaRequest
-	(*ResumeReplicaResponse)(nil),         // 49: holdfast.v1.ResumeReplicaResponse
-	(*StopReplicaRequest)(nil),            // 50: holdfast.v1.StopReplicaRequest
-	(*StopReplicaResponse)(nil),           // 51: holdfast.v1.StopReplicaResponse
-	(*CreateCheckpointRequest)(nil),       // 52: holdfast.v1.CreateCheckpointRequest
-	(*CreateCheckpointResponse)(nil),      // 53: holdfast.v1.CreateCheckpointResponse
-	(*DeleteCheckpointRequest)(nil),       // 54: holdfast.v1.DeleteCheckpointRequest
-	(*DeleteCheckpointResponse)(nil),      // 55: holdfast.v1.DeleteCheckpointResponse
-	(*MigrateReplicaRequest)(nil),         // 56: holdfast.v1.MigrateReplicaRequest
-	(*MigrateReplicaResponse)(nil),        // 57: holdfast.v1.MigrateReplicaResponse
-	(*TakeoverReplicaRequest)(nil),        // 58: holdfast.v1.TakeoverReplicaRequest
-	(*TakeoverReplicaResponse)(nil),       // 59: holdfast.v1.TakeoverReplicaResponse
-	(*SnapshotReplicaRequest)(nil),        // 60: holdfast.v1.SnapshotReplicaRequest
-	(*SnapshotReplicaResponse)(nil),       // 61: holdfast.v1.SnapshotReplicaResponse
-	(*VerifyReplicaRequest)(nil),          // 62: holdfast.v1.VerifyReplicaRequest
-	(*VerifyReplicaResponse)(nil),         // 63: holdfast.v1.VerifyReplicaResponse
-	(*RepairReplicaRequest)(nil),          // 64: holdfast.v1.RepairReplicaRequest
-	(*RepairReplicaResponse)(nil),         // 65: holdfast.v1.RepairReplicaResponse
-	(*AcceptReplicaRequest)(nil),          // 66: holdfast.v1.AcceptReplicaRequest
-	(*AcceptReplicaResponse)(nil),         // 67: holdfast.v1.AcceptReplicaResponse
-	(*ResyncReplicaRequest)(nil),          // 68: holdfast.v1.ResyncReplicaRequest
-	(*ResyncReplicaResponse)(nil),         // 69: holdfast.v1.ResyncReplicaResponse
-	(*RegisterApplicationRequest)(nil),    // 70: holdfast.v1.RegisterApplicationRequest
-	(*RegisterApplicationResponse)(nil),   // 71: holdfast.v1.RegisterApplicationResponse
-	(*UnregisterApplicationRequest)(nil),  // 72: holdfast.v1.UnregisterApplicationRequest
-	(*UnregisterApplicationResponse)(nil), // 73: holdfast.v1.UnregisterApplicationResponse
-	(*SendMessageRequest)(nil),            // 74: holdfast.v1.SendMessageRequest
-	(*SendMessageResponse)(nil),           // 75: holdfast.v1.SendMessageResponse
-	(*ReceiveMessageRequest)(nil),         // 76: holdfast.v1.ReceiveMessageRequest
-	(*ReceiveMessageResponse)(nil),        // 77: holdfast.v1.ReceiveMessageResponse
-	(*UnfreezeReplicaRequest)(nil),        // 78: holdfast.v1.UnfreezeReplicaRequest
-	(*UnfreezeReplicaResponse)(nil),       // 79: holdfast.v1.UnfreezeReplicaResponse
-	(*MessageStatusRequest)(nil),          // 80: holdfast.v1.MessageStatusRequest
-	(*MessageStatusResponse)(nil),         // 81: holdfast.v1.MessageStatusResponse
-	(*MessageApplication)(nil),            // 82: holdfast.v1.MessageApplication
-	(*CollectLoadRequest)(nil),            // 83: holdfast.v1.CollectLoadRequest
-	(*CollectLoadResponse)(nil),           // 84: holdfast.v1.CollectLoadResponse
-	(*AdviseRequest)(nil),                 // 85: holdfast.v1.AdviseRequest
-	(*AdviseResponse)(nil),                // 86: holdfast.v1.AdviseResponse
-	(*LoadSample)(nil),                    // 87: holdfast.v1.LoadSample
-	(*timestamppb.Timestamp)(nil),         // 88: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),           // 89: google.protobuf.Duration
-	(*VolumeRules)(nil),                   // 90: holdfast.v1.VolumeRules
-	(*SnapshotInfo)(nil),                  // 91: holdfast.v1.SnapshotInfo
+	(*ReplicaReplay)(nil),                 // 15: holdfast.v1.ReplicaReplay
+	(*ReplicaConflict)(nil),               // 16: holdfast.v1.ReplicaConflict
+	(*ReplicaFitness)(nil),                // 17: holdfast.v1.ReplicaFitness
+	(*ReplicaVolume)(nil),                 // 18: holdfast.v1.ReplicaVolume
+	(*ReplicaMember)(nil),                 // 19: holdfast.v1.ReplicaMember
+	(*ReplicaSettings)(nil),               // 20: holdfast.v1.ReplicaSettings
+	(*BandwidthWindow)(nil),               // 21: holdfast.v1.BandwidthWindow
+	(*ReplicaTraffic)(nil),                // 22: holdfast.v1.ReplicaTraffic
+	(*ReplicaCheckpoint)(nil),             // 23: holdfast.v1.ReplicaCheckpoint
+	(*ReplicaBranch)(nil),                 // 24: holdfast.v1.ReplicaBranch
+	(*ReplicaVerification)(nil),           // 25: holdfast.v1.ReplicaVerification
+	(*ReplicaDifference)(nil),             // 26: holdfast.v1.ReplicaDifference
+	(*ListReplicasRequest)(nil),           // 27: holdfast.v1.ListReplicasRequest
+	(*ListReplicasResponse)(nil),          // 28: holdfast.v1.ListReplicasResponse
+	(*ShowReplicaRequest)(nil),            // 29: holdfast.v1.ShowReplicaRequest
+	(*ShowReplicaResponse)(nil),           // 30: holdfast.v1.ShowReplicaResponse
+	(*NewSecondary)(nil),                  // 31: holdfast.v1.NewSecondary
+	(*CreateReplicaRequest)(nil),          // 32: holdfast.v1.CreateReplicaRequest
+	(*CreateReplicaResponse)(nil),         // 33: holdfast.v1.CreateReplicaResponse
+	(*DeleteReplicaRequest)(nil),          // 34: holdfast.v1.DeleteReplicaRequest
+	(*DeleteReplicaResponse)(nil),         // 35: holdfast.v1.DeleteReplicaResponse
+	(*AddSecondaryRequest)(nil),           // 36: holdfast.v1.AddSecondaryRequest
+	(*AddSecondaryResponse)(nil),          // 37: holdfast.v1.AddSecondaryResponse
+	(*RemoveSecondaryRequest)(nil),        // 38: holdfast.v1.RemoveSecondaryRequest
+	(*RemoveSecondaryResponse)(nil),       // 39: holdfast.v1.RemoveSecondaryResponse
+	(*AddReplicaVolumesRequest)(nil),      // 40: holdfast.v1.AddReplicaVolumesRequest
+	(*AddReplicaVolumesResponse)(nil),     // 41: holdfast.v1.AddReplicaVolumesResponse
+	(*RemoveReplicaVolumesRequest)(nil),   // 42: holdfast.v1.RemoveReplicaVolumesRequest
+	(*RemoveReplicaVolumesResponse)(nil),  // 43: holdfast.v1.RemoveReplicaVolumesResponse
+	(*ResizeReplicaRequest)(nil),          // 44: holdfast.v1.ResizeReplicaRequest
+	(*ResizeReplicaResponse)(nil),         // 45: holdfast.v1.ResizeReplicaResponse
+	(*SetReplicaRequest)(nil),             // 46: holdfast.v1.SetReplicaRequest
+	(*SetReplicaResponse)(nil),            // 47: holdfast.v1.SetReplicaResponse
+	(*PauseReplicaRequest)(nil),           // 48: holdfast.v1.PauseReplicaRequest
+	(*PauseReplicaResponse)(nil),          // 49: holdfast.v1.PauseReplicaResponse
+	(*ResumeReplicaRequest)(nil),          // 50: holdfast.v1.ResumeReplicaRequest
+	(*ResumeReplicaResponse)(nil),         // 51: holdfast.v1.ResumeReplicaResponse
+	(*StopReplicaRequest)(nil),            // 52: holdfast.v1.StopReplicaRequest
+	(*StopReplicaResponse)(nil),           // 53: holdfast.v1.StopReplicaResponse
+	(*CreateCheckpointRequest)(nil),       // 54: holdfast.v1.CreateCheckpointRequest
+	(*CreateCheckpointResponse)(nil),      // 55: holdfast.v1.CreateCheckpointResponse
+	(*DeleteCheckpointRequest)(nil),       // 56: holdfast.v1.DeleteCheckpointRequest
+	(*DeleteCheckpointResponse)(nil),      // 57: holdfast.v1.DeleteCheckpointResponse
+	(*MigrateReplicaRequest)(nil),         // 58: holdfast.v1.MigrateReplicaRequest
+	(*MigrateReplicaResponse)(nil),        // 59: holdfast.v1.MigrateReplicaResponse
+	(*TakeoverReplicaRequest)(nil),        // 60: holdfast.v1.TakeoverReplicaRequest
+	(*TakeoverReplicaResponse)(nil),       // 61: holdfast.v1.TakeoverReplicaResponse
+	(*SnapshotReplicaRequest)(nil),        // 62: holdfast.v1.SnapshotReplicaRequest
+	(*SnapshotReplicaResponse)(nil),       // 63: holdfast.v1.SnapshotReplicaResponse
+	(*VerifyReplicaRequest)(nil),          // 64: holdfast.v1.VerifyReplicaRequest
+	(*VerifyReplicaResponse)(nil),         // 65: holdfast.v1.VerifyReplicaResponse
+	(*RepairReplicaRequest)(nil),          // 66: holdfast.v1.RepairReplicaRequest
+	(*RepairReplicaResponse)(nil),         // 67: holdfast.v1.RepairReplicaResponse
+	(*AcceptReplicaRequest)(nil),          // 68: holdfast.v1.AcceptReplicaRequest
+	(*AcceptReplicaResponse)(nil),         // 69: holdfast.v1.AcceptReplicaResponse
+	(*ResyncReplicaRequest)(nil),          // 70: holdfast.v1.ResyncReplicaRequest
+	(*ResyncReplicaResponse)(nil),         // 71: holdfast.v1.ResyncReplicaResponse
+	(*RegisterApplicationRequest)(nil),    // 72: holdfast.v1.RegisterApplicationRequest
+	(*RegisterApplicationResponse)(nil),   // 73: holdfast.v1.RegisterApplicationResponse
+	(*UnregisterApplicationRequest)(nil),  // 74: holdfast.v1.UnregisterApplicationRequest
+	(*UnregisterApplicationResponse)(nil), // 75: holdfast.v1.UnregisterApplicationResponse
+	(*SendMessageRequest)(nil),            // 76: holdfast.v1.SendMessageRequest
+	(*SendMessageResponse)(nil),           // 77: holdfast.v1.SendMessageResponse
+	(*ReceiveMessageRequest)(nil),         // 78: holdfast.v1.ReceiveMessageRequest
+	(*ReceiveMessageResponse)(nil),        // 79: holdfast.v1.ReceiveMessageResponse
+	(*UnfreezeReplicaRequest)(nil),        // 80: holdfast.v1.UnfreezeReplicaRequest
+	(*UnfreezeReplicaResponse)(nil),       // 81: holdfast.v1.UnfreezeReplicaResponse
+	(*MessageStatusRequest)(nil),          // 82: holdfast.v1.MessageStatusRequest
+	(*MessageStatusResponse)(nil),         // 83: holdfast.v1.MessageStatusResponse
+	(*MessageApplication)(nil),            // 84: holdfast.v1.MessageApplication
+	(*CollectLoadRequest)(nil),            // 85: holdfast.v1.CollectLoadRequest
+	(*CollectLoadResponse)(nil),           // 86: holdfast.v1.CollectLoadResponse
+	(*AdviseRequest)(nil),                 // 87: holdfast.v1.AdviseRequest
+	(*AdviseResponse)(nil),                // 88: holdfast.v1.AdviseResponse
+	(*LoadSample)(nil),                    // 89: holdfast.v1.LoadSample
+	(*timestamppb.Timestamp)(nil),         // 90: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),           // 91: google.protobuf.Duration
+	(*VolumeRules)(nil),                   // 92: holdfast.v1.VolumeRules
+	(*SnapshotInfo)(nil),                  // 93: holdfast.v1.SnapshotInfo
 }
 var file_api_holdfast_v1_replicas_proto_depIdxs = []int32{
-	88,  // 0: holdfast.v1.SiteInfo.paired:type_name -> google.protobuf.Timestamp
+	90,  // 0: holdfast.v1.SiteInfo.paired:type_name -> google.protobuf.Timestamp
 	1,   // 1: holdfast.v1.ListSitesResponse.sites:type_name -> holdfast.v1.SiteInfo
 	0,   // 2: holdfast.v1.InviteSiteRequest.site:type_name -> holdfast.v1.SiteIdentity
-	89,  // 3: holdfast.v1.InviteSiteRequest.valid:type_name -> google.protobuf.Duration
-	88,  // 4: holdfast.v1.InviteSiteResponse.expires:type_name -> google.protobuf.Timestamp
+	91,  // 3: holdfast.v1.InviteSiteRequest.valid:type_name -> google.protobuf.Duration
+	90,  // 4: holdfast.v1.InviteSiteResponse.expires:type_name -> google.protobuf.Timestamp
 	1,   // 5: holdfast.v1.InviteSiteResponse.site:type_name -> holdfast.v1.SiteInfo
 	0,   // 6: holdfast.v1.PairSiteRequest.site:type_name -> holdfast.v1.SiteIdentity
 	1,   // 7: holdfast.v1.PairSiteResponse.local:type_name -> holdfast.v1.SiteInfo
 	1,   // 8: holdfast.v1.PairSiteResponse.remote:type_name -> holdfast.v1.SiteInfo
 	1,   // 9: holdfast.v1.SetSiteResponse.site:type_name -> holdfast.v1.SiteInfo
-	16,  // 10: holdfast.v1.ReplicaInfo.volumes:type_name -> holdfast.v1.ReplicaVolume
-	89,  // 11: holdfast.v1.ReplicaInfo.log_full_in:type_name -> google.protobuf.Duration
-	88,  // 12: holdfast.v1.ReplicaInfo.last_write:type_name -> google.protobuf.Timestamp
-	17,  // 13: holdfast.v1.ReplicaInfo.members:type_name -> holdfast.v1.ReplicaMember
-	21,  // 14: holdfast.v1.ReplicaInfo.checkpoints:type_name -> holdfast.v1.ReplicaCheckpoint
-	22,  // 15: holdfast.v1.ReplicaInfo.branch:type_name -> holdfast.v1.ReplicaBranch
-	88,  // 16: holdfast.v1.ReplicaInfo.kept:type_name -> google.protobuf.Timestamp
-	18,  // 17: holdfast.v1.ReplicaInfo.settings:type_name -> holdfast.v1.ReplicaSettings
-	15,  // 18: holdfast.v1.ReplicaInfo.fitness:type_name -> holdfast.v1.ReplicaFitness
-	89,  // 19: holdfast.v1.ReplicaFitness.age:type_name -> google.protobuf.Duration
-	18,  // 20: holdfast.v1.ReplicaMember.settings:type_name -> holdfast.v1.ReplicaSettings
-	89,  // 21: holdfast.v1.ReplicaMember.behind:type_name -> google.protobuf.Duration
-	89,  // 22: holdfast.v1.ReplicaMember.remaining:type_name -> google.protobuf.Duration
-	20,  // 23: holdfast.v1.ReplicaMember.traffic:type_name -> holdfast.v1.ReplicaTraffic
-	23,  // 24: holdfast.v1.ReplicaMember.verification:type_name -> holdfast.v1.ReplicaVerification
-	15,  // 25: holdfast.v1.ReplicaMember.fitness:type_name -> holdfast.v1.ReplicaFitness
-	89,  // 26: holdfast.v1.ReplicaSettings.high_lag:type_name -> google.protobuf.Duration
-	19,  // 27: holdfast.v1.ReplicaSettings.windows:type_name -> holdfast.v1.BandwidthWindow
-	89,  // 28: holdfast.v1.ReplicaSettings.timeout:type_name -> google.protobuf.Duration
-	89,  // 29: holdfast.v1.ReplicaTraffic.round_trip:type_name -> google.protobuf.Duration
-	88,  // 30: holdfast.v1.ReplicaCheckpoint.time:type_name -> google.protobuf.Timestamp
-	88,  // 31: holdfast.v1.ReplicaBranch.last_write:type_name -> google.protobuf.Timestamp
-	88,  // 32: holdfast.v1.ReplicaVerification.started:type_name -> google.protobuf.Timestamp
-	88,  // 33: holdfast.v1.ReplicaVerification.ended:type_name -> google.protobuf.Timestamp
-	24,  // 34: holdfast.v1.ReplicaVerification.differences:type_name -> holdfast.v1.ReplicaDifference
-	14,  // 35: holdfast.v1.ListReplicasResponse.replicas:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 36: holdfast.v1.ShowReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	18,  // 37: holdfast.v1.NewSecondary.settings:type_name -> holdfast.v1.ReplicaSettings
-	90,  // 38: holdfast.v1.NewSecondary.rules:type_name -> holdfast.v1.VolumeRules
-	90,  // 39: holdfast.v1.NewSecondary.log_rules:type_name -> holdfast.v1.VolumeRules
-	29,  // 40: holdfast.v1.CreateReplicaRequest.secondaries:type_name -> holdfast.v1.NewSecondary
-	90,  // 41: holdfast.v1.CreateReplicaRequest.log_rules:type_name -> holdfast.v1.VolumeRules
-	14,  // 42: holdfast.v1.CreateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	29,  // 43: holdfast.v1.AddSecondaryRequest.secondary:type_name -> holdfast.v1.NewSecondary
-	14,  // 44: holdfast.v1.AddSecondaryResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 45: holdfast.v1.AddReplicaVolumesResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 46: holdfast.v1.RemoveReplicaVolumesResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 47: holdfast.v1.ResizeReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	18,  // 48: holdfast.v1.SetReplicaRequest.settings:type_name -> holdfast.v1.ReplicaSettings
-	14,  // 49: holdfast.v1.SetReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 50: holdfast.v1.PauseReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 51: holdfast.v1.ResumeReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 52: holdfast.v1.StopReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	21,  // 53: holdfast.v1.CreateCheckpointResponse.checkpoint:type_name -> holdfast.v1.ReplicaCheckpoint
-	14,  // 54: holdfast.v1.MigrateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	89,  // 55: holdfast.v1.MigrateReplicaResponse.held:type_name -> google.protobuf.Duration
-	14,  // 56: holdfast.v1.TakeoverReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	88,  // 57: holdfast.v1.TakeoverReplicaResponse.last_write:type_name -> google.protobuf.Timestamp
-	91,  // 58: holdfast.v1.SnapshotReplicaResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
-	17,  // 59: holdfast.v1.VerifyReplicaResponse.member:type_name -> holdfast.v1.ReplicaMember
-	14,  // 60: holdfast.v1.RepairReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 61: holdfast.v1.AcceptReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	14,  // 62: holdfast.v1.ResyncReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	89,  // 63: holdfast.v1.RegisterApplicationRequest.deliver_timeout:type_name -> google.protobuf.Duration
-	89,  // 64: holdfast.v1.SendMessageRequest.freeze_timeout:type_name -> google.protobuf.Duration
-	89,  // 65: holdfast.v1.ReceiveMessageRequest.wait:type_name -> google.protobuf.Duration
-	82,  // 66: holdfast.v1.MessageStatusResponse.applications:type_name -> holdfast.v1.MessageApplication
-	88,  // 67: holdfast.v1.AdviseRequest.since:type_name -> google.protobuf.Timestamp
-	87,  // 68: holdfast.v1.AdviseResponse.samples:type_name -> holdfast.v1.LoadSample
-	88,  // 69: holdfast.v1.LoadSample.time:type_name -> google.protobuf.Timestamp
-	89,  // 70: holdfast.v1.LoadSample.length:type_name -> google.protobuf.Duration
-	2,   // 71: holdfast.v1.SiteService.List:input_type -> holdfast.v1.ListSitesRequest
-	4,   // 72: holdfast.v1.SiteService.Invite:input_type -> holdfast.v1.InviteSiteRequest
-	6,   // 73: holdfast.v1.SiteService.Pair:input_type -> holdfast.v1.PairSiteRequest
-	8,   // 74: holdfast.v1.SiteService.Unpair:input_type -> holdfast.v1.UnpairSiteRequest
-	10,  // 75: holdfast.v1.SiteService.Set:input_type -> holdfast.v1.SetSiteRequest
-	25,  // 76: holdfast.v1.ReplicaService.List:input_type -> holdfast.v1.ListReplicasRequest
-	27,  // 77: holdfast.v1.ReplicaService.Show:input_type -> holdfast.v1.ShowReplicaRequest
-	30,  // 78: holdfast.v1.ReplicaService.Create:input_type -> holdfast.v1.CreateReplicaRequest
-	32,  // 79: holdfast.v1.ReplicaService.Delete:input_type -> holdfast.v1.DeleteReplicaRequest
-	34,  // 80: holdfast.v1.ReplicaService.AddSecondary:input_type -> holdfast.v1.AddSecondaryRequest
-	36,  // 81: holdfast.v1.ReplicaService.RemoveSecondary:input_type -> holdfast.v1.RemoveSecondaryRequest
-	38,  // 82: holdfast.v1.ReplicaService.AddVolumes:input_type -> holdfast.v1.AddReplicaVolumesRequest
-	40,  // 83: holdfast.v1.ReplicaService.RemoveVolumes:input_type -> holdfast.v1.RemoveReplicaVolumesRequest
-	42,  // 84: holdfast.v1.ReplicaService.Resize:input_type -> holdfast.v1.ResizeReplicaRequest
-	44,  // 85: holdfast.v1.ReplicaService.Set:input_type -> holdfast.v1.SetReplicaRequest
-	46,  // 86: holdfast.v1.ReplicaService.Pause:input_type -> holdfast.v1.PauseReplicaRequest
-	48,  // 87: holdfast.v1.ReplicaService.Resume:input_type -> holdfast.v1.ResumeReplicaRequest
-	50,  // 88: holdfast.v1.ReplicaService.Stop:input_type -> holdfast.v1.StopReplicaRequest
-	52,  // 89: holdfast.v1.ReplicaService.CreateCheckpoint:input_type -> holdfast.v1.CreateCheckpointRequest
-	54,  // 90: holdfast.v1.ReplicaService.DeleteCheckpoint:input_type -> holdfast.v1.DeleteCheckpointRequest
-	56,  // 91: holdfast.v1.ReplicaService.Migrate:input_type -> holdfast.v1.MigrateReplicaRequest
-	58,  // 92: holdfast.v1.ReplicaService.Takeover:input_type -> holdfast.v1.TakeoverReplicaRequest
-	60,  // 93: holdfast.v1.ReplicaService.Snapshot:input_type -> holdfast.v1.SnapshotReplicaRequest
-	62,  // 94: holdfast.v1.ReplicaService.Verify:input_type -> holdfast.v1.VerifyReplicaRequest
-	64,  // 95: holdfast.v1.ReplicaService.Repair:input_type -> holdfast.v1.RepairReplicaRequest
-	68,  // 96: holdfast.v1.ReplicaService.Resync:input_type -> holdfast.v1.ResyncReplicaRequest
-	66,  // 97: holdfast.v1.ReplicaService.Accept:input_type -> holdfast.v1.AcceptReplicaRequest
-	12,  // 98: holdfast.v1.ReplicaService.Pledge:input_type -> holdfast.v1.PledgeReplicaRequest
-	70,  // 99: holdfast.v1.MessageService.Register:input_type -> holdfast.v1.RegisterApplicationRequest
-	72,  // 100: holdfast.v1.MessageService.Unregister:input_type -> holdfast.v1.UnregisterApplicationRequest
-	74,  // 101: holdfast.v1.MessageService.Send:input_type -> holdfast.v1.SendMessageRequest
-	76,  // 102: holdfast.v1.MessageService.Receive:input_type -> holdfast.v1.ReceiveMessageRequest
-	78,  // 103: holdfast.v1.MessageService.Unfreeze:input_type -> holdfast.v1.UnfreezeReplicaRequest
-	80,  // 104: holdfast.v1.MessageService.Status:input_type -> holdfast.v1.MessageStatusRequest
-	83,  // 105: holdfast.v1.LoadService.Collect:input_type -> holdfast.v1.CollectLoadRequest
-	85,  // 106: holdfast.v1.LoadService.Advise:input_type -> holdfast.v1.AdviseRequest
-	3,   // 107: holdfast.v1.SiteService.List:output_type -> holdfast.v1.ListSitesResponse
-	5,   // 108: holdfast.v1.SiteService.Invite:output_type -> holdfast.v1.InviteSiteResponse
-	7,   // 109: holdfast.v1.SiteService.Pair:output_type -> holdfast.v1.PairSiteResponse
-	9,   // 110: holdfast.v1.SiteService.Unpair:output_type -> holdfast.v1.UnpairSiteResponse
-	11,  // 111: holdfast.v1.SiteService.Set:output_type -> holdfast.v1.SetSiteResponse
-	26,  // 112: holdfast.v1.ReplicaService.List:output_type -> holdfast.v1.ListReplicasResponse
-	28,  // 113: holdfast.v1.ReplicaService.Show:output_type -> holdfast.v1.ShowReplicaResponse
-	31,  // 114: holdfast.v1.ReplicaService.Create:output_type -> holdfast.v1.CreateReplicaResponse
-	33,  // 115: holdfast.v1.ReplicaService.Delete:output_type -> holdfast.v1.DeleteReplicaResponse
-	35,  // 116: holdfast.v1.ReplicaService.AddSecondary:output_type -> holdfast.v1.AddSecondaryResponse
-	37,  // 117: holdfast.v1.ReplicaService.RemoveSecondary:output_type -> holdfast.v1.RemoveSecondaryResponse
-	39,  // 118: holdfast.v1.ReplicaService.AddVolumes:output_type -> holdfast.v1.AddReplicaVolumesResponse
-	41,  // 119: holdfast.v1.ReplicaService.RemoveVolumes:output_type -> holdfast.v1.RemoveReplicaVolumesResponse
-	43,  // 120: holdfast.v1.ReplicaService.Resize:output_type -> holdfast.v1.ResizeReplicaResponse
-	45,  // 121: holdfast.v1.ReplicaService.Set:output_type -> holdfast.v1.SetReplicaResponse
-	47,  // 122: holdfast.v1.ReplicaService.Pause:output_type -> holdfast.v1.PauseReplicaResponse
-	49,  // 123: holdfast.v1.ReplicaService.Resume:output_type -> holdfast.v1.ResumeReplicaResponse
-	51,  // 124: holdfast.v1.ReplicaService.Stop:output_type -> holdfast.v1.StopReplicaResponse
-	53,  // 125: holdfast.v1.ReplicaService.CreateCheckpoint:output_type -> holdfast.v1.CreateCheckpointResponse
-	55,  // 126: holdfast.v1.ReplicaService.DeleteCheckpoint:output_type -> holdfast.v1.DeleteCheckpointResponse
-	57,  // 127: holdfast.v1.ReplicaService.Migrate:output_type -> holdfast.v1.MigrateReplicaResponse
-	59,  // 128: holdfast.v1.ReplicaService.Takeover:output_type -> holdfast.v1.TakeoverReplicaResponse
-	61,  // 129: holdfast.v1.ReplicaService.Snapshot:output_type -> holdfast.v1.SnapshotReplicaResponse
-	63,  // 130: holdfast.v1.ReplicaService.Verify:output_type -> holdfast.v1.VerifyReplicaResponse
-	65,  // 131: holdfast.v1.ReplicaService.Repair:output_type -> holdfast.v1.RepairReplicaResponse
-	69,  // 132: holdfast.v1.ReplicaService.Resync:output_type -> holdfast.v1.ResyncReplicaResponse
-	67,  // 133: holdfast.v1.ReplicaService.Accept:output_type -> holdfast.v1.AcceptReplicaResponse
-	13,  // 134: holdfast.v1.ReplicaService.Pledge:output_type -> holdfast.v1.PledgeReplicaResponse
-	71,  // 135: holdfast.v1.MessageService.Register:output_type -> holdfast.v1.RegisterApplicationResponse
-	73,  // 136: holdfast.v1.MessageService.Unregister:output_type -> holdfast.v1.UnregisterApplicationResponse
-	75,  // 137: holdfast.v1.MessageService.Send:output_type -> holdfast.v1.SendMessageResponse
-	77,  // 138: holdfast.v1.MessageService.Receive:output_type -> holdfast.v1.ReceiveMessageResponse
-	79,  // 139: holdfast.v1.MessageService.Unfreeze:output_type -> holdfast.v1.UnfreezeReplicaResponse
-	81,  // 140: holdfast.v1.MessageService.Status:output_type -> holdfast.v1.MessageStatusResponse
-	84,  // 141: holdfast.v1.LoadService.Collect:output_type -> holdfast.v1.CollectLoadResponse
-	86,  // 142: holdfast.v1.LoadService.Advise:output_type -> holdfast.v1.AdviseResponse
-	107, // [107:143] is the sub-list for method output_type
-	71,  // [71:107] is the sub-list for method input_type
-	71,  // [71:71] is the sub-list for extension type_name
-	71,  // [71:71] is the sub-list for extension extendee
-	0,   // [0:71] is the sub-list for field type_name
+	18,  // 10: holdfast.v1.ReplicaInfo.volumes:type_name -> holdfast.v1.ReplicaVolume
+	91,  // 11: holdfast.v1.ReplicaInfo.log_full_in:type_name -> google.protobuf.Duration
+	90,  // 12: holdfast.v1.ReplicaInfo.last_write:type_name -> google.protobuf.Timestamp
+	19,  // 13: holdfast.v1.ReplicaInfo.members:type_name -> holdfast.v1.ReplicaMember
+	23,  // 14: holdfast.v1.ReplicaInfo.checkpoints:type_name -> holdfast.v1.ReplicaCheckpoint
+	24,  // 15: holdfast.v1.ReplicaInfo.branch:type_name -> holdfast.v1.ReplicaBranch
+	90,  // 16: holdfast.v1.ReplicaInfo.kept:type_name -> google.protobuf.Timestamp
+	20,  // 17: holdfast.v1.ReplicaInfo.settings:type_name -> holdfast.v1.ReplicaSettings
+	17,  // 18: holdfast.v1.ReplicaInfo.fitness:type_name -> holdfast.v1.ReplicaFitness
+	15,  // 19: holdfast.v1.ReplicaInfo.replay:type_name -> holdfast.v1.ReplicaReplay
+	19,  // 20: holdfast.v1.ReplicaInfo.bunkers:type_name -> holdfast.v1.ReplicaMember
+	91,  // 21: holdfast.v1.ReplicaReplay.missing:type_name -> google.protobuf.Duration
+	24,  // 22: holdfast.v1.ReplicaConflict.here:type_name -> holdfast.v1.ReplicaBranch
+	24,  // 23: holdfast.v1.ReplicaConflict.there:type_name -> holdfast.v1.ReplicaBranch
+	91,  // 24: holdfast.v1.ReplicaFitness.age:type_name -> google.protobuf.Duration
+	20,  // 25: holdfast.v1.ReplicaMember.settings:type_name -> holdfast.v1.ReplicaSettings
+	91,  // 26: holdfast.v1.ReplicaMember.behind:type_name -> google.protobuf.Duration
+	91,  // 27: holdfast.v1.ReplicaMember.remaining:type_name -> google.protobuf.Duration
+	22,  // 28: holdfast.v1.ReplicaMember.traffic:type_name -> holdfast.v1.ReplicaTraffic
+	25,  // 29: holdfast.v1.ReplicaMember.verification:type_name -> holdfast.v1.ReplicaVerification
+	17,  // 30: holdfast.v1.ReplicaMember.fitness:type_name -> holdfast.v1.ReplicaFitness
+	16,  // 31: holdfast.v1.ReplicaMember.conflict:type_name -> holdfast.v1.ReplicaConflict
+	91,  // 32: holdfast.v1.ReplicaSettings.high_lag:type_name -> google.protobuf.Duration
+	21,  // 33: holdfast.v1.ReplicaSettings.windows:type_name -> holdfast.v1.BandwidthWindow
+	91,  // 34: holdfast.v1.ReplicaSettings.timeout:type_name -> google.protobuf.Duration
+	91,  // 35: holdfast.v1.ReplicaTraffic.round_trip:type_name -> google.protobuf.Duration
+	90,  // 36: holdfast.v1.ReplicaCheckpoint.time:type_name -> google.protobuf.Timestamp
+	90,  // 37: holdfast.v1.ReplicaBranch.last_write:type_name -> google.protobuf.Timestamp
+	90,  // 38: holdfast.v1.ReplicaVerification.started:type_name -> google.protobuf.Timestamp
+	90,  // 39: holdfast.v1.ReplicaVerification.ended:type_name -> google.protobuf.Timestamp
+	26,  // 40: holdfast.v1.ReplicaVerification.differences:type_name -> holdfast.v1.ReplicaDifference
+	14,  // 41: holdfast.v1.ListReplicasResponse.replicas:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 42: holdfast.v1.ShowReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	20,  // 43: holdfast.v1.NewSecondary.settings:type_name -> holdfast.v1.ReplicaSettings
+	92,  // 44: holdfast.v1.NewSecondary.rules:type_name -> holdfast.v1.VolumeRules
+	92,  // 45: holdfast.v1.NewSecondary.log_rules:type_name -> holdfast.v1.VolumeRules
+	31,  // 46: holdfast.v1.CreateReplicaRequest.secondaries:type_name -> holdfast.v1.NewSecondary
+	92,  // 47: holdfast.v1.CreateReplicaRequest.log_rules:type_name -> holdfast.v1.VolumeRules
+	14,  // 48: holdfast.v1.CreateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	31,  // 49: holdfast.v1.AddSecondaryRequest.secondary:type_name -> holdfast.v1.NewSecondary
+	14,  // 50: holdfast.v1.AddSecondaryResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 51: holdfast.v1.AddReplicaVolumesResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 52: holdfast.v1.RemoveReplicaVolumesResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 53: holdfast.v1.ResizeReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	20,  // 54: holdfast.v1.SetReplicaRequest.settings:type_name -> holdfast.v1.ReplicaSettings
+	14,  // 55: holdfast.v1.SetReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 56: holdfast.v1.PauseReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 57: holdfast.v1.ResumeReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 58: holdfast.v1.StopReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	23,  // 59: holdfast.v1.CreateCheckpointResponse.checkpoint:type_name -> holdfast.v1.ReplicaCheckpoint
+	14,  // 60: holdfast.v1.MigrateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	91,  // 61: holdfast.v1.MigrateReplicaResponse.held:type_name -> google.protobuf.Duration
+	14,  // 62: holdfast.v1.TakeoverReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	90,  // 63: holdfast.v1.TakeoverReplicaResponse.last_write:type_name -> google.protobuf.Timestamp
+	93,  // 64: holdfast.v1.SnapshotReplicaResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
+	19,  // 65: holdfast.v1.VerifyReplicaResponse.member:type_name -> holdfast.v1.ReplicaMember
+	14,  // 66: holdfast.v1.RepairReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 67: holdfast.v1.AcceptReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	14,  // 68: holdfast.v1.ResyncReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
+	91,  // 69: holdfast.v1.RegisterApplicationRequest.deliver_timeout:type_name -> google.protobuf.Duration
+	91,  // 70: holdfast.v1.SendMessageRequest.freeze_timeout:type_name -> google.protobuf.Duration
+	91,  // 71: holdfast.v1.ReceiveMessageRequest.wait:type_name -> google.protobuf.Duration
+	84,  // 72: holdfast.v1.MessageStatusResponse.applications:type_name -> holdfast.v1.MessageApplication
+	90,  // 73: holdfast.v1.AdviseRequest.since:type_name -> google.protobuf.Timestamp
+	89,  // 74: holdfast.v1.AdviseResponse.samples:type_name -> holdfast.v1.LoadSample
+	90,  // 75: holdfast.v1.LoadSample.time:type_name -> google.protobuf.Timestamp
+	91,  // 76: holdfast.v1.LoadSample.length:type_name -> google.protobuf.Duration
+	2,   // 77: holdfast.v1.SiteService.List:input_type -> holdfast.v1.ListSitesRequest
+	4,   // 78: holdfast.v1.SiteService.Invite:input_type -> holdfast.v1.InviteSiteRequest
+	6,   // 79: holdfast.v1.SiteService.Pair:input_type -> holdfast.v1.PairSiteRequest
+	8,   // 80: holdfast.v1.SiteService.Unpair:input_type -> holdfast.v1.UnpairSiteRequest
+	10,  // 81: holdfast.v1.SiteService.Set:input_type -> holdfast.v1.SetSiteRequest
+	27,  // 82: holdfast.v1.ReplicaService.List:input_type -> holdfast.v1.ListReplicasRequest
+	29,  // 83: holdfast.v1.ReplicaService.Show:input_type -> holdfast.v1.ShowReplicaRequest
+	32,  // 84: holdfast.v1.ReplicaService.Create:input_type -> holdfast.v1.CreateReplicaRequest
+	34,  // 85: holdfast.v1.ReplicaService.Delete:input_type -> holdfast.v1.DeleteReplicaRequest
+	36,  // 86: holdfast.v1.ReplicaService.AddSecondary:input_type -> holdfast.v1.AddSecondaryRequest
+	38,  // 87: holdfast.v1.ReplicaService.RemoveSecondary:input_type -> holdfast.v1.RemoveSecondaryRequest
+	40,  // 88: holdfast.v1.ReplicaService.AddVolumes:input_type -> holdfast.v1.AddReplicaVolumesRequest
+	42,  // 89: holdfast.v1.ReplicaService.RemoveVolumes:input_type -> holdfast.v1.RemoveReplicaVolumesRequest
+	44,  // 90: holdfast.v1.ReplicaService.Resize:input_type -> holdfast.v1.ResizeReplicaRequest
+	46,  // 91: holdfast.v1.ReplicaService.Set:input_type -> holdfast.v1.SetReplicaRequest
+	48,  // 92: holdfast.v1.ReplicaService.Pause:input_type -> holdfast.v1.PauseReplicaRequest
+	50,  // 93: holdfast.v1.ReplicaService.Resume:input_type -> holdfast.v1.ResumeReplicaRequest
+	52,  // 94: holdfast.v1.ReplicaService.Stop:input_type -> holdfast.v1.StopReplicaRequest
+	54,  // 95: holdfast.v1.ReplicaService.CreateCheckpoint:input_type -> holdfast.v1.CreateCheckpointRequest
+	56,  // 96: holdfast.v1.ReplicaService.DeleteCheckpoint:input_type -> holdfast.v1.DeleteCheckpointRequest
+	58,  // 97: holdfast.v1.ReplicaService.Migrate:input_type -> holdfast.v1.MigrateReplicaRequest
+	60,  // 98: holdfast.v1.ReplicaService.Takeover:input_type -> holdfast.v1.TakeoverReplicaRequest
+	62,  // 99: holdfast.v1.ReplicaService.Snapshot:input_type -> holdfast.v1.SnapshotReplicaRequest
+	64,  // 100: holdfast.v1.ReplicaService.Verify:input_type -> holdfast.v1.VerifyReplicaRequest
+	66,  // 101: holdfast.v1.ReplicaService.Repair:input_type -> holdfast.v1.RepairReplicaRequest
+	70,  // 102: holdfast.v1.ReplicaService.Resync:input_type -> holdfast.v1.ResyncReplicaRequest
+	68,  // 103: holdfast.v1.ReplicaService.Accept:input_type -> holdfast.v1.AcceptReplicaRequest
+	12,  // 104: holdfast.v1.ReplicaService.Pledge:input_type -> holdfast.v1.PledgeReplicaRequest
+	72,  // 105: holdfast.v1.MessageService.Register:input_type -> holdfast.v1.RegisterApplicationRequest
+	74,  // 106: holdfast.v1.MessageService.Unregister:input_type -> holdfast.v1.UnregisterApplicationRequest
+	76,  // 107: holdfast.v1.MessageService.Send:input_type -> holdfast.v1.SendMessageRequest
+	78,  // 108: holdfast.v1.MessageService.Receive:input_type -> holdfast.v1.ReceiveMessageRequest
+	80,  // 109: holdfast.v1.MessageService.Unfreeze:input_type -> holdfast.v1.UnfreezeReplicaRequest
+	82,  // 110: holdfast.v1.MessageService.Status:input_type -> holdfast.v1.MessageStatusRequest
+	85,  // 111: holdfast.v1.LoadService.Collect:input_type -> holdfast.v1.CollectLoadRequest
+	87,  // 112: holdfast.v1.LoadService.Advise:input_type -> holdfast.v1.AdviseRequest
+	3,   // 113: holdfast.v1.SiteService.List:output_type -> holdfast.v1.ListSitesResponse
+	5,   // 114: holdfast.v1.SiteService.Invite:output_type -> holdfast.v1.InviteSiteResponse
+	7,   // 115: holdfast.v1.SiteService.Pair:output_type -> holdfast.v1.PairSiteResponse
+	9,   // 116: holdfast.v1.SiteService.Unpair:output_type -> holdfast.v1.UnpairSiteResponse
+	11,  // 117: holdfast.v1.SiteService.Set:output_type -> holdfast.v1.SetSiteResponse
+	28,  // 118: holdfast.v1.ReplicaService.List:output_type -> holdfast.v1.ListReplicasResponse
+	30,  // 119: holdfast.v1.ReplicaService.Show:output_type -> holdfast.v1.ShowReplicaResponse
+	33,  // 120: holdfast.v1.ReplicaService.Create:output_type -> holdfast.v1.CreateReplicaResponse
+	35,  // 121: holdfast.v1.ReplicaService.Delete:output_type -> holdfast.v1.DeleteReplicaResponse
+	37,  // 122: holdfast.v1.ReplicaService.AddSecondary:output_type -> holdfast.v1.AddSecondaryResponse
+	39,  // 123: holdfast.v1.ReplicaService.RemoveSecondary:output_type -> holdfast.v1.RemoveSecondaryResponse
+	41,  // 124: holdfast.v1.ReplicaService.AddVolumes:output_type -> holdfast.v1.AddReplicaVolumesResponse
+	43,  // 125: holdfast.v1.ReplicaService.RemoveVolumes:output_type -> holdfast.v1.RemoveReplicaVolumesResponse
+	45,  // 126: holdfast.v1.ReplicaService.Resize:output_type -> holdfast.v1.ResizeReplicaResponse
+	47,  // 127: holdfast.v1.ReplicaService.Set:output_type -> holdfast.v1.SetReplicaResponse
+	49,  // 128: holdfast.v1.ReplicaService.Pause:output_type -> holdfast.v1.PauseReplicaResponse
+	51,  // 129: holdfast.v1.ReplicaService.Resume:output_type -> holdfast.v1.ResumeReplicaResponse
+	53,  // 130: holdfast.v1.ReplicaService.Stop:output_type -> holdfast.v1.StopReplicaResponse
+	55,  // 131: holdfast.v1.ReplicaService.CreateCheckpoint:output_type -> holdfast.v1.CreateCheckpointResponse
+	57,  // 132: holdfast.v1.ReplicaService.DeleteCheckpoint:output_type -> holdfast.v1.DeleteCheckpointResponse
+	59,  // 133: holdfast.v1.ReplicaService.Migrate:output_type -> holdfast.v1.MigrateReplicaResponse
+	61,  // 134: holdfast.v1.ReplicaService.Takeover:output_type -> holdfast.v1.TakeoverReplicaResponse
+	63,  // 135: holdfast.v1.ReplicaService.Snapshot:output_type -> holdfast.v1.SnapshotReplicaResponse
+	65,  // 136: holdfast.v1.ReplicaService.Verify:output_type -> holdfast.v1.VerifyReplicaResponse
+	67,  // 137: holdfast.v1.ReplicaService.Repair:output_type -> holdfast.v1.RepairReplicaResponse
+	71,  // 138: holdfast.v1.ReplicaService.Resync:output_type -> holdfast.v1.ResyncReplicaResponse
+	69,  // 139: holdfast.v1.ReplicaService.Accept:output_type -> holdfast.v1.AcceptReplicaResponse
+	13,  // 140: holdfast.v1.ReplicaService.Pledge:output_type -> holdfast.v1.PledgeReplicaResponse
+	73,  // 141: holdfast.v1.MessageService.Register:output_type -> holdfast.v1.RegisterApplicationResponse
+	75,  // 142: holdfast.v1.MessageService.Unregister:output_type -> holdfast.v1.UnregisterApplicationResponse
+	77,  // 143: holdfast.v1.MessageService.Send:output_type -> holdfast.v1.SendMessageResponse
+	79,  // 144: holdfast.v1.MessageService.Receive:output_type -> holdfast.v1.ReceiveMessageResponse
+	81,  // 145: holdfast.v1.MessageService.Unfreeze:output_type -> holdfast.v1.UnfreezeReplicaResponse
+	83,  // 146: holdfast.v1.MessageService.Status:output_type -> holdfast.v1.MessageStatusResponse
+	86,  // 147: holdfast.v1.LoadService.Collect:output_type -> holdfast.v1.CollectLoadResponse
+	88,  // 148: holdfast.v1.LoadService.Advise:output_type -> holdfast.v1.AdviseResponse
+	113, // [113:149] is the sub-list for method output_type
+	77,  // [77:113] is the sub-list for method input_type
+	77,  // [77:77] is the sub-list for extension type_name
+	77,  // [77:77] is the sub-list for extension extendee
+	0,   // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_replicas_proto_init() }
@@ -6993,14 +7282,14 @@ func file_api_holdfast_v1_replicas_proto_init() {
 	file_api_holdfast_v1_snapshots_proto_init()
 	file_api_holdfast_v1_volumes_proto_init()
 	file_api_holdfast_v1_replicas_proto_msgTypes[10].OneofWrappers = []any{}
-	file_api_holdfast_v1_replicas_proto_msgTypes[18].OneofWrappers = []any{}
+	file_api_holdfast_v1_replicas_proto_msgTypes[20].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_replicas_proto_rawDesc), len(file_api_holdfast_v1_replicas_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   88,
+			NumMessages:   90,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

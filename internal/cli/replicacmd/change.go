@@ -142,7 +142,7 @@ func replicaAdd(a *kit.App) *cobra.Command {
 	var c *cobra.Command
 	var secondary func(string) *v1.NewSecondary
 	var site, checkpoint string
-	var force, dry, wait bool
+	var force, dry, wait, bunker bool
 	c = onReplica(a, "add REPLICA (VOLUME... | --to SITE)", "Add volumes or a Secondary while the replica runs",
 		0, volumecmd.MaxNamed,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, args []string) error {
@@ -150,6 +150,7 @@ func replicaAdd(a *kit.App) *cobra.Command {
 				return kit.Usage("name either volumes, perhaps with --force, or a site with --to").Hint(c)
 			}
 			s := secondary(site)
+			s.Bunker = bunker
 			if s.Checkpoint = checkpoint; site != "" {
 				m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.AddSecondary,
 					&v1.AddSecondaryRequest{Group: r.Group, Replica: r.Name, Secondary: s, DryRun: dry})
@@ -176,12 +177,14 @@ func replicaAdd(a *kit.App) *cobra.Command {
 		})
 	c.Example = `  holdfast replica add data/db data/index
   holdfast replica add data/db --to north --bandwidth 50Mbit
-  holdfast replica add data/db --to north --checkpoint tape`
+  holdfast replica add data/db --to north --checkpoint tape
+  holdfast replica add data/db --to vault --bunker`
 	secondary = secondaryFlags(c)
 	siteFlag(a, c, &site, "to", "paired site that gets a copy")
 	f := c.Flags()
 	f.StringVar(&checkpoint, "checkpoint", "",
 		"its volumes were restored from a backup that began after this checkpoint")
+	f.BoolVar(&bunker, "bunker", false, "with --to: that site keeps only the log, and flushes here wait for it")
 	f.BoolVar(&force, "force", false, "add volumes even if a Secondary does not answer")
 	f.BoolVar(&dry, "dry-run", false, "with --to: only show what would be made")
 	f.BoolVar(&wait, "wait", false, waitHelp)
@@ -232,7 +235,7 @@ func replicaSet(a *kit.App) *cobra.Command {
   holdfast replica set data/db --site west --bandwidth 200Mbit --window 08:00-18:00=50Mbit
   holdfast replica set data/db --latency-protection override --high-lag 30s`
 	q.Settings = settingsFlags(c)
-	siteFlag(a, c, &q.Site, "site", "only the link to this site (default: all, also after a change of roles)")
+	siteFlag(a, c, &q.Site, "site", "only the link to this site (default: all but bunkers, also after a change of roles)")
 	return c
 }
 

@@ -36,7 +36,7 @@ REPLICA is GROUP/NAME, or GROUP if that has only one. Change a replica at its Pr
 	add("Site", replicaPair(a), replicaUnpair(a), replicaSites(a), replicaSetSite(a))
 	add("Change", replicaCreate(a), replicaAdd(a), replicaRemove(a), replicaSet(a), replicaGrow(a),
 		replicaPause(a), replicaResume(a), replicaStop(a), replicaDelete(a))
-	add("Role", replicaMigrate(a), replicaTakeover(a))
+	add("Role", replicaMigrate(a), replicaTakeover(a), replicaElect(a))
 	add("Repair", replicaRepair(a), replicaResync(a), replicaAccept(a))
 	add("Data", replicaSnapshot(a), replicaVerify(a), replicaCheckpoint(a), messageCommand(a))
 	return c

@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
@@ -39,7 +42,7 @@ func replicaTakeover(a *kit.App) *cobra.Command {
 	c := onReplica(a, "takeover REPLICA", "Make this Secondary the Primary, without the old one", 0, 0,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, _ []string) error {
 			q.Group, q.Replica = r.Group, r.Name
-			m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Takeover, q)
+			m, err := TakeOver(ctx, a, v, q)
 			if err != nil {
 				return err
 			}
@@ -61,5 +64,35 @@ When the old Primary returns, it becomes a Secondary and keeps its last writes i
 	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "only check, and say what would be lost")
 	c.Flags().BoolVar(&q.Force, "force", false,
 		"even if the Primary answers, another site is Primary too or has newer writes, or the copy is not usable")
+	c.Flags().BoolVar(&q.AcceptLoss, "accept-loss", false, AcceptLossHelp)
+	c.Flags().BoolVar(&q.Provisional, "provisional", false,
+		"depose nobody: if the Primary lives, both take writes until you elect one")
 	return c
+}
+
+// AcceptLossHelp describes the flag --accept-loss.
+const AcceptLossHelp = "do without a bunker that is lost or of no use, or end its replay early"
+
+// TakeOver gives the order, and shows how far the replay of a bunker's log is.
+func TakeOver(
+	ctx context.Context, a *kit.App, v *kit.VolumeClient, q *v1.TakeoverReplicaRequest,
+) (*v1.TakeoverReplicaResponse, error) {
+	const every = time.Second
+	watching, stop := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer stop()
+	watcher.Go(func() {
+		p := &kit.Progress{A: a}
+		defer p.End()
+		for !q.DryRun && retry.Sleep(watching, every) == nil {
+			// The order itself reports what fails.
+			r, _ := ShowReplica(watching, v, volumecmd.ReplicaRef{Group: q.Group, Name: q.Replica})
+			if replay := r.GetReplay(); replay != nil {
+				p.ShowCalmly(listed(fmt.Sprintf("replaying the log of bunker %s: %s left", replay.GetBunker(),
+					kit.Size(replay.GetMissingBytes())), replay.GetObstacle()))
+			}
+		}
+	})
+	return kit.CallUnlimited(ctx, v.Client, v.Replicas.Takeover, q)
 }

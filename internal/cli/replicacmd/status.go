@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,7 +65,7 @@ func replicaList(a *kit.App) *cobra.Command {
 		rows := [][]string{{"REPLICA", "STATE", "ROLE", "PRIMARY", "OTHER SITES", "VOLUMES"}}
 		for _, r := range all {
 			var sites []string
-			for _, m := range r.GetMembers() {
+			for _, m := range allMembers(r) {
 				sites = append(sites, m.GetSite())
 			}
 			rows = append(rows, []string{volumecmd.RefOf(r).String(), r.GetState(), r.GetRole(), r.GetPrimary(),
@@ -81,8 +82,17 @@ func describeMode(m *v1.ReplicaMember) string {
 		return "synchronous"
 	case wantsSynchronous(m.GetSettings()):
 		return "not synchronous"
+	case isCovered(m):
+		return "through bunker " + m.GetReliesOn()
 	}
 	return "asynchronous"
+}
+
+// isCovered says whether a Secondary and its bunker together have every flushed write. Only the Primary knows.
+func isCovered(m *v1.ReplicaMember) bool { return m.GetReliesOn() != "" && m.GetWhyNotCovered() == "" }
+
+func allMembers(r *v1.ReplicaInfo) []*v1.ReplicaMember {
+	return slices.Concat(r.GetMembers(), r.GetBunkers())
 }
 
 func describeBehind(m *v1.ReplicaMember) string {
@@ -117,7 +127,7 @@ func writeReplicaStatus(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 	a.WriteNotes(w, fmt.Sprintf("%s (%s): %s", volumecmd.RefOf(r), r.GetState(), r.GetSummary()))
 	rows := [][]string{{"SITE", "ROLE", "USABLE", "LINK", "MODE", "BEHIND"},
 		{r.GetSite() + " (here)", r.GetRole(), yesNo(r.GetUsable()), "", "", ""}}
-	for _, m := range r.GetMembers() {
+	for _, m := range allMembers(r) {
 		row := []string{m.GetSite(), m.GetRole(), yesNo(m.GetUsable()), m.GetState(), "", ""}
 		switch age := m.GetFitness().GetAge(); {
 		case age != nil:
@@ -126,13 +136,21 @@ func writeReplicaStatus(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 			row[2] = "unknown"
 		}
 		link := []string{m.GetState(), describeMode(m), listed(describeBehind(m), describeRest(m))}
-		if r.GetRole() == "primary" {
+		if m.GetBunkerOf() != "" {
+			row[1], row[2] = "bunker of "+m.GetBunkerOf(), ""
+		}
+		switch {
+		case !slices.Contains(LinksOf(r), m) && !slices.Contains(bunkersOf(r), m):
+		case r.GetRole() == "primary":
 			copy(row[3:], link)
-		} else if m.GetSite() == r.GetPrimary() { // it is this site that is behind
+		default: // it is this site that is behind
 			row[3] = ""
 			copy(rows[1][3:], link)
 		}
 		rows = append(rows, row)
+	}
+	if r.GetBunkerOf() != "" {
+		rows[1][1], rows[1][2] = "bunker of "+r.GetBunkerOf(), ""
 	}
 	kit.Table(w, rows...)
 	kit.Pairs(w, [2]string{"Log", describeLog(r)},
@@ -179,7 +197,7 @@ func writeReplica(w io.Writer, r *v1.ReplicaInfo) {
 	}
 	kit.Section(w, "Volumes", rows...)
 	kit.Section(w, "Checkpoints", CheckpointRows(r.GetCheckpoints()...)...)
-	for _, m := range r.GetMembers() {
+	for _, m := range allMembers(r) {
 		fmt.Fprintln(w)
 		writeMember(w, m)
 	}
@@ -214,6 +232,9 @@ func explainReplica(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 	if r.GetThrottle() != "" {
 		a.WriteNotes(w, "! "+r.GetThrottle())
 	}
+	if r.GetBunkerOf() != "" {
+		return
+	}
 	for _, m := range LinksOf(r) {
 		from, to, s := r.GetSite(), m.GetSite(), m.GetSettings()
 		if r.GetRole() != "primary" {
@@ -224,6 +245,10 @@ func explainReplica(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 		if m.GetSynchronous() {
 			why = "it has caught up, and " + map[bool]string{false: "flushes", true: "all writes"}[s.GetEveryWrite()] +
 				" wait for it"
+		} else if isCovered(m) {
+			why = "flushes wait for the bunker, whose log reaches back to the last write that " + to + " has"
+		} else if m.GetReliesOn() != "" {
+			why = "bunker " + m.GetReliesOn() + " does not cover it now: " + m.GetWhyNotCovered()
 		} else if !wantsSynchronous(s) {
 			why = "its setting synchronous is off"
 			next = cmp.Or(next,
@@ -242,6 +267,8 @@ func IfSiteIsLost(r *v1.ReplicaInfo, lost string) (lines []string) {
 	for _, m := range LinksOf(r) {
 		secondary := kit.Either(r.GetRole() == "primary", m.GetSite(), r.GetSite())
 		switch lost {
+		case cmp.Or(m.GetReliesOn(), r.GetReliesOn()):
+			lines = append(lines, "a takeover at "+secondary+" then loses the writes that have not arrived there")
 		case r.GetPrimary():
 			lines = append(lines, "at "+secondary+", "+explainLoss(r, m))
 		case secondary:
@@ -271,6 +298,11 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 		return "no takeover is possible: " + whyUnfit(f) + heard
 	case !SecondaryUsable(r, m):
 		return "it is not known here whether a takeover is possible"
+	case isCovered(m):
+		return "a takeover loses nothing that was flushed, if bunker " + m.GetReliesOn() + " survives" + heard
+	case r.GetReliesOn() != "" && r.GetBunkerObstacle() == "":
+		return "a takeover gets all that bunker " + r.GetReliesOn() + " has, if that survives. The Primary knows " +
+			"whether that is every flushed write"
 	case f.GetLoss() == "unflushed" && r.GetRole() != "primary" && !m.GetConnected():
 		return "a takeover loses nothing that was flushed while the link was up. Later writes are lost if somebody " +
 			"there has stopped the link, changed its setting or deleted the replica"

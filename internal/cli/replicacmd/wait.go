@@ -18,7 +18,7 @@ import (
 
 func memberOf(r *v1.ReplicaInfo, site string) (*v1.ReplicaMember, error) {
 	var sites []string
-	for _, m := range r.GetMembers() {
+	for _, m := range allMembers(r) {
 		if sites = append(sites, m.GetSite()); m.GetSite() == site {
 			return m, nil
 		}
@@ -29,7 +29,15 @@ func memberOf(r *v1.ReplicaInfo, site string) (*v1.ReplicaMember, error) {
 // LinksOf a member are those over which writes flow: all of a Primary, and a Secondary's to the Primary.
 func LinksOf(r *v1.ReplicaInfo) []*v1.ReplicaMember {
 	return slices.DeleteFunc(slices.Clone(r.GetMembers()), func(m *v1.ReplicaMember) bool {
-		return r.GetRole() != "primary" && m.GetSite() != r.GetPrimary()
+		isIdleBunker := r.GetBunkerOf() != "" && r.GetBunkerOf() != r.GetPrimary()
+		return r.GetRole() != "primary" && m.GetSite() != r.GetPrimary() || isIdleBunker
+	})
+}
+
+// bunkersOf a member are those that take its log now.
+func bunkersOf(r *v1.ReplicaInfo) []*v1.ReplicaMember {
+	return slices.DeleteFunc(slices.Clone(r.GetBunkers()), func(m *v1.ReplicaMember) bool {
+		return r.GetRole() != "primary" || m.GetBunkerOf() != r.GetSite()
 	})
 }
 
@@ -104,13 +112,21 @@ type catchUp struct {
 
 // missing says what r still lacks. It fails if that does not come by itself.
 func (w *catchUp) missing(r *v1.ReplicaInfo) ([]string, error) {
-	links := LinksOf(r)
+	if r.GetBunkerOf() != "" {
+		return nil, kit.Usage("this site is a bunker: wait at the Primary")
+	}
+	links := slices.Concat(LinksOf(r), bunkersOf(r))
 	if w.site != "" && w.site != r.GetSite() {
 		m, err := memberOf(r, w.site)
 		if err != nil {
 			return nil, err
 		}
-		links = []*v1.ReplicaMember{m}
+		if m.GetBunkerOf() != "" && !slices.Contains(links, m) {
+			return nil, kit.Usage("bunker %s takes only the log of site %s: wait there", w.site, m.GetBunkerOf())
+		}
+		// A bunker is of use when it covers the Secondaries.
+		links = slices.DeleteFunc(links, func(o *v1.ReplicaMember) bool { return o.GetReliesOn() != w.site || o == m })
+		links = append(links, m)
 	}
 	var open []string
 	for _, v := range r.GetVolumes() {
@@ -142,11 +158,17 @@ func (w *catchUp) missing(r *v1.ReplicaInfo) ([]string, error) {
 		if w.goal < 0 && steady && (r.GetRole() == "primary" || m.GetState() == "replicating") {
 			w.goal = end
 		}
-		if m.GetState() != "replicating" || !SecondaryUsable(r, m) || has < w.goal ||
+		usable := SecondaryUsable(r, m) || m.GetBunkerOf() != ""
+		uncovered := m.GetWhyNotCovered() != "" && slices.ContainsFunc(links, func(bunker *v1.ReplicaMember) bool {
+			return bunker.GetSite() == m.GetReliesOn() && bunker.GetSynchronous()
+		})
+		if m.GetState() != "replicating" || !usable || has < w.goal || uncovered ||
 			wantsSynchronous(m.GetSettings()) && !m.GetSynchronous() {
 			why := m.GetReason()
-			if m.GetState() == "replicating" {
-				why = cmp.Or(whyUnfit(secondaryFitness(r, m)), why)
+			if m.GetBunkerOf() != "" {
+				why = cmp.Or(why, m.GetWhyNotSynchronous())
+			} else if m.GetState() == "replicating" {
+				why = cmp.Or(whyUnfit(secondaryFitness(r, m)), why, m.GetWhyNotCovered())
 			}
 			open = append(open, m.GetSite()+": "+listed(m.GetState(), describeBehind(m), describeRest(m), why))
 		}

@@ -12,6 +12,9 @@ func replicaName(r *v1.ReplicaInfo) string { return r.GetGroup() + "/" + r.GetNa
 
 // flows says whether writes travel between a member and another.
 func flows(r *v1.ReplicaInfo, m *v1.ReplicaMember) bool {
+	if r.GetBunkerOf() != "" && r.GetBunkerOf() != r.GetPrimary() {
+		return false
+	}
 	return r.GetRole() == "primary" || m.GetSite() == r.GetPrimary()
 }
 
@@ -25,7 +28,9 @@ func (s *survey) replicaMetrics(all samples) {
 		one := all.of(replicaName(r))
 		one.flag("replica_primary", r.GetRole() == "primary")
 		one.flag("replica_failed", r.GetState() == "failed")
-		one.flag("replica_usable", r.GetUsable())
+		if r.GetBunkerOf() == "" {
+			one.flag("replica_usable", r.GetUsable())
+		}
 		one.flag("replica_throttled", r.GetThrottle() != "")
 		one.flag("replica_frozen", r.GetFrozen() != "")
 		one.add("replica_term", float64(r.GetTerm()))
@@ -42,6 +47,11 @@ func (s *survey) replicaMetrics(all samples) {
 				one.of(m.GetSite()).replicaLink(m)
 			}
 		}
+		for _, m := range r.GetBunkers() {
+			if r.GetRole() == "primary" && m.GetBunkerOf() == r.GetSite() {
+				one.of(m.GetSite()).replicaLink(m)
+			}
+		}
 	}
 }
 
@@ -49,7 +59,9 @@ func (s samples) replicaLink(m *v1.ReplicaMember) {
 	for _, state := range linkStates {
 		s.of(state).flag("replica_link_state", m.GetState() == state)
 	}
-	s.flag("replica_link_usable", m.GetUsable())
+	if m.GetBunkerOf() == "" {
+		s.flag("replica_link_usable", m.GetUsable())
+	}
 	s.flag("replica_link_synchronous", m.GetSynchronous())
 	s.flag("replica_link_synchronous_wanted", wantsSynchronous(m))
 	s.flag("replica_link_differs", m.GetVerification().GetState() == "different")
@@ -72,6 +84,13 @@ func (s *survey) checkReplicas(e *examination) {
 		switch {
 		case r.GetState() == "failed":
 			e.found(Failed, "holdfast replica status "+name, "replica %s: %s", name, r.GetSummary())
+		case r.GetBunkerOf() != "":
+			for _, condition := range r.GetConditions() {
+				e.found(Warning, "holdfast replica status "+name, "bunker of replica %s: %s", name, condition)
+			}
+			continue
+		case r.GetReplay() != nil, r.GetBunkerObstacle() != "":
+			e.found(Warning, "holdfast replica status "+name, "replica %s: %s", name, r.GetSummary())
 		case !r.GetUsable() && len(r.GetFitness().GetReasons()) > 0 && r.GetState() == "degraded":
 			e.found(Warning, next, "the copy of replica %s at this site is not usable: %s", name,
 				strings.Join(r.GetFitness().GetReasons(), "; "))
@@ -104,6 +123,9 @@ func (s *survey) checkReplicas(e *examination) {
 			case !flows(r, m):
 			case m.GetState() != "replicating" || !m.GetUsable():
 				e.found(Warning, next, "replica %s, site %s: %s", name, m.GetSite(), m.GetSummary())
+			case m.GetWhyNotCovered() != "":
+				e.found(Warning, next, "bunker %s does not cover site %s in replica %s: %s", m.GetReliesOn(),
+					m.GetSite(), name, m.GetWhyNotCovered())
 			case wantsSynchronous(m) && !m.GetSynchronous():
 				e.found(Warning, next, "replica %s is not synchronous with %s: %s", name, m.GetSite(),
 					m.GetWhyNotSynchronous())

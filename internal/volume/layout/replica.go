@@ -87,6 +87,11 @@ func MemberNamed(c *replicapb.Config, name string) *replicapb.Member {
 	return nil
 }
 
+// IsBunker says whether a member keeps only the log.
+func IsBunker(c *replicapb.Config, member string) bool {
+	return MemberNamed(c, member).GetBunkerOf() != ""
+}
+
 // Marked are the snapshots that a replica has asked for by a label.
 func Marked(g *recordpb.Group, log *recordpb.Volume, mark string) []*recordpb.Volume {
 	return slices.DeleteFunc(Snapshots(g), func(s *recordpb.Volume) bool {

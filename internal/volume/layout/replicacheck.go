@@ -85,6 +85,9 @@ func (c *checker) replica(v *recordpb.Volume) {
 			c.errorf("group %s has a replica %s already", g.Name, o.GetName())
 		}
 	}
+	if IsBunker(config, g.Site.Name) {
+		return
+	}
 	for _, want := range config.Volumes {
 		if has := BoundAs(g, v, want.Number); !v.Replica.Leaving && has.GetLength() < want.Length {
 			c.errorf("replica %s needs %s of volume %s", config.Name, Bytes(want.Length), want.Name)

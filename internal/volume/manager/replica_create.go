@@ -70,6 +70,9 @@ func (c *enrollment) admit(q *v1.NewSecondary) {
 	if q.GetStopped() {
 		m.Activity = replicapb.Activity_ACTIVITY_STOPPED
 	}
+	if q.GetBunker() {
+		c.makeBunker(m, q)
+	}
 	switch point := checkpointNamed(c.config, q.GetCheckpoint()); {
 	case q.GetEqual() && q.GetCheckpoint() != "":
 		c.addMismatch(errors.New("choose either equal volumes or a checkpoint, not both"))
@@ -89,6 +92,7 @@ func (c *enrollment) admit(q *v1.NewSecondary) {
 	}
 	existing := q.GetExisting() || q.GetEqual() || q.GetCheckpoint() != ""
 	wish := &v1.NewSecondary{Site: p.Name, Rules: q.GetRules(), LogRules: q.GetLogRules(), Existing: existing}
+	wish.Bunker = q.GetBunker()
 	c.requests = append(c.requests, wish)
 	addMember(c.config, m)
 }
@@ -122,6 +126,9 @@ func (c *enrollment) enlist(ctx context.Context, dryRun bool) error {
 		c.addMismatch(faults[w.Site])
 		if faults[w.Site] == nil && proto.Size(w.LogRules) > 0 && !answers[w.Site].GetPlacesLog() {
 			c.addMismatch(fmt.Errorf("site %s runs a release that can't place its log apart: upgrade it first", w.Site))
+		}
+		if faults[w.Site] == nil && w.Bunker && !answers[w.Site].GetKnowsBunkers() {
+			c.addMismatch(fmt.Errorf("site %s runs a release without bunkers: upgrade it first", w.Site))
 		}
 		c.mismatches = append(c.mismatches, atSite(w.Site, answers[w.Site].GetMismatches())...)
 		if dryRun {
@@ -286,8 +293,9 @@ func (g *group) newReplicaCreation(ctx context.Context, q *v1.CreateReplicaReque
 	for _, wish := range q.Secondaries {
 		f.admit(wish)
 	}
-	if len(f.requests) > 0 { // the link has the same settings when the roles change
-		own.Settings = layout.MemberNamed(f.config, f.requests[0].Site).Settings
+	if i := slices.IndexFunc(f.requests, func(w *v1.NewSecondary) bool { return !w.Bunker }); i >= 0 {
+		// The link has the same settings when the roles change.
+		own.Settings = layout.MemberNamed(f.config, f.requests[i].Site).Settings
 	}
 	if !sound { // a rehearsal would say the same again
 		f.addMismatch(layout.CheckReplica(f.config))
@@ -410,7 +418,7 @@ func (s replicaService) AddSecondary(ctx context.Context, q *v1.AddSecondaryRequ
 		}
 		member := layout.MemberNamed(c.config, c.requests[0].Site)
 		add := func(_ *recordpb.Group, log *recordpb.Volume) error {
-			if all := log.Replica.Config.Members; len(all) == 1 {
+			if all := withoutBunkers(log.Replica.Config.Members); len(all) == 1 && !isBunker(member) {
 				all[0].Settings = member.Settings
 			}
 			addMember(log.Replica.Config, proto.CloneOf(member))

@@ -116,6 +116,10 @@ func (o *provisioning) grow(v *recordpb.Volume, length int64) {
 // provide what a configuration needs. A volume that is there is bound only if somebody has offered it.
 func (o *provisioning) provide(log *recordpb.Volume, want *replicapb.Config, offered func(*recordpb.Volume) bool) {
 	o.grow(log, want.LogSize)
+	// The record decides: the log of a bunker may pass through configurations that do not name it.
+	if layout.IsBunker(log.Replica.Config, o.next.Site.Name) {
+		return
+	}
 	for _, x := range want.Volumes {
 		if v := layout.BoundAs(o.next, log, x.Number); v != nil {
 			o.grow(v, x.Length)
@@ -233,7 +237,7 @@ func (v siteCall) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.
 		!bytes.Equal(layout.MemberNamed(q.Config, site.Name).GetKey(), publicKey(site)) {
 		return nil, invalid("the configuration does not name both sites as they are paired")
 	}
-	m := &sitepb.EnlistResponse{PlacesLog: true}
+	m := &sitepb.EnlistResponse{PlacesLog: true, KnowsBunkers: true}
 	if q.Existing {
 		m.Mismatches = g.overwriteMismatches(ctx, q.Config.Volumes, true)
 	}
@@ -365,7 +369,7 @@ func (v siteCall) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitRes
 		return nil, refused("its Primary is site %s, not the caller", live.Primary)
 	}
 	m := &sitepb.FitResponse{}
-	if q.Existing {
+	if q.Existing && !r.isBunker() {
 		added := slices.DeleteFunc(slices.Clone(q.Config.Volumes), func(x *replicapb.Volume) bool {
 			return !slices.Contains(q.Added, x.Name)
 		})

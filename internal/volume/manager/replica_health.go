@@ -65,6 +65,9 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 	follows := m.Site == live.GetPrimary()
 	fitness := secondaryFitness(m, live)
 	usable := usability(fitness)
+	if r.isBunker() && bunkerFault(live.GetFitness()) == "" {
+		fitness, usable = &v1.ReplicaFitness{Verdict: verdictNames[verdictFit]}, "a bunker"
+	}
 	resume := fmt.Sprintf("holdfast replica resume %s --site %s", r, m.Site)
 	switch phase := l.GetPhase(); {
 	case phase == 0:
@@ -76,6 +79,9 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 				"whose writes are to count takes over"
 		}
 		m.Next = fmt.Sprintf("holdfast replica takeover %s --force", r)
+		if m.Conflict != nil {
+			m.Next = fmt.Sprintf("holdfast replica elect %s", r)
+		}
 	case !leads && !follows:
 		m.Summary = "another Secondary"
 	case phase == phaseResync:
@@ -121,6 +127,8 @@ func (r replica) explain(m *v1.ReplicaMember, secondary *replicapb.Member, live 
 	case m.Synchronous:
 	case !leads && !follows:
 		m.WhyNotSynchronous = "only links with the Primary can be synchronous"
+	case secondary.Settings.GetSynchronous() == 0 && isBunker(secondary):
+		m.WhyNotSynchronous = "it is set to be asynchronous"
 	case secondary.Settings.GetSynchronous() == 0:
 		m.WhyNotSynchronous = fmt.Sprintf("it is set to be asynchronous; at the Primary, holdfast replica set %s "+
 			"--synchronous override changes that", r)
@@ -195,7 +203,14 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		info.Summary = "The replica reads its log, and asks the other sites for their roles."
 		return
 	}
+	if r.isBunker() {
+		r.judgeBunker(&j, info, live)
+		return
+	}
 	r.judgeMember(&j, info, live)
+	if live.Role == rolePrimary {
+		r.judgeCover(&j, info, live)
+	}
 	r.judgeBranch(&j, info, state)
 	if failed := r.failedParts(state); len(failed) > 0 {
 		j.degraded = true
@@ -216,7 +231,7 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		}
 	}
 	info.State = "ok"
-	if j.degraded {
+	if j.degraded || live.BunkerObstacle != "" { // that is no condition: a planned move needs no bunker
 		info.State = "degraded"
 	}
 	switch {
@@ -224,6 +239,11 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		info.Summary = "This site is the Primary. No other site has a usable copy."
 	case live.Role == rolePrimary:
 		info.Summary = "This site is the Primary. Usable copies: " + strings.Join(usable, ", ") + "."
+	case live.Replay != nil:
+		info.Summary = "This site is taking over."
+	case info.Usable && live.BunkerObstacle != "":
+		info.Summary = "This site is a Secondary with a usable copy. A takeover may lose flushed writes, because " +
+			live.BunkerObstacle + "."
 	case info.Usable:
 		info.Summary = "This site is a Secondary with a usable copy."
 	case info.Fitness.Verdict == verdictNames[verdictGoesBack]:
@@ -284,6 +304,14 @@ func (r replica) judgeMember(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 		degrade("%s; holdfast replica stop %s lifts the protections, and sends nothing until holdfast replica "+
 			"resume %[2]s", live.Throttle, r)
 	}
+	if live.Replay != nil {
+		degrade("%s", r.replayText(live.Replay))
+	}
+	if live.Provisional && live.Role == rolePrimary {
+		degrade("it has taken over provisionally, and the old Primary may take writes, too. When the two meet, "+
+			"holdfast replica elect %s chooses; if that site is lost for good, holdfast replica takeover %[1]s "+
+			"--force does", r)
+	}
 	if live.Offered != "" {
 		degrade("it refuses writes until site %s answers whether it has taken the role; if that site is lost, "+
 			"holdfast replica takeover %s --force takes the role back", live.Offered, r)
@@ -330,6 +358,9 @@ func (r replica) judgeBranch(j *verdict, info *v1.ReplicaInfo, state *iodpb.Stat
 
 // awaitedVolumes are those that the log has added or grown, and the disk group has yet to.
 func (r replica) awaitedVolumes(live *replicapb.State) (names []string) {
+	if r.isBunker() {
+		return nil
+	}
 	for _, v := range live.GetConfig().GetVolumes() {
 		if log := r.log(); log != nil && layout.BoundAs(r.g.Config(), log, v.Number).GetLength() < v.Length {
 			names = append(names, v.Name)

@@ -131,8 +131,18 @@ func (r replica) infoIn(state *iodpb.StateResponse) *v1.ReplicaInfo {
 		info.Checkpoints = append(info.Checkpoints, checkpointInfo(p, live))
 	}
 	info.Branch = r.branchInfo(state)
+	info.BunkerOf = layout.MemberNamed(c, r.site()).GetBunkerOf()
+	if info.BunkerOf != "" {
+		info.Role = "bunker"
+	}
+	info.Replay, info.Provisional = replayInfo(live.GetReplay()), live.GetProvisional()
+	info.ReliesOn, info.BunkerObstacle = live.GetReliesOn(), live.GetBunkerObstacle()
 	for _, m := range r.others() {
-		info.Members = append(info.Members, r.memberInfo(m, live))
+		if isBunker(m) {
+			info.Bunkers = append(info.Bunkers, r.bunkerInfo(m, live))
+		} else {
+			info.Members = append(info.Members, r.memberInfo(m, live))
+		}
 		weighLog(info, live, linkTo(live, m.Name))
 	}
 	r.judge(info, state)
@@ -151,6 +161,19 @@ func (r replica) branchInfo(state *iodpb.StateResponse) *v1.ReplicaBranch {
 	return &v1.ReplicaBranch{
 		Snapshots: volumeNames(kept), Written: b.To - b.From + b.Uncopied, Changed: b.Bytes, LastWrite: timeOf(b.Time),
 	}
+}
+
+func conflictInfo(c *replicapb.Conflict) *v1.ReplicaConflict {
+	if c == nil {
+		return nil
+	}
+	side := func(d *replicapb.Divergence) *v1.ReplicaBranch {
+		if d == nil {
+			return nil
+		}
+		return &v1.ReplicaBranch{Written: d.Written, Changed: d.Changed, LastWrite: timeOf(d.Time)}
+	}
+	return &v1.ReplicaConflict{Id: c.Id, Here: side(c.Ours), There: side(c.Theirs)}
 }
 
 func checkpointInfo(p *replicapb.Checkpoint, live *replicapb.State) *v1.ReplicaCheckpoint {
@@ -201,6 +224,7 @@ func (r replica) memberInfo(m *replicapb.Member, live *replicapb.State) *v1.Repl
 		Behind: milliseconds(l.GetLagMilliseconds()), Unapplied: l.GetUnapplied(), Overflowed: l.GetOverflowed(),
 		ResyncBytes: l.GetPassBytes(), ResyncDone: l.GetPassDone(), ResyncCopied: l.GetPassCopied(), Rate: l.GetRate(),
 		Addresses: r.contact(m).Addresses, Verification: r.verificationInfo(m.Name),
+		ReliesOn: l.GetReliesOn(), WhyNotCovered: l.GetUncovered(), Conflict: conflictInfo(l.GetConflict()),
 	}
 	info.Usable = isFit(info.Fitness)
 	info.Synchronous = l.GetListed() && l.Connected && isFit(secondaryFitness(info, live))

@@ -57,11 +57,11 @@ func (r replica) changeMembers(
 
 func (s replicaService) Set(ctx context.Context, q *v1.SetReplicaRequest) (*v1.SetReplicaResponse, error) {
 	info, err := s.onReplica(ctx, q, func(r replica) (err error) {
-		members := r.config().Members
+		members := withoutBunkers(r.config().Members) // a bunker's link is of another kind
 		switch {
 		case q.Site == r.site():
 			members = []*replicapb.Member{layout.MemberNamed(r.config(), q.Site)}
-		case q.Site != "" && len(members) == 2: // both directions of the only link
+		case q.Site != "" && len(members) == 2 && !layout.IsBunker(r.config(), q.Site): // both directions of the only link
 			_, err = r.other(q.Site)
 		case q.Site != "":
 			members, err = r.secondaries(q.Site)

@@ -160,6 +160,9 @@ func (r replica) others() []*replicapb.Member {
 // other member by its name; "" stands for the only one.
 func (r replica) other(name string) (*replicapb.Member, error) {
 	all := r.others()
+	if name == "" {
+		all = withoutBunkers(all)
+	}
 	i := slices.IndexFunc(all, func(m *replicapb.Member) bool { return m.Name == name })
 	switch {
 	case i >= 0:

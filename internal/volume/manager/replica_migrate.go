@@ -50,6 +50,9 @@ func (r replica) migrate(ctx context.Context, site string, ifUnused bool) (int64
 	if err != nil {
 		return 0, err
 	}
+	if isBunker(to) {
+		return 0, refused("site %s is a bunker of replica %s, and has no volumes", to.Name, r)
+	}
 	if ifUnused {
 		if uses := r.g.openUses(ctx, r.bound()); len(uses) > 0 {
 			return 0, refused("site %s is the Primary, and %s: take the application offline there first",
@@ -89,7 +92,7 @@ func (r replica) handOver(ctx context.Context, to *replicapb.Member, dryRun bool
 func (r replica) awaitReach(ctx context.Context, to *replicapb.Member) error {
 	unreached := func(live *replicapb.State) string {
 		target := linkTo(live, to.Name)
-		for _, m := range r.others() {
+		for _, m := range withoutBunkers(r.others()) {
 			strict := m.Settings.GetSynchronous() == replicapb.Protection_PROTECTION_FAIL
 			if strict && linkTo(live, m.Name).GetListed() && target.GetConnected() &&
 				slices.Contains(target.Unreached, m.Name) {

@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
+
+// replayNews is how often clusterd, which repeats its call, hears how far a replay is.
+const replayNews = 2 * time.Second
 
 // Pledge does not take replicaWork.busy: who has that may wait for a flush, and the flush for the ticket.
 func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) (*v1.PledgeReplicaResponse, error) {
@@ -32,6 +36,7 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 		if live.GetFitness().GetVerdict() != replicapb.Fitness_VERDICT_FIT {
 			m.Unfit = cmp.Or(shortList(live.GetFitness().GetReasons()), "it is not usable")
 		}
+		m.Unfit = cmp.Or(m.Unfit, live.BunkerObstacle) // B2
 		return m, nil
 	}
 	order := &replicapb.PledgeOrder{Wanted: q.Wanted, Confirmed: q.Confirmed}
@@ -46,7 +51,11 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 // takeOverByTicket returns when the volumes can be used.
 func (r replica) takeOverByTicket(ctx context.Context) (*replicapb.State, error) {
 	r.g.m.surveyedState(ctx, r.g) // the replica judges by what the manager knows now
-	if _, err := r.takeOver(ctx, &replicapb.Takeover{ByTicket: true}); err != nil {
+	answer, err := r.takeOver(ctx, &replicapb.Takeover{ByTicket: true})
+	if err == nil && answer.GetReplay() != nil {
+		err = r.awaitReplay(ctx, replayNews)
+	}
+	if err != nil {
 		return nil, err
 	}
 	live, ok := r.await(ctx, revertTimeout, func(s *replicapb.State) bool {

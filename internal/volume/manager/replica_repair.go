@@ -88,6 +88,10 @@ func (r replica) planRepair(ctx context.Context, q *v1.RepairReplicaRequest, tok
 			"site has: %s. Repeat this when holdfast replica status %[1]s shows a role", r, r.fault(live))
 	case leads:
 		err = p.planHandOver(live)
+	case r.isBunker():
+		p.how = &replicapb.Renewal{Reason: "its log has new space"}
+		p.risks = append(p.risks, "the bunker's log begins anew, so if its site is lost already, the writes that no "+
+			"Secondary has are lost")
 	default:
 		p.planRefill(ctx, live)
 	}

@@ -58,6 +58,8 @@ func (s replicaService) Snapshot(
 	switch {
 	case err != nil:
 		return nil, err
+	case r.isBunker():
+		return nil, r.refuseAtBunker()
 	case q.Everywhere:
 		return r.snapshotEverywhere(ctx, live, q)
 	case !live.Usable:

@@ -12,8 +12,12 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// revertTimeout is how long a takeover waits for its volumes to go back to their kept state.
-const revertTimeout = time.Minute
+const (
+	// revertTimeout is how long a takeover waits for its volumes to go back to their kept state.
+	revertTimeout = time.Minute
+	// replayTimeout is how long it waits for a replay that goes on.
+	replayTimeout = 24 * time.Hour
+)
 
 // Takeover does not take replicaWork.busy: who has that may be waiting for the site that is lost.
 func (s replicaService) Takeover(
@@ -27,7 +31,13 @@ func (s replicaService) Takeover(
 	if err != nil {
 		return nil, err
 	}
-	if before.Role == rolePrimary && !q.Force {
+	q.Force = q.Force || q.Conflict != ""
+	switch {
+	case r.isBunker():
+		return nil, r.refuseAtBunker()
+	case q.Provisional && q.Force:
+		return nil, invalid("a provisional takeover deposes nobody, and a forced one does: choose one")
+	case before.Role == rolePrimary && !q.Force:
 		return nil, refused("site %s is the Primary of replica %s already", r.site(), r)
 	}
 	var sites inquiry
@@ -45,10 +55,15 @@ func (s replicaService) Takeover(
 	}
 	m := &v1.TakeoverReplicaResponse{
 		LastWrite: timeOf(answer.GetTime()), Synchronous: answer.GetListed(), Reverted: answer.GetReverting(),
-		Notes: append(r.losses(before, answer, sites.left), warnings...),
+		Notes: append(r.losses(before, answer, sites.left, q.Provisional), warnings...),
 	}
 	if answer.GetFitness().GetLoss() == replicapb.Fitness_LOSS_TERM {
 		m.LastWrite = nil // The copy does not have all writes up to that time.
+	}
+	if !q.DryRun && answer.GetReplay() != nil {
+		if err := r.awaitReplay(ctx, replayTimeout); err != nil {
+			return nil, err
+		}
 	}
 	if !q.DryRun {
 		after, ok := r.await(ctx, revertTimeout, func(s *replicapb.State) bool { return s.GetRole() == rolePrimary })
@@ -66,7 +81,7 @@ func (s replicaService) Takeover(
 				awaitedVolumesText(awaited), r))
 		}
 	}
-	for _, old := range r.others() {
+	for _, old := range withoutBunkers(r.others()) {
 		if stopsWrites(old) && !linkTo(r.peek(ctx), old.Name).GetConnected() {
 			m.Notes = append(m.Notes, fmt.Sprintf("Writes may fail while site %s is away, because its link is set "+
 				"so: holdfast replica stop %s --site %[1]s lets them go on.", old.Name, r))
@@ -78,7 +93,9 @@ func (s replicaService) Takeover(
 
 // takeOverOrForesee gives a person's order, or its dry run.
 func (r replica) takeOverOrForesee(ctx context.Context, q *v1.TakeoverReplicaRequest) (*replicapb.Answer, error) {
-	takeover := &replicapb.Takeover{Force: q.Force}
+	takeover := &replicapb.Takeover{
+		Force: q.Force, AcceptLoss: q.AcceptLoss, Provisional: q.Provisional, Conflict: q.Conflict,
+	}
 	if q.DryRun {
 		return r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Foresee{Foresee: takeover}})
 	}
@@ -104,11 +121,13 @@ func stopsWrites(m *replicapb.Member) bool {
 }
 
 // losses says what a takeover costs. The members in left no longer have the replica.
-func (r replica) losses(before *replicapb.State, a *replicapb.Answer, left []string) (notes []string) {
+func (r replica) losses(
+	before *replicapb.State, a *replicapb.Answer, left []string, provisional bool,
+) (notes []string) {
 	say := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
 	if before.Role == rolePrimary {
 		for _, l := range before.Links {
-			if !l.Connected {
+			if !l.Connected && !layout.IsBunker(r.config(), l.Member) {
 				say("Site %s is not connected, and does not learn of this now. If it is a Primary, it still takes "+
 					"writes.", l.Member)
 			} else if l.Phase == phaseConflict && l.Role == rolePrimary {
@@ -130,6 +149,10 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer, left []str
 		say("Until this site can take that change, %s.", blockedPrimaryText)
 	}
 	switch {
+	case a.GetReplay() != nil:
+		say("%s", replayNote(before, a))
+	case a.GetWithoutBunker() != "":
+		say("FLUSHED WRITES MAY BE LOST, because %s. This site has the writes up to %s.", a.WithoutBunker, when)
 	case before.Primary == r.site() && before.Usable:
 		say("This site takes back the role that it had offered. Writes that another site has taken since are not here.")
 	case loss == replicapb.Fitness_LOSS_TERM:
@@ -172,25 +195,33 @@ func (r replica) losses(before *replicapb.State, a *replicapb.Answer, left []str
 	}
 	if a.GetSource() != "" {
 		say("Site %s has newer writes. The takeover fetches them first.", a.Source)
-	} else if lag := linkTo(before, before.Primary).GetLagBytes(); lag > 0 && a.GetTime() == before.Time {
+	} else if lag := linkTo(before, before.Primary).GetLagBytes(); lag > 0 && a.GetTime() == before.Time &&
+		a.GetReplay() == nil {
 		say("When it was last heard, site %s was %s ahead.", old, layout.Bytes(lag))
 	}
 	for _, site := range a.GetPassedOver() {
-		say("Site %s has writes that this site lacks. It keeps them in snapshots.", site)
+		if layout.IsBunker(r.config(), site) {
+			say("Bunker %s has writes that this site lacks. It keeps them until you remove it.", site)
+		} else {
+			say("Site %s has writes that this site lacks. It keeps them in snapshots.", site)
+		}
 	}
 	for _, l := range before.Links {
-		if !l.Connected && l.Member != before.Primary {
+		if !l.Connected && l.Member != before.Primary && !layout.IsBunker(r.config(), l.Member) {
 			say("Site %s is not connected, and may have newer writes.", l.Member)
 		}
 	}
-	if before.Primary != "" && before.Primary != r.site() && !slices.Contains(left, before.Primary) {
+	if provisional {
+		say("Site %s stays a Primary, too. When the two meet, holdfast replica elect %s shows what each has written, "+
+			"and you choose one.", old, r)
+	} else if before.Primary != "" && before.Primary != r.site() && !slices.Contains(left, before.Primary) {
 		say("When site %s returns, it becomes a Secondary, and keeps what only it has in snapshots.", old)
 	}
 	if layout.MemberNamed(before.Config, r.site()).GetDiffers() {
 		say("Where the two copies differ, only the volumes at site %s have its data, and later writes overwrite it: "+
 			"take snapshots there first.", old)
 	}
-	if len(before.Links) > 1 {
+	if len(withoutBunkers(r.others())) > 1 {
 		say("If the role has moved among the other sites meanwhile, both Primaries go on and report a conflict.")
 	}
 	return notes

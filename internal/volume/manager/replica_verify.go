@@ -57,6 +57,9 @@ func (s replicaService) Verify(ctx context.Context, q *v1.VerifyReplicaRequest) 
 		if err != nil {
 			return err
 		}
+		if isBunker(member) {
+			return refused("site %s is a bunker, and has no volumes to compare", member.Name)
+		}
 		site = member.Name
 		return r.beginVerifying(ctx, member)
 	})

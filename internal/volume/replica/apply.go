@@ -157,6 +157,9 @@ func (r *replica) applyRound(round []*batch) error {
 	if len(round) == 0 {
 		return errInterrupted
 	}
+	if r.isBunker() {
+		return nil
+	}
 	if round[0].note != nil {
 		r.stopAt(round[0])
 		return nil

@@ -34,6 +34,9 @@ func (r *replica) flaws() []*replicapb.Flaw {
 		return []*replicapb.Flaw{flaw(replicapb.Flaw_KIND_INCONSISTENT, "its log has not been read yet")}
 	}
 	all := slices.Concat(r.logFlaws(), r.writeFailureFlaws(), r.survey.GetFlaws(), r.blockFlaws())
+	if r.isBunker() {
+		all = append(all, flaw(replicapb.Flaw_KIND_BUNKER, replicapb.BunkerReason))
+	}
 	// One dead disk or full disk group has many effects. The manager knows the cause.
 	explained := slices.ContainsFunc(r.survey.GetFlaws(), func(f *replicapb.Flaw) bool {
 		return f.Kind == replicapb.Flaw_KIND_VOLUME_FAILED || f.Kind == replicapb.Flaw_KIND_NO_ROOM
@@ -151,7 +154,7 @@ func (l *link) fitness() *replicapb.Fitness {
 	switch {
 	case r.primary():
 		// This member knows what it has answered, with the link or without it.
-		f.Listed = l.hasAllFlushes()
+		f.Listed = l.hasAllFlushes() || l.isCovered()
 		f.Linked = true
 	case l.known.GetRole() == primary && r.header.Primary == l.name:
 		f.Primary = true
@@ -161,7 +164,8 @@ func (l *link) fitness() *replicapb.Fitness {
 
 // conditionFor another member.
 func (r *replica) conditionFor(l *link) *replicapb.Condition {
-	c := &replicapb.Condition{Flaws: r.flaws(), Examined: l.examined}
+	c := &replicapb.Condition{Flaws: r.flaws(), Examined: l.examined, Bunker: r.bunkerLog()}
+	c.Divergence = l.divergence()
 	bad := r.badRanges()
 	c.Bad = bad[:min(len(bad), maxToldBad)]
 	c.Reconfiguring = r.open && (len(r.configs) > 0 || r.wantedConfig() != nil)

@@ -27,7 +27,10 @@
 //	    the list to the new Primary.
 //	L13 A member repairs a block from another member only if a checksum or a position in the log proves the data right.
 //	L14 [Judge] alone says whether a member can take the role. Only a person's force overrules it.
-//	L15 The Primary answers no flush without a member that a ticket may list.
+//	L15 The Primary answers no flush without a member that a ticket may list, or without its bunker.
+//
+// bunker.go and replay.go have the rules B1 to B4 for members that keep only the log, and election.go the rules E1 and
+// E2 for provisional takeovers.
 //
 // The caller adds every volume to the [Host], applies their tables, connects members, and meets each replica's need.
 package replica

@@ -28,12 +28,15 @@ type fetch struct {
 	// askedAt is when an order last waited for it.
 	askedAt time.Duration
 	ended   bool
+	// wanted reports whether the fetch is to go on.
+	wanted func() bool
 }
 
 // beginFetch takes r.changing over from its caller, and releases it in the end.
 func (t *takeoverCheck) beginFetch(answer *replicapb.Answer, unlock func()) *fetch {
 	r := t.replica
 	f := &fetch{takeoverCheck: t, source: r.link(answer.Source), answer: answer, askedAt: r.Loop.Now()}
+	f.wanted = f.isAwaited
 	r.fetch = f
 	r.startWorker(func() {
 		f.run()
@@ -57,8 +60,8 @@ func (f *fetch) await() bool {
 
 func (f *fetch) abandoned() bool { return f.replica.Loop.Now() >= f.askedAt+repeatPatience }
 
-// wanted reports whether somebody still waits for the takeover, and no Primary has returned that would end it.
-func (f *fetch) wanted() bool {
+// isAwaited reports whether somebody still waits for the takeover, and no Primary has returned that would end it.
+func (f *fetch) isAwaited() bool {
 	r := f.replica
 	returned := func(l *link) bool { return l.end != nil && f.isPrimary(l) }
 	return !f.abandoned() && !r.outranked() && (f.force || !slices.ContainsFunc(r.links, returned))

@@ -53,7 +53,8 @@ func verdictOn(kind replicapb.Flaw_Kind) replicapb.Fitness_Verdict {
 	switch kind {
 	case replicapb.Flaw_KIND_RESYNCHRONISING:
 		return goesBack
-	case replicapb.Flaw_KIND_KEPT_STATE_LOST, replicapb.Flaw_KIND_LOG_FAILED, replicapb.Flaw_KIND_LEAVING:
+	case replicapb.Flaw_KIND_KEPT_STATE_LOST, replicapb.Flaw_KIND_LOG_FAILED, replicapb.Flaw_KIND_LEAVING,
+		replicapb.Flaw_KIND_BUNKER:
 		return impossible
 	}
 	return unfit

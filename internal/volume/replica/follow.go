@@ -97,7 +97,7 @@ func (r *replica) source() *link {
 	}
 	for _, l := range r.links {
 		if l.hello.GetRole() == primary && termOf(l.hello).is(r.term()) && l.name == r.header.Primary &&
-			!r.head.outlived(l.hello.Epochs) {
+			!r.head.outlived(l.hello.Epochs) && r.keptFrom(l.hello) == 0 {
 			return l
 		}
 	}

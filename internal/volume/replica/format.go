@@ -19,6 +19,8 @@ const (
 	lostVersion = 2
 	// pledgeVersion is that of a header with a pledge. A program that does not know it would break it.
 	pledgeVersion = 3
+	// bunkerVersion is that of a header that has to do with a bunker. An older program would take that for a copy.
+	bunkerVersion = 4
 	headerMagic   = "HFRLOG\r\n"
 	headerFixed   = 20
 	headerSlot    = 256 << 10
@@ -66,6 +68,9 @@ func encodeHeader(log ID, h *replicapb.Header) ([]byte, error) {
 	if h.Pledge != nil {
 		le.PutUint32(b[12:], pledgeVersion)
 	}
+	if h.Bunker || h.Replay != nil || len(h.Pledge.GetBunkers()) > 0 {
+		le.PutUint32(b[12:], bunkerVersion)
+	}
 	le.PutUint32(b[16:], uint32(len(b)))
 	le.PutUint32(b[8:], checksum(checksum(0, log[:]), b[12:]))
 	return b, nil
@@ -79,8 +84,8 @@ func decodeHeader(log ID, b []byte) (*replicapb.Header, error) {
 	if n < headerFixed || n > int64(len(b)) || le.Uint32(b[8:]) != checksum(checksum(0, log[:]), b[12:n]) {
 		return nil, errTorn
 	}
-	if version := le.Uint32(b[12:]); version < formatVersion || version > pledgeVersion {
-		return nil, fmt.Errorf("the log has format %d, and this program reads %d: upgrade it", version, pledgeVersion)
+	if version := le.Uint32(b[12:]); version < formatVersion || version > bunkerVersion {
+		return nil, fmt.Errorf("the log has format %d, and this program reads %d: upgrade it", version, bunkerVersion)
 	}
 	h := &replicapb.Header{}
 	if proto.Unmarshal(b[headerFixed:n], h) != nil || h.Applied == nil ||

@@ -27,6 +27,7 @@ func (r *replica) save(edit func(h *replicapb.Header)) bool {
 	}
 	h := proto.CloneOf(r.header)
 	h.Serial++
+	h.Bunker = r.isBunker()
 	if edit != nil {
 		edit(h)
 	}

@@ -31,7 +31,7 @@ func (r *replica) checkFlush(end int64) {
 		// A member that was removed and added again is neither, whatever an old record says.
 		listed := l.listed || l.awaited && r.recordOf(l).GetListed()
 		invariant.Check(!listed || end <= l.acked, "L12: a flush is answered when all listed members have it")
-		invariant.Check(!r.isPledged(l.name) || end <= max(l.acked, r.answeredFlush),
+		invariant.Check(!r.pledgeNeeds(l.name) || end <= max(l.acked, r.answeredFlush),
 			"L15: a flush is answered when all pledged members have it")
 	}
 }
@@ -41,6 +41,7 @@ func (r *replica) checkHeader(next *replicapb.Header) {
 	invariant.Check(next.Term >= r.header.Term, "L11: the term never falls")
 	if next.Role == primary && (r.header.Role != primary || next.Term != r.header.Term) {
 		invariant.Check(next.Primary == r.table.Member, "L11: a Primary has its own term")
+		invariant.Check(!next.Bunker, "a bunker is never the Primary")
 		invariant.Check(next.Offer == nil, "L10: a member that offers its role is no Primary")
 		invariant.Check(next.Repair == nil, "L9: a member that is being repaired is no Primary")
 	}

@@ -71,7 +71,14 @@ type end struct {
 }
 
 func (l *link) settings() *replicapb.Settings { return l.member.GetSettings() }
-func (l *link) activity() replicapb.Activity  { return l.member.GetActivity() }
+
+// activity of the link. A bunker lies near one site, so no other Primary sends it anything.
+func (l *link) activity() replicapb.Activity {
+	if l.isBunker() && l.member.BunkerOf != l.replica.table.Member {
+		return stopped
+	}
+	return l.member.GetActivity()
+}
 
 func (l *link) timeout() time.Duration {
 	return cmp.Or(time.Duration(l.settings().GetTimeout())*time.Millisecond, defaultTimeout)

@@ -99,6 +99,8 @@ func (l *link) flushBlocker() string {
 		return "it can't write"
 	case !l.reachable():
 		return "it is disconnected"
+	case l.condition.GetBunker().GetKept() > 0:
+		return "it keeps writes that a takeover has gone on without"
 	case l.stale:
 		return "it is stale"
 	case !l.logged || l.sender != nil && l.sender.ack != nil && !l.sender.ack.Usable:
@@ -157,7 +159,7 @@ func (l *link) listStep() func(*link) {
 		return func(l *link) { l.slow = true }
 	case l.slow && l.acked >= l.flushTo:
 		return func(l *link) { l.slow = false }
-	case l.awaited && (!wanted || l.flushBlocker() != "" && !l.isRequired()) && !r.isPledged(l.name):
+	case l.awaited && (!wanted || l.flushBlocker() != "" && !l.isRequired()) && !r.pledgeNeeds(l.name):
 		return (*link).unlist
 	case !l.awaited && wanted && l.streaming() && l.flushBlocker() == "" && r.head.offset-l.acked <= joinUnits*r.unit:
 		return (*link).await

@@ -28,6 +28,8 @@ func (r *replica) migrate(to string) (*replicapb.Answer, error) {
 		return nil, fmt.Errorf("%s is not another member of this replica", to)
 	case r.header.Offer.GetTo() == to:
 		return &replicapb.Answer{}, r.awaitAnswer(l)
+	case l.isBunker():
+		return nil, fmt.Errorf("%s is a bunker, and has no volumes", to)
 	case !r.primary():
 		return nil, fmt.Errorf("this site is not the Primary: run that at %s", r.header.Primary)
 	}

@@ -98,6 +98,9 @@ func (r *replica) applyFault() string { return cmp.Or(r.applyError, r.configObst
 
 // absent says which volume of a configuration the replica can't use. The result is empty if the replica can use all.
 func (r *replica) absent(c *replicapb.Config) string {
+	if r.isBunker() {
+		return ""
+	}
 	for _, want := range c.GetVolumes() {
 		if v := r.volume(want.Number); v == nil || v.length() < want.Length {
 			return fmt.Sprintf("volume %s is not served with %d bytes", want.Name, want.Length)

@@ -8,7 +8,8 @@ import (
 )
 
 // A site that a ticket lists takes over without asking the Primary. So the Primary pledges a member before the ticket
-// lists it, and answers no flush without it until the ticket has dropped it: L15.
+// lists it, and answers no flush without it until the ticket has dropped it: L15. For a member that
+// relies on a bunker, the flushes wait for that one instead: B1.
 
 // pledgePatience is how long flushes wait for the ticket before they fail. A site that can't change its ticket for so
 // long has lost it, and the group's processes end only when their requests do.
@@ -35,18 +36,59 @@ func (r *replica) isPledged(member string) bool {
 	return slices.Contains(p.GetMembers(), member) || slices.Contains(p.GetEnding(), member)
 }
 
-// keepsPledge reports whether the member stays in the pledge. One whose connection has ended gets its time to return.
+// guarantor is the link that must have the flushes for a pledged member: its own, or its bunker's. It is nil if a
+// change of the configuration has taken that away.
+func (r *replica) guarantor(member string) *link {
+	l := r.link(member)
+	bunker, isCovered := r.header.Pledge.GetBunkers()[member]
+	switch {
+	case l == nil || !isCovered:
+		return l
+	case l.bunker() == nil || l.bunker().name != bunker: // the member may no longer know that it needs the bunker
+		return nil
+	}
+	return l.bunker()
+}
+
+// pledgeNeeds reports whether flushes must wait for a member, for itself or for one that relies on it.
+func (r *replica) pledgeNeeds(member string) bool {
+	bunkers := r.header.Pledge.GetBunkers()
+	for _, bunker := range bunkers {
+		if bunker == member {
+			return true
+		}
+	}
+	_, isCovered := bunkers[member]
+	return r.isPledged(member) && !isCovered
+}
+
+// staysListed reports whether a member takes flushes. One whose connection has ended gets its time to return.
+func (l *link) staysListed() bool {
+	return l.listed && l.synchronous() != protectionOff && (l.flushBlocker() == "" || l.isRequired() || l.mayReturn())
+}
+
+// keepsPledge reports whether the member stays in the pledge.
 func (r *replica) keepsPledge(member string) bool {
-	l, order := r.link(member), r.pledger.order
-	if l == nil || !l.listed || l.synchronous() == protectionOff || order != nil && !order.Wanted {
+	l, guarantor, order := r.link(member), r.guarantor(member), r.pledger.order
+	if guarantor == nil || !guarantor.staysListed() || order != nil && !order.Wanted {
 		return false
 	}
-	return l.flushBlocker() == "" || l.isRequired() || l.mayReturn()
+	// A Primary that has just started knows nothing of either yet. The takeover itself finds any hole.
+	unheard := func(x *link) bool { return x.sender == nil && r.Loop.Now() < x.graceUntil }
+	return guarantor == l || l.isCovered() || unheard(l) || unheard(guarantor)
 }
 
 func (r *replica) joinsPledge(l *link) bool {
-	return r.pledger.order.GetWanted() && !r.isPledged(l.name) && l.hasAllFlushes() && l.flushBlocker() == "" &&
-		r.keepsPledge(l.name)
+	if !r.pledger.order.GetWanted() || r.isPledged(l.name) || l.isBunker() {
+		return false
+	}
+	bunker := l.bunker()
+	if bunker == nil {
+		return l.hasAllFlushes() && l.flushBlocker() == "" && l.staysListed()
+	}
+	knowsItsBunker := !r.edited() && l.acked >= max(r.configEnd, r.epochEnd)
+	isNear := r.head.offset-l.acked <= bunker.condition.GetBunker().GetCapacity()/2
+	return knowsItsBunker && isNear && l.isCovered() && bunker.flushBlocker() == "" && bunker.staysListed()
 }
 
 func (r *replica) endingIsConfirmed() bool {
@@ -86,6 +128,7 @@ func (r *replica) changePledge() {
 		}
 	}
 	slices.Sort(next.Members)
+	next.Bunkers = r.bunkersOf(slices.Concat(next.Members, next.Ending))
 	if !slices.Equal(next.Members, now.GetMembers()) {
 		next.Id = r.random()
 	}
@@ -100,6 +143,21 @@ func (r *replica) changePledge() {
 	})
 }
 
+// bunkersOf the members of the next pledge. A bunker that a member has lost stays lost, whatever is configured later.
+func (r *replica) bunkersOf(members []string) map[string]string {
+	bunkers := map[string]string{}
+	for _, member := range members {
+		_, isCovered := r.header.Pledge.GetBunkers()[member]
+		switch l := r.link(member); {
+		case isCovered && r.guarantor(member) == nil:
+			bunkers[member] = ""
+		case isCovered || !r.isPledged(member) && l.bunker() != nil:
+			bunkers[member] = l.bunker().name
+		}
+	}
+	return bunkers
+}
+
 // lacksPledgedMember reports whether flushes can't wait for a pledged member, because somebody has removed it.
 func (r *replica) lacksPledgedMember() bool {
 	p := r.header.Pledge
@@ -107,7 +165,7 @@ func (r *replica) lacksPledgedMember() bool {
 		return false
 	}
 	isGone := func(member string) bool {
-		l := r.link(member)
+		l := r.guarantor(member)
 		return l == nil || !l.awaited
 	}
 	return slices.ContainsFunc(p.Members, isGone) || slices.ContainsFunc(p.Ending, isGone)
@@ -116,7 +174,7 @@ func (r *replica) lacksPledgedMember() bool {
 // byTicket fails the writes that have waited too long for the ticket to drop a member.
 func (r *replica) byTicket() throttle {
 	for _, member := range r.header.Pledge.GetEnding() {
-		l := r.link(member)
+		l := r.guarantor(member)
 		takesFlushes := l != nil && l.awaited && l.flushBlocker() == ""
 		if !takesFlushes && !r.table.Leaving && r.Loop.Now() >= r.pledger.endingSince+pledgePatience {
 			return throttle{byTicket, member, true}

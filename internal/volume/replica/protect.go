@@ -143,6 +143,8 @@ func (r *replica) overrun(end int64) {
 			protection == replicapb.LogProtection_LOG_PROTECTION_OVERRIDE:
 			l.stale = true
 			r.announce("replica.stale", "the log has overflowed for %s, which gets nothing until it is resumed", l.name)
+		case l.isBunker():
+			r.announce("replica.overflowed", "the log has overflowed for bunker %s, whose log will begin anew", l.name)
 		default:
 			r.announce("replica.overflowed", "the log has overflowed for %s, which will catch up by the change map",
 				l.name)

@@ -98,6 +98,7 @@ func (r *replica) noteDamage(h *replicapb.Header) {
 	h.Offer = nil
 	h.Links = nil
 	h.Pledge = nil
+	h.Replay = nil
 }
 
 func (r *replica) readHeader() error {

@@ -35,6 +35,10 @@ func (s *session) repair() error {
 	}
 	s.free(s.inbox[0])
 	s.inbox = s.inbox[1:]
+	if s.isBunker() {
+		s.beginAnew()
+		return nil
+	}
 	if !s.beginRepair() {
 		return nil
 	}

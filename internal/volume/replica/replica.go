@@ -125,6 +125,7 @@ type logState struct {
 	writer
 	applier
 	follower
+	replayer
 	mender
 
 	// volumeFlushFailed is set when a volume has failed a flush. The replica then keeps no rescue.
@@ -199,7 +200,7 @@ func (r *replica) run() {
 			for _, run := range []func(){
 				r.keepFlushing, r.keepSealing, r.keepApplying, r.keepCheckpointing, r.keepRole, r.keepFollowing,
 				r.keepList, r.keepConfig, r.keepCopying, r.keepWatching, r.keepMending, r.keepExamining,
-				r.keepProbing,
+				r.keepProbing, r.keepReplaying,
 			} {
 				r.startWorker(run)
 			}

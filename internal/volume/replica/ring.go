@@ -30,6 +30,14 @@ func (c ringLayout) oldest(end int64) int64 {
 	return max(c.Floor, c.Lap, end-c.Size)
 }
 
+// reach says how far back a log keeps its batches from this end on: to the floor, but at most so many bytes.
+func (c ringLayout) reach(end int64) (floor, bytes int64) {
+	if end <= c.Lap+c.Former {
+		return c.Floor, c.Former
+	}
+	return max(c.Floor, c.Lap), c.Size
+}
+
 // grown lets the present lap run on into new space. Nothing that the log has moves.
 func (c ringLayout) grown(end, size int64) *replicapb.Circle {
 	next := &replicapb.Circle{Lap: c.Lap, Size: size, Former: c.Former, Salt: c.Salt}

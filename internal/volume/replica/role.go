@@ -108,6 +108,7 @@ func claim(h *replicapb.Header, t term) {
 	h.Refused = nil
 	h.Links = nil
 	h.Pledge = nil
+	h.Replay = nil
 }
 
 // promote this member with its whole log (L6), and with records of the others. The caller has r.changing.

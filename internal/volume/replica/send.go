@@ -119,8 +119,13 @@ func (s *sender) run() {
 	if !s.asked.NeedsPass {
 		s.stream(func() bool { return has() && (s.logged || !r.primary()) })
 	}
-	if s.alive() && r.primary() {
-		s.logged = false
+	if !s.alive() || !r.primary() {
+		return
+	}
+	s.logged = false
+	if s.isBunker() {
+		s.sendEnd()
+	} else {
 		s.sendPass()
 	}
 }
@@ -131,7 +136,8 @@ func (s *sender) stream(has func() bool) {
 	buffer := r.Loop.Alloc(int(r.unit))
 	defer r.Loop.Free(buffer)
 	batches := func() bool {
-		return s.next < r.head.offset && s.next-max(s.ack.GetWritten(), s.asked.From) < windowUnits*r.unit
+		inWindow := s.next-max(s.ack.GetWritten(), s.asked.From) < windowUnits*r.unit
+		return s.next < r.head.offset && inWindow && s.next+r.unit <= s.sendLimit()
 	}
 	urgent := func() bool {
 		return !has() || batches() || r.primary() && (s.flushTo > s.said.Flush || s.hasAllFlushes() != s.said.Listed)

@@ -52,6 +52,12 @@ func (v *Volume) State() *replicapb.State {
 	s.Need = r.currentNeed()
 	s.Throttle = r.throttling().String()
 	s.Diverged = r.hasBranch()
+	s.Provisional = r.isProvisional()
+	s.Bunker = r.bunkerLog()
+	s.Replay = r.replayState()
+	if s.ReliesOn = r.reliedOn(); s.ReliesOn != "" {
+		s.BunkerObstacle = (&takeoverCheck{replica: r}).bunkerObstacle(s.ReliesOn)
+	}
 	s.Bad = r.badRanges()
 	s.Mending = len(r.suspects) > 0
 	for _, v := range r.bound {
@@ -108,6 +114,7 @@ func (l *link) state() *replicapb.LinkState {
 	s := &replicapb.LinkState{
 		Member: l.name, Phase: l.phase(), Connected: l.end != nil, Rate: l.rate.perSecond(), Reason: l.reason,
 		Fitness: l.fitness(), Usable: l.usable, Primary: l.known.GetPrimary(), Unreached: l.condition.GetUnreached(),
+		Bunker: l.condition.GetBunker(), Conflict: l.conflict(),
 	}
 	switch {
 	case l.hello != nil && l.hello.Role == 0: // it does not work
@@ -136,6 +143,9 @@ func (l *link) state() *replicapb.LinkState {
 func (l *link) describeSecondary(s *replicapb.LinkState) {
 	r := l.replica
 	s.Listed = l.hasAllFlushes() && l.flushBlocker() == ""
+	if bunker := l.bunker(); bunker != nil {
+		s.ReliesOn, s.Uncovered = bunker.name, l.coverBlocker()
+	}
 	s.Overflowed = !l.logged
 	s.LagBytes = r.head.offset - l.acked
 	s.LagWrites = r.head.writes - l.ackedWrites

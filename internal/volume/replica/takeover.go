@@ -34,7 +34,10 @@ func (r *replica) takeOver(o *replicapb.Takeover) (*replicapb.Answer, error) {
 		t.heardLoss = earlier.heardLoss
 		t.silent = earlier.silent
 	}
-	if r.header.Repair.GetReverting() { // going back has r.changing for as long as it takes
+	if r.header.Replay != nil && t.acceptLoss {
+		return t.endReplay()
+	}
+	if r.header.Repair.GetReverting() || r.header.Replay != nil { // these have r.changing for as long as they take
 		return t.decide()
 	}
 	for {
@@ -48,7 +51,7 @@ func (r *replica) takeOver(o *replicapb.Takeover) (*replicapb.Answer, error) {
 			unlock()
 			return nil, err
 		}
-		if answer.Source == "" {
+		if answer.Source == "" || answer.Replay != nil {
 			defer unlock()
 			return t.conclude(answer)
 		}
@@ -70,12 +73,18 @@ func (r *replica) failedExamination() error {
 func (t *takeoverCheck) conclude(answer *replicapb.Answer) (*replicapb.Answer, error) {
 	r := t.replica
 	switch {
-	case r.header.Repair.GetReverting():
+	case r.header.Repair.GetReverting(), r.header.Replay != nil:
 		return answer, nil
 	case r.primary() && t.force:
 		r.raiseTerm(t.nextTerm())
 		return answer, cmp.Or(r.failure, r.overtaken())
 	case r.primary(): // it has accepted an offer meanwhile
+		return answer, nil
+	}
+	if answer.Replay != nil {
+		if !t.beginReplay() {
+			return nil, cmp.Or(r.failure, errStopped)
+		}
 		return answer, nil
 	}
 	if answer.Reverting {
@@ -96,9 +105,13 @@ func (t *takeoverCheck) conclude(answer *replicapb.Answer) (*replicapb.Answer, e
 // overtaken returns an error if another site has taken over while this one's disks were writing its new term.
 func (r *replica) overtaken() error {
 	if r.outranked() {
-		return fmt.Errorf("another site has taken over meanwhile: see holdfast replica status %s", r.ref())
+		return r.errOvertaken()
 	}
 	return nil
+}
+
+func (r *replica) errOvertaken() error {
+	return fmt.Errorf("another site has taken over meanwhile: see holdfast replica status %s", r.ref())
 }
 
 // giveUpHistory gives up a history that the volumes do not fit. All other members will compare everything.

@@ -25,6 +25,12 @@ type takeoverCheck struct {
 	force   bool
 	// byTicket is true if this site has taken a ticket that lists it. The Primary then answers no flush without it.
 	byTicket bool
+	// acceptLoss, provisional and conflict are those of the order.
+	acceptLoss, provisional bool
+	conflict                string
+	// bunker is the one whose log the takeover replays, or nil. withoutBunker says why it does without one.
+	bunker        *link
+	withoutBunker string
 	// wasPrimary is true if the member had the role when it got the order.
 	wasPrimary bool
 	// before has the hello of each member from before the probe.
@@ -39,9 +45,10 @@ type takeoverCheck struct {
 func (r *replica) prepareTakeover(o *replicapb.Takeover) *takeoverCheck {
 	t := &takeoverCheck{
 		replica: r, force: o.GetForce(), byTicket: o.GetByTicket(), wasPrimary: r.primary(),
+		acceptLoss: o.GetAcceptLoss(), provisional: o.GetProvisional(), conflict: o.GetConflict(),
 		before: map[*link]*replicapb.Hello{},
 	}
-	if r.primary() || r.header.Repair.GetReverting() {
+	if r.primary() || r.isBunker() || r.header.Repair.GetReverting() || r.header.Replay != nil {
 		return t
 	}
 	began := r.Loop.Now()
@@ -86,6 +93,13 @@ func (t *takeoverCheck) decide() (*replicapb.Answer, error) {
 	switch {
 	case r.closing():
 		return nil, cmp.Or(r.failure, errStopped)
+	case r.isBunker():
+		return nil, errors.New("this site is a bunker, and has no volumes: take over at a Secondary, which then " +
+			"replays this log")
+	case t.checkElection() != nil:
+		return nil, t.checkElection()
+	case r.header.Replay != nil:
+		return t.answerDuringReplay()
 	case r.primary() && !t.force && (t.wasPrimary || !r.seamless):
 		// It may have waited behind a forced takeover, whose success says nothing about this copy.
 		return nil, errAlreadyPrimary
@@ -100,22 +114,41 @@ func (t *takeoverCheck) decide() (*replicapb.Answer, error) {
 	if err := t.checkNoPrimary(); err != nil && !t.force && !t.byTicket {
 		return nil, err
 	}
+	if err := t.checkBunker(); err != nil {
+		return nil, err
+	}
 	source, passedOver := t.newerMembers()
 	answer := t.answer(source)
-	reasons := strings.Join(answer.Fitness.Reasons, "; ")
-	switch {
-	case answer.Fitness.Verdict == impossible:
-		return nil, fmt.Errorf("this copy can't take over: %s; take over at another site", reasons)
-	case answer.Fitness.Verdict == unfit && !t.force:
-		return nil, fmt.Errorf("this copy is not usable: %s; take over at another site, or accept that with --force",
-			reasons)
-	case answer.Fitness.Verdict != fit && t.byTicket:
-		return nil, fmt.Errorf("this copy is not usable: %s", reasons)
-	case len(passedOver) > 0 && !t.force && !t.byTicket:
-		return nil, t.refuseToPassOver(r.link(passedOver[0]))
+	if err := t.checkFitness(answer.Fitness); err != nil {
+		return nil, err
+	}
+	for _, name := range passedOver {
+		l := r.link(name)
+		if !t.force && !t.byTicket && !(t.acceptLoss && l.isBunker()) {
+			return nil, t.refuseToPassOver(l)
+		}
 	}
 	answer.PassedOver = passedOver
+	answer.WithoutBunker = t.withoutBunker
+	if t.bunker != nil && r.usable() {
+		answer.Replay = r.describeReplay(t.bunker.name)
+		answer.Source = ""
+	}
 	return answer, nil
+}
+
+// checkFitness refuses a copy that the order does not accept.
+func (t *takeoverCheck) checkFitness(f *replicapb.Fitness) error {
+	switch reasons := strings.Join(f.Reasons, "; "); {
+	case f.Verdict == impossible:
+		return fmt.Errorf("this copy can't take over: %s; take over at another site", reasons)
+	case f.Verdict == unfit && !t.force:
+		return fmt.Errorf("this copy is not usable: %s; take over at another site, or accept that with --force",
+			reasons)
+	case f.Verdict != fit && t.byTicket:
+		return fmt.Errorf("this copy is not usable: %s", reasons)
+	}
+	return nil
 }
 
 func (t *takeoverCheck) refuseToPassOver(l *link) error {
@@ -301,6 +334,9 @@ func flawsAfterFetch(own, theirs []*replicapb.Flaw) (all []*replicapb.Flaw) {
 // nextTerm succeeds the terms of the members that were asked. With force or a ticket it ends all that this member has
 // heard of.
 func (t *takeoverCheck) nextTerm() term {
+	if t.provisional {
+		return t.replica.provisionalTerm()
+	}
 	var ended []term
 	for _, l := range t.replica.links {
 		ended = append(ended, termOf(l.hello))

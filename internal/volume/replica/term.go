@@ -102,11 +102,15 @@ func (r *replica) learnTerm() {
 		}
 	}
 	deposed := r.primary()
+	if r.isBunker() && !r.awaitIdleLog() { // the end that it tells with the new term is its last: B2
+		return
+	}
 	r.lastUpdate = nil // the list of the old Primary says nothing about the new one
 	saved := r.stepDown(func(h *replicapb.Header) {
 		best.record(h)
 		h.Offer = nil
 		h.Refused = nil
+		h.Replay = nil
 	})
 	if saved && deposed {
 		r.announce("replica.deposed", "%s has taken over, and this site refuses writes", best.primary)

@@ -102,8 +102,8 @@ func (l *link) watch() {
 		return is && !was
 	}
 	if begins(&l.told.conflict, l.conflicts()) {
-		r.announce("replica.conflict", "%s and %s have both become Primary: run holdfast replica takeover %s --force "+
-			"at the one whose writes are to count", r.header.Primary, l.hello.Primary, r.ref())
+		r.announce("replica.conflict", "%s and %s have both become Primary: holdfast replica elect %s shows what each "+
+			"has written", r.header.Primary, l.hello.Primary, r.ref())
 	}
 	protected := r.primary() && l.protected()
 	percent := (r.head.offset - l.acked) * 100 / r.ring().Size

@@ -532,7 +532,9 @@ type Member struct {
 	// Its volumes began as copies that were made at or after this position. Epoch 0: before the first write.
 	Seed *Position `protobuf:"bytes,6,opt,name=seed,proto3" json:"seed,omitempty"`
 	// The last verification has found that its volumes differ from the Primary's.
-	Differs       bool `protobuf:"varint,7,opt,name=differs,proto3" json:"differs,omitempty"`
+	Differs bool `protobuf:"varint,7,opt,name=differs,proto3" json:"differs,omitempty"`
+	// It is a bunker: it keeps only the log, and only while the member of this name is the Primary.
+	BunkerOf      string `protobuf:"bytes,8,opt,name=bunker_of,json=bunkerOf,proto3" json:"bunker_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -614,6 +616,13 @@ func (x *Member) GetDiffers() bool {
 		return x.Differs
 	}
 	return false
+}
+
+func (x *Member) GetBunkerOf() string {
+	if x != nil {
+		return x.BunkerOf
+	}
+	return ""
 }
 
 type Settings struct {
@@ -1280,7 +1289,7 @@ const file_internal_volume_replicapb_config_proto_rawDesc = "" +
 	" \x01(\x03R\alacking\x12\x1c\n" +
 	"\trestoring\x18\v \x01(\bR\trestoring\x12\x1a\n" +
 	"\brestorer\x18\f \x01(\tR\brestorer\x12\x12\n" +
-	"\x04torn\x18\r \x01(\bR\x04torn\"\x8f\x02\n" +
+	"\x04torn\x18\r \x01(\bR\x04torn\"\xac\x02\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1c\n" +
@@ -1288,7 +1297,8 @@ const file_internal_volume_replicapb_config_proto_rawDesc = "" +
 	"\bsettings\x18\x04 \x01(\v2\x1d.holdfast.replica.v1.SettingsR\bsettings\x129\n" +
 	"\bactivity\x18\x05 \x01(\x0e2\x1d.holdfast.replica.v1.ActivityR\bactivity\x121\n" +
 	"\x04seed\x18\x06 \x01(\v2\x1d.holdfast.replica.v1.PositionR\x04seed\x12\x18\n" +
-	"\adiffers\x18\a \x01(\bR\adiffers\"\x8b\x05\n" +
+	"\adiffers\x18\a \x01(\bR\adiffers\x12\x1b\n" +
+	"\tbunker_of\x18\b \x01(\tR\bbunkerOf\"\x8b\x05\n" +
 	"\bSettings\x12A\n" +
 	"\vsynchronous\x18\x01 \x01(\x0e2\x1f.holdfast.replica.v1.ProtectionR\vsynchronous\x12\x1f\n" +
 	"\vevery_write\x18\x02 \x01(\bR\n" +

@@ -594,7 +594,13 @@ type Takeover struct {
 	// Also from a Primary that answers, against a rival Primary, or with a copy that is not fit.
 	Force bool `protobuf:"varint,1,opt,name=force,proto3" json:"force,omitempty"`
 	// This site has taken a ticket that lists it. So it waits for no Primary, but its copy must be fit.
-	ByTicket      bool `protobuf:"varint,2,opt,name=by_ticket,json=byTicket,proto3" json:"by_ticket,omitempty"`
+	ByTicket bool `protobuf:"varint,2,opt,name=by_ticket,json=byTicket,proto3" json:"by_ticket,omitempty"`
+	// Go on without what a bunker has and this member can't get. It also ends a replay that is under way.
+	AcceptLoss bool `protobuf:"varint,3,opt,name=accept_loss,json=acceptLoss,proto3" json:"accept_loss,omitempty"`
+	// Begin a term that ends no other one. If the Primary lives, both go on until a person elects one.
+	Provisional bool `protobuf:"varint,4,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	// With force: refuse unless this Primary has the conflict with this id.
+	Conflict      string `protobuf:"bytes,5,opt,name=conflict,proto3" json:"conflict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -641,6 +647,27 @@ func (x *Takeover) GetByTicket() bool {
 		return x.ByTicket
 	}
 	return false
+}
+
+func (x *Takeover) GetAcceptLoss() bool {
+	if x != nil {
+		return x.AcceptLoss
+	}
+	return false
+}
+
+func (x *Takeover) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
+func (x *Takeover) GetConflict() string {
+	if x != nil {
+		return x.Conflict
+	}
+	return ""
 }
 
 type Registration struct {
@@ -773,7 +800,11 @@ type Answer struct {
 	// Of rescue.
 	Rescue uint64 `protobuf:"fixed64,60,opt,name=rescue,proto3" json:"rescue,omitempty"`
 	// Of pledge: as the header durably has it.
-	Pledge        *Pledge `protobuf:"bytes,12,opt,name=pledge,proto3" json:"pledge,omitempty"`
+	Pledge *Pledge `protobuf:"bytes,12,opt,name=pledge,proto3" json:"pledge,omitempty"`
+	// Of takeover: it becomes the Primary when it has replayed this log.
+	Replay *ReplayState `protobuf:"bytes,13,opt,name=replay,proto3" json:"replay,omitempty"`
+	// Of takeover: why it does without a bunker's log.
+	WithoutBunker string `protobuf:"bytes,14,opt,name=without_bunker,json=withoutBunker,proto3" json:"without_bunker,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +930,153 @@ func (x *Answer) GetPledge() *Pledge {
 	return nil
 }
 
+func (x *Answer) GetReplay() *ReplayState {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
+func (x *Answer) GetWithoutBunker() string {
+	if x != nil {
+		return x.WithoutBunker
+	}
+	return ""
+}
+
+// ReplayState says how far a takeover is with a bunker's log.
+type ReplayState struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bunker string                 `protobuf:"bytes,1,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	// What it has yet to get, as the bunker said last: bytes, and the time that they span by the Primary's clock.
+	Missing             int64 `protobuf:"varint,2,opt,name=missing,proto3" json:"missing,omitempty"`
+	MissingMilliseconds int64 `protobuf:"varint,3,opt,name=missing_milliseconds,json=missingMilliseconds,proto3" json:"missing_milliseconds,omitempty"`
+	// Why it does not go on now.
+	Obstacle      string `protobuf:"bytes,4,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplayState) Reset() {
+	*x = ReplayState{}
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplayState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplayState) ProtoMessage() {}
+
+func (x *ReplayState) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplayState.ProtoReflect.Descriptor instead.
+func (*ReplayState) Descriptor() ([]byte, []int) {
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReplayState) GetBunker() string {
+	if x != nil {
+		return x.Bunker
+	}
+	return ""
+}
+
+func (x *ReplayState) GetMissing() int64 {
+	if x != nil {
+		return x.Missing
+	}
+	return 0
+}
+
+func (x *ReplayState) GetMissingMilliseconds() int64 {
+	if x != nil {
+		return x.MissingMilliseconds
+	}
+	return 0
+}
+
+func (x *ReplayState) GetObstacle() string {
+	if x != nil {
+		return x.Obstacle
+	}
+	return ""
+}
+
+// Conflict is one between two connected Primaries.
+type Conflict struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names both histories. It is the same at both members.
+	Id            string      `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Ours          *Divergence `protobuf:"bytes,2,opt,name=ours,proto3" json:"ours,omitempty"`
+	Theirs        *Divergence `protobuf:"bytes,3,opt,name=theirs,proto3" json:"theirs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Conflict) Reset() {
+	*x = Conflict{}
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Conflict) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Conflict) ProtoMessage() {}
+
+func (x *Conflict) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
+func (*Conflict) Descriptor() ([]byte, []int) {
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Conflict) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Conflict) GetOurs() *Divergence {
+	if x != nil {
+		return x.Ours
+	}
+	return nil
+}
+
+func (x *Conflict) GetTheirs() *Divergence {
+	if x != nil {
+		return x.Theirs
+	}
+	return nil
+}
+
 // Need is work for the volume manager. Applying waits for it.
 type Need struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -917,7 +1095,7 @@ type Need struct {
 
 func (x *Need) Reset() {
 	*x = Need{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[7]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -929,7 +1107,7 @@ func (x *Need) String() string {
 func (*Need) ProtoMessage() {}
 
 func (x *Need) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[7]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -942,7 +1120,7 @@ func (x *Need) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Need.ProtoReflect.Descriptor instead.
 func (*Need) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Need) GetId() uint64 {
@@ -1094,6 +1272,15 @@ type State struct {
 	Mixed []uint32 `protobuf:"fixed32,32,rep,packed,name=mixed,proto3" json:"mixed,omitempty"`
 	// Those that the rest of the log passes through a restore.
 	MixedAhead []uint32 `protobuf:"fixed32,33,rep,packed,name=mixed_ahead,json=mixedAhead,proto3" json:"mixed_ahead,omitempty"`
+	// A takeover is decided, and replays a bunker's log.
+	Replay *ReplayState `protobuf:"bytes,34,opt,name=replay,proto3" json:"replay,omitempty"`
+	// Of a Secondary that relies on a bunker: its name, and why a takeover could not replay its log now.
+	ReliesOn       string `protobuf:"bytes,35,opt,name=relies_on,json=reliesOn,proto3" json:"relies_on,omitempty"`
+	BunkerObstacle string `protobuf:"bytes,36,opt,name=bunker_obstacle,json=bunkerObstacle,proto3" json:"bunker_obstacle,omitempty"`
+	// Of a bunker.
+	Bunker *BunkerLog `protobuf:"bytes,37,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	// Its term has begun with a provisional takeover.
+	Provisional bool `protobuf:"varint,38,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	// Blocks that it can't read, and has not got from another member, by volume and offset.
 	Bad []*Range `protobuf:"bytes,60,rep,name=bad,proto3" json:"bad,omitempty"`
 	// It has not read all ranges yet that it was ordered to mend.
@@ -1108,7 +1295,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[8]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1120,7 +1307,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[8]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1133,7 +1320,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *State) GetRole() Role {
@@ -1367,6 +1554,41 @@ func (x *State) GetMixedAhead() []uint32 {
 	return nil
 }
 
+func (x *State) GetReplay() *ReplayState {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
+func (x *State) GetReliesOn() string {
+	if x != nil {
+		return x.ReliesOn
+	}
+	return ""
+}
+
+func (x *State) GetBunkerObstacle() string {
+	if x != nil {
+		return x.BunkerObstacle
+	}
+	return ""
+}
+
+func (x *State) GetBunker() *BunkerLog {
+	if x != nil {
+		return x.Bunker
+	}
+	return nil
+}
+
+func (x *State) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
 func (x *State) GetBad() []*Range {
 	if x != nil {
 		return x.Bad
@@ -1431,14 +1653,20 @@ type LinkState struct {
 	// Name of the Primary that it knows.
 	Primary string `protobuf:"bytes,20,opt,name=primary,proto3" json:"primary,omitempty"`
 	// Names of the members that it has no connection with.
-	Unreached     []string `protobuf:"bytes,21,rep,name=unreached,proto3" json:"unreached,omitempty"`
+	Unreached []string `protobuf:"bytes,21,rep,name=unreached,proto3" json:"unreached,omitempty"`
+	// On the Primary, of a Secondary that relies on a bunker: its name, and why the two together may lack a flush.
+	ReliesOn  string `protobuf:"bytes,22,opt,name=relies_on,json=reliesOn,proto3" json:"relies_on,omitempty"`
+	Uncovered string `protobuf:"bytes,23,opt,name=uncovered,proto3" json:"uncovered,omitempty"`
+	// Of a bunker, as it said last.
+	Bunker        *BunkerLog `protobuf:"bytes,24,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	Conflict      *Conflict  `protobuf:"bytes,25,opt,name=conflict,proto3" json:"conflict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LinkState) Reset() {
 	*x = LinkState{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[9]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1678,7 @@ func (x *LinkState) String() string {
 func (*LinkState) ProtoMessage() {}
 
 func (x *LinkState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[9]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1691,7 @@ func (x *LinkState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkState.ProtoReflect.Descriptor instead.
 func (*LinkState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *LinkState) GetMember() string {
@@ -1613,6 +1841,34 @@ func (x *LinkState) GetUnreached() []string {
 	return nil
 }
 
+func (x *LinkState) GetReliesOn() string {
+	if x != nil {
+		return x.ReliesOn
+	}
+	return ""
+}
+
+func (x *LinkState) GetUncovered() string {
+	if x != nil {
+		return x.Uncovered
+	}
+	return ""
+}
+
+func (x *LinkState) GetBunker() *BunkerLog {
+	if x != nil {
+		return x.Bunker
+	}
+	return nil
+}
+
+func (x *LinkState) GetConflict() *Conflict {
+	if x != nil {
+		return x.Conflict
+	}
+	return nil
+}
+
 // Traffic of a link since the data path started.
 type Traffic struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -1640,7 +1896,7 @@ type Traffic struct {
 
 func (x *Traffic) Reset() {
 	*x = Traffic{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[10]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1652,7 +1908,7 @@ func (x *Traffic) String() string {
 func (*Traffic) ProtoMessage() {}
 
 func (x *Traffic) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[10]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1665,7 +1921,7 @@ func (x *Traffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Traffic.ProtoReflect.Descriptor instead.
 func (*Traffic) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Traffic) GetAddress() string {
@@ -1772,7 +2028,7 @@ type Application struct {
 
 func (x *Application) Reset() {
 	*x = Application{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[11]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +2040,7 @@ func (x *Application) String() string {
 func (*Application) ProtoMessage() {}
 
 func (x *Application) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[11]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +2053,7 @@ func (x *Application) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Application.ProtoReflect.Descriptor instead.
 func (*Application) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Application) GetName() string {
@@ -1840,7 +2096,7 @@ type News struct {
 
 func (x *News) Reset() {
 	*x = News{}
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[12]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1852,7 +2108,7 @@ func (x *News) String() string {
 func (*News) ProtoMessage() {}
 
 func (x *News) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_control_proto_msgTypes[12]
+	mi := &file_internal_volume_replicapb_control_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1865,7 +2121,7 @@ func (x *News) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use News.ProtoReflect.Descriptor instead.
 func (*News) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_replicapb_control_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *News) GetCode() string {
@@ -1914,16 +2170,20 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\tconfirmed\x18\x02 \x01(\x06R\tconfirmed\"Q\n" +
 	"\x06Survey\x12/\n" +
 	"\x05flaws\x18\x01 \x03(\v2\x19.holdfast.replica.v1.FlawR\x05flaws\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"=\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\x9c\x01\n" +
 	"\bTakeover\x12\x14\n" +
 	"\x05force\x18\x01 \x01(\bR\x05force\x12\x1b\n" +
-	"\tby_ticket\x18\x02 \x01(\bR\bbyTicket\"Y\n" +
+	"\tby_ticket\x18\x02 \x01(\bR\bbyTicket\x12\x1f\n" +
+	"\vaccept_loss\x18\x03 \x01(\bR\n" +
+	"acceptLoss\x12 \n" +
+	"\vprovisional\x18\x04 \x01(\bR\vprovisional\x12\x1a\n" +
+	"\bconflict\x18\x05 \x01(\tR\bconflict\"Y\n" +
 	"\fRegistration\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12'\n" +
 	"\x0fdeliver_timeout\x18\x02 \x01(\x03R\x0edeliverTimeout\"?\n" +
 	"\aReceive\x12 \n" +
 	"\vapplication\x18\x01 \x01(\tR\vapplication\x12\x12\n" +
-	"\x04wait\x18\x02 \x01(\x03R\x04wait\"\xcb\x03\n" +
+	"\x04wait\x18\x02 \x01(\x03R\x04wait\"\xac\x04\n" +
 	"\x06Answer\x129\n" +
 	"\bposition\x18\x01 \x01(\v2\x1d.holdfast.replica.v1.PositionR\bposition\x126\n" +
 	"\amessage\x18\x02 \x01(\v2\x1c.holdfast.replica.v1.MessageR\amessage\x12\x12\n" +
@@ -1939,7 +2199,18 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	" \x03(\tR\adropped\x12\x18\n" +
 	"\auntaken\x18\v \x03(\tR\auntaken\x12\x16\n" +
 	"\x06rescue\x18< \x01(\x06R\x06rescue\x123\n" +
-	"\x06pledge\x18\f \x01(\v2\x1b.holdfast.replica.v1.PledgeR\x06pledge\"\xdd\x01\n" +
+	"\x06pledge\x18\f \x01(\v2\x1b.holdfast.replica.v1.PledgeR\x06pledge\x128\n" +
+	"\x06replay\x18\r \x01(\v2 .holdfast.replica.v1.ReplayStateR\x06replay\x12%\n" +
+	"\x0ewithout_bunker\x18\x0e \x01(\tR\rwithoutBunker\"\x8e\x01\n" +
+	"\vReplayState\x12\x16\n" +
+	"\x06bunker\x18\x01 \x01(\tR\x06bunker\x12\x18\n" +
+	"\amissing\x18\x02 \x01(\x03R\amissing\x121\n" +
+	"\x14missing_milliseconds\x18\x03 \x01(\x03R\x13missingMilliseconds\x12\x1a\n" +
+	"\bobstacle\x18\x04 \x01(\tR\bobstacle\"\x88\x01\n" +
+	"\bConflict\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x123\n" +
+	"\x04ours\x18\x02 \x01(\v2\x1f.holdfast.replica.v1.DivergenceR\x04ours\x127\n" +
+	"\x06theirs\x18\x03 \x01(\v2\x1f.holdfast.replica.v1.DivergenceR\x06theirs\"\xdd\x01\n" +
 	"\x04Need\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x125\n" +
 	"\x06config\x18\x02 \x01(\v2\x1b.holdfast.replica.v1.ConfigH\x00R\x06config\x12\x1c\n" +
@@ -1947,7 +2218,7 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\arestore\x18\x04 \x01(\tH\x00R\arestore\x12\x14\n" +
 	"\x04room\x18\x05 \x01(\x03H\x00R\x04room\x126\n" +
 	"\apurpose\x18\x06 \x01(\x0e2\x1c.holdfast.replica.v1.PurposeR\apurposeB\x06\n" +
-	"\x04kind\"\xe4\t\n" +
+	"\x04kind\"\xbe\v\n" +
 	"\x05State\x12-\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x19.holdfast.replica.v1.RoleR\x04role\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
@@ -1988,11 +2259,16 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\x06awaits\x18\x1f \x01(\tR\x06awaits\x12\x14\n" +
 	"\x05mixed\x18  \x03(\aR\x05mixed\x12\x1f\n" +
 	"\vmixed_ahead\x18! \x03(\aR\n" +
-	"mixedAhead\x12,\n" +
+	"mixedAhead\x128\n" +
+	"\x06replay\x18\" \x01(\v2 .holdfast.replica.v1.ReplayStateR\x06replay\x12\x1b\n" +
+	"\trelies_on\x18# \x01(\tR\breliesOn\x12'\n" +
+	"\x0fbunker_obstacle\x18$ \x01(\tR\x0ebunkerObstacle\x126\n" +
+	"\x06bunker\x18% \x01(\v2\x1e.holdfast.replica.v1.BunkerLogR\x06bunker\x12 \n" +
+	"\vprovisional\x18& \x01(\bR\vprovisional\x12,\n" +
 	"\x03bad\x18< \x03(\v2\x1a.holdfast.replica.v1.RangeR\x03bad\x12\x18\n" +
 	"\amending\x18= \x01(\bR\amending\x12\x1c\n" +
 	"\trescuable\x18> \x01(\bR\trescuable\x12\x1a\n" +
-	"\bdiverged\x18? \x01(\bR\bdiverged\"\xc4\x05\n" +
+	"\bdiverged\x18? \x01(\bR\bdiverged\"\xf2\x06\n" +
 	"\tLinkState\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x120\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1a.holdfast.replica.v1.PhaseR\x05phase\x12\x1c\n" +
@@ -2020,7 +2296,11 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\atraffic\x18\x12 \x01(\v2\x1c.holdfast.replica.v1.TrafficR\atraffic\x126\n" +
 	"\afitness\x18\x13 \x01(\v2\x1c.holdfast.replica.v1.FitnessR\afitness\x12\x18\n" +
 	"\aprimary\x18\x14 \x01(\tR\aprimary\x12\x1c\n" +
-	"\tunreached\x18\x15 \x03(\tR\tunreached\"\x9c\x03\n" +
+	"\tunreached\x18\x15 \x03(\tR\tunreached\x12\x1b\n" +
+	"\trelies_on\x18\x16 \x01(\tR\breliesOn\x12\x1c\n" +
+	"\tuncovered\x18\x17 \x01(\tR\tuncovered\x126\n" +
+	"\x06bunker\x18\x18 \x01(\v2\x1e.holdfast.replica.v1.BunkerLogR\x06bunker\x129\n" +
+	"\bconflict\x18\x19 \x01(\v2\x1d.holdfast.replica.v1.ConflictR\bconflict\"\x9c\x03\n" +
 	"\aTraffic\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12 \n" +
 	"\vconnections\x18\x02 \x01(\rR\vconnections\x12\x12\n" +
@@ -2077,7 +2357,7 @@ func file_internal_volume_replicapb_control_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_replicapb_control_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_volume_replicapb_control_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_internal_volume_replicapb_control_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
 var file_internal_volume_replicapb_control_proto_goTypes = []any{
 	(Purpose)(0),         // 0: holdfast.replica.v1.Purpose
 	(Phase)(0),           // 1: holdfast.replica.v1.Phase
@@ -2088,59 +2368,70 @@ var file_internal_volume_replicapb_control_proto_goTypes = []any{
 	(*Registration)(nil), // 6: holdfast.replica.v1.Registration
 	(*Receive)(nil),      // 7: holdfast.replica.v1.Receive
 	(*Answer)(nil),       // 8: holdfast.replica.v1.Answer
-	(*Need)(nil),         // 9: holdfast.replica.v1.Need
-	(*State)(nil),        // 10: holdfast.replica.v1.State
-	(*LinkState)(nil),    // 11: holdfast.replica.v1.LinkState
-	(*Traffic)(nil),      // 12: holdfast.replica.v1.Traffic
-	(*Application)(nil),  // 13: holdfast.replica.v1.Application
-	(*News)(nil),         // 14: holdfast.replica.v1.News
-	(*Message)(nil),      // 15: holdfast.replica.v1.Message
-	(*Range)(nil),        // 16: holdfast.replica.v1.Range
-	(*Flaw)(nil),         // 17: holdfast.replica.v1.Flaw
-	(*Position)(nil),     // 18: holdfast.replica.v1.Position
-	(*Fitness)(nil),      // 19: holdfast.replica.v1.Fitness
-	(*Pledge)(nil),       // 20: holdfast.replica.v1.Pledge
-	(*Config)(nil),       // 21: holdfast.replica.v1.Config
-	(Role)(0),            // 22: holdfast.replica.v1.Role
-	(*Branch)(nil),       // 23: holdfast.replica.v1.Branch
-	(Compression)(0),     // 24: holdfast.replica.v1.Compression
+	(*ReplayState)(nil),  // 9: holdfast.replica.v1.ReplayState
+	(*Conflict)(nil),     // 10: holdfast.replica.v1.Conflict
+	(*Need)(nil),         // 11: holdfast.replica.v1.Need
+	(*State)(nil),        // 12: holdfast.replica.v1.State
+	(*LinkState)(nil),    // 13: holdfast.replica.v1.LinkState
+	(*Traffic)(nil),      // 14: holdfast.replica.v1.Traffic
+	(*Application)(nil),  // 15: holdfast.replica.v1.Application
+	(*News)(nil),         // 16: holdfast.replica.v1.News
+	(*Message)(nil),      // 17: holdfast.replica.v1.Message
+	(*Range)(nil),        // 18: holdfast.replica.v1.Range
+	(*Flaw)(nil),         // 19: holdfast.replica.v1.Flaw
+	(*Position)(nil),     // 20: holdfast.replica.v1.Position
+	(*Fitness)(nil),      // 21: holdfast.replica.v1.Fitness
+	(*Pledge)(nil),       // 22: holdfast.replica.v1.Pledge
+	(*Divergence)(nil),   // 23: holdfast.replica.v1.Divergence
+	(*Config)(nil),       // 24: holdfast.replica.v1.Config
+	(Role)(0),            // 25: holdfast.replica.v1.Role
+	(*Branch)(nil),       // 26: holdfast.replica.v1.Branch
+	(*BunkerLog)(nil),    // 27: holdfast.replica.v1.BunkerLog
+	(Compression)(0),     // 28: holdfast.replica.v1.Compression
 }
 var file_internal_volume_replicapb_control_proto_depIdxs = []int32{
 	5,  // 0: holdfast.replica.v1.Order.takeover:type_name -> holdfast.replica.v1.Takeover
 	6,  // 1: holdfast.replica.v1.Order.register:type_name -> holdfast.replica.v1.Registration
-	15, // 2: holdfast.replica.v1.Order.send:type_name -> holdfast.replica.v1.Message
+	17, // 2: holdfast.replica.v1.Order.send:type_name -> holdfast.replica.v1.Message
 	7,  // 3: holdfast.replica.v1.Order.receive:type_name -> holdfast.replica.v1.Receive
 	5,  // 4: holdfast.replica.v1.Order.foresee:type_name -> holdfast.replica.v1.Takeover
 	4,  // 5: holdfast.replica.v1.Order.survey:type_name -> holdfast.replica.v1.Survey
-	16, // 6: holdfast.replica.v1.Order.mend:type_name -> holdfast.replica.v1.Range
+	18, // 6: holdfast.replica.v1.Order.mend:type_name -> holdfast.replica.v1.Range
 	3,  // 7: holdfast.replica.v1.Order.pledge:type_name -> holdfast.replica.v1.PledgeOrder
-	17, // 8: holdfast.replica.v1.Survey.flaws:type_name -> holdfast.replica.v1.Flaw
-	18, // 9: holdfast.replica.v1.Answer.position:type_name -> holdfast.replica.v1.Position
-	15, // 10: holdfast.replica.v1.Answer.message:type_name -> holdfast.replica.v1.Message
-	19, // 11: holdfast.replica.v1.Answer.fitness:type_name -> holdfast.replica.v1.Fitness
-	20, // 12: holdfast.replica.v1.Answer.pledge:type_name -> holdfast.replica.v1.Pledge
-	21, // 13: holdfast.replica.v1.Need.config:type_name -> holdfast.replica.v1.Config
-	0,  // 14: holdfast.replica.v1.Need.purpose:type_name -> holdfast.replica.v1.Purpose
-	22, // 15: holdfast.replica.v1.State.role:type_name -> holdfast.replica.v1.Role
-	9,  // 16: holdfast.replica.v1.State.need:type_name -> holdfast.replica.v1.Need
-	18, // 17: holdfast.replica.v1.State.end:type_name -> holdfast.replica.v1.Position
-	11, // 18: holdfast.replica.v1.State.links:type_name -> holdfast.replica.v1.LinkState
-	21, // 19: holdfast.replica.v1.State.config:type_name -> holdfast.replica.v1.Config
-	23, // 20: holdfast.replica.v1.State.branch:type_name -> holdfast.replica.v1.Branch
-	13, // 21: holdfast.replica.v1.State.applications:type_name -> holdfast.replica.v1.Application
-	19, // 22: holdfast.replica.v1.State.fitness:type_name -> holdfast.replica.v1.Fitness
-	4,  // 23: holdfast.replica.v1.State.survey:type_name -> holdfast.replica.v1.Survey
-	16, // 24: holdfast.replica.v1.State.bad:type_name -> holdfast.replica.v1.Range
-	1,  // 25: holdfast.replica.v1.LinkState.phase:type_name -> holdfast.replica.v1.Phase
-	22, // 26: holdfast.replica.v1.LinkState.role:type_name -> holdfast.replica.v1.Role
-	12, // 27: holdfast.replica.v1.LinkState.traffic:type_name -> holdfast.replica.v1.Traffic
-	19, // 28: holdfast.replica.v1.LinkState.fitness:type_name -> holdfast.replica.v1.Fitness
-	24, // 29: holdfast.replica.v1.Traffic.compression:type_name -> holdfast.replica.v1.Compression
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	19, // 8: holdfast.replica.v1.Survey.flaws:type_name -> holdfast.replica.v1.Flaw
+	20, // 9: holdfast.replica.v1.Answer.position:type_name -> holdfast.replica.v1.Position
+	17, // 10: holdfast.replica.v1.Answer.message:type_name -> holdfast.replica.v1.Message
+	21, // 11: holdfast.replica.v1.Answer.fitness:type_name -> holdfast.replica.v1.Fitness
+	22, // 12: holdfast.replica.v1.Answer.pledge:type_name -> holdfast.replica.v1.Pledge
+	9,  // 13: holdfast.replica.v1.Answer.replay:type_name -> holdfast.replica.v1.ReplayState
+	23, // 14: holdfast.replica.v1.Conflict.ours:type_name -> holdfast.replica.v1.Divergence
+	23, // 15: holdfast.replica.v1.Conflict.theirs:type_name -> holdfast.replica.v1.Divergence
+	24, // 16: holdfast.replica.v1.Need.config:type_name -> holdfast.replica.v1.Config
+	0,  // 17: holdfast.replica.v1.Need.purpose:type_name -> holdfast.replica.v1.Purpose
+	25, // 18: holdfast.replica.v1.State.role:type_name -> holdfast.replica.v1.Role
+	11, // 19: holdfast.replica.v1.State.need:type_name -> holdfast.replica.v1.Need
+	20, // 20: holdfast.replica.v1.State.end:type_name -> holdfast.replica.v1.Position
+	13, // 21: holdfast.replica.v1.State.links:type_name -> holdfast.replica.v1.LinkState
+	24, // 22: holdfast.replica.v1.State.config:type_name -> holdfast.replica.v1.Config
+	26, // 23: holdfast.replica.v1.State.branch:type_name -> holdfast.replica.v1.Branch
+	15, // 24: holdfast.replica.v1.State.applications:type_name -> holdfast.replica.v1.Application
+	21, // 25: holdfast.replica.v1.State.fitness:type_name -> holdfast.replica.v1.Fitness
+	4,  // 26: holdfast.replica.v1.State.survey:type_name -> holdfast.replica.v1.Survey
+	9,  // 27: holdfast.replica.v1.State.replay:type_name -> holdfast.replica.v1.ReplayState
+	27, // 28: holdfast.replica.v1.State.bunker:type_name -> holdfast.replica.v1.BunkerLog
+	18, // 29: holdfast.replica.v1.State.bad:type_name -> holdfast.replica.v1.Range
+	1,  // 30: holdfast.replica.v1.LinkState.phase:type_name -> holdfast.replica.v1.Phase
+	25, // 31: holdfast.replica.v1.LinkState.role:type_name -> holdfast.replica.v1.Role
+	14, // 32: holdfast.replica.v1.LinkState.traffic:type_name -> holdfast.replica.v1.Traffic
+	21, // 33: holdfast.replica.v1.LinkState.fitness:type_name -> holdfast.replica.v1.Fitness
+	27, // 34: holdfast.replica.v1.LinkState.bunker:type_name -> holdfast.replica.v1.BunkerLog
+	10, // 35: holdfast.replica.v1.LinkState.conflict:type_name -> holdfast.replica.v1.Conflict
+	28, // 36: holdfast.replica.v1.Traffic.compression:type_name -> holdfast.replica.v1.Compression
+	37, // [37:37] is the sub-list for method output_type
+	37, // [37:37] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_replicapb_control_proto_init() }
@@ -2170,7 +2461,7 @@ func file_internal_volume_replicapb_control_proto_init() {
 		(*Order_Accept)(nil),
 		(*Order_Pledge)(nil),
 	}
-	file_internal_volume_replicapb_control_proto_msgTypes[7].OneofWrappers = []any{
+	file_internal_volume_replicapb_control_proto_msgTypes[9].OneofWrappers = []any{
 		(*Need_Config)(nil),
 		(*Need_Snapshot)(nil),
 		(*Need_Restore)(nil),
@@ -2182,7 +2473,7 @@ func file_internal_volume_replicapb_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_replicapb_control_proto_rawDesc), len(file_internal_volume_replicapb_control_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   13,
+			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

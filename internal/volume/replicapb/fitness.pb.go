@@ -50,6 +50,8 @@ const (
 	Flaw_KIND_LEAVING Flaw_Kind = 10
 	// A verification has found other data than the Primary's.
 	Flaw_KIND_DIFFERS Flaw_Kind = 11
+	// The member is a bunker, and has no volumes.
+	Flaw_KIND_BUNKER Flaw_Kind = 12
 )
 
 // Enum value maps for Flaw_Kind.
@@ -67,6 +69,7 @@ var (
 		9:  "KIND_NO_ROOM",
 		10: "KIND_LEAVING",
 		11: "KIND_DIFFERS",
+		12: "KIND_BUNKER",
 	}
 	Flaw_Kind_value = map[string]int32{
 		"KIND_UNSPECIFIED":     0,
@@ -81,6 +84,7 @@ var (
 		"KIND_NO_ROOM":         9,
 		"KIND_LEAVING":         10,
 		"KIND_DIFFERS":         11,
+		"KIND_BUNKER":          12,
 	}
 )
 
@@ -168,7 +172,7 @@ func (x Fitness_Verdict) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fitness_Verdict.Descriptor instead.
 func (Fitness_Verdict) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{3, 0}
+	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{5, 0}
 }
 
 // Loss is what a takeover there costs.
@@ -240,7 +244,7 @@ func (x Fitness_Loss) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Fitness_Loss.Descriptor instead.
 func (Fitness_Loss) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{3, 1}
+	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{5, 1}
 }
 
 // Flaw is one thing that is wrong with a member's copy.
@@ -308,7 +312,11 @@ type Condition struct {
 	// Number of the last Examine of the receiver that it has carried out.
 	Examined uint64 `protobuf:"varint,4,opt,name=examined,proto3" json:"examined,omitempty"`
 	// Blocks that it can't read, and has not got from another member, by volume and offset.
-	Bad           []*Range `protobuf:"bytes,5,rep,name=bad,proto3" json:"bad,omitempty"`
+	Bad []*Range `protobuf:"bytes,5,rep,name=bad,proto3" json:"bad,omitempty"`
+	// Of a bunker that has read its log.
+	Bunker *BunkerLog `protobuf:"bytes,6,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	// Of a Primary, for a rival Primary.
+	Divergence    *Divergence `protobuf:"bytes,7,opt,name=divergence,proto3" json:"divergence,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -378,6 +386,154 @@ func (x *Condition) GetBad() []*Range {
 	return nil
 }
 
+func (x *Condition) GetBunker() *BunkerLog {
+	if x != nil {
+		return x.Bunker
+	}
+	return nil
+}
+
+func (x *Condition) GetDivergence() *Divergence {
+	if x != nil {
+		return x.Divergence
+	}
+	return nil
+}
+
+// BunkerLog says how far back a bunker's log reaches: to the floor, but no further than its capacity in bytes.
+type BunkerLog struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Floor    int64                  `protobuf:"varint,1,opt,name=floor,proto3" json:"floor,omitempty"`
+	Capacity int64                  `protobuf:"varint,2,opt,name=capacity,proto3" json:"capacity,omitempty"`
+	// It takes a Primary's log now.
+	Following bool `protobuf:"varint,3,opt,name=following,proto3" json:"following,omitempty"`
+	// Bytes at its end that a takeover has gone on without. It takes nothing while it keeps them.
+	Kept          int64 `protobuf:"varint,4,opt,name=kept,proto3" json:"kept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BunkerLog) Reset() {
+	*x = BunkerLog{}
+	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BunkerLog) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BunkerLog) ProtoMessage() {}
+
+func (x *BunkerLog) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BunkerLog.ProtoReflect.Descriptor instead.
+func (*BunkerLog) Descriptor() ([]byte, []int) {
+	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *BunkerLog) GetFloor() int64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *BunkerLog) GetCapacity() int64 {
+	if x != nil {
+		return x.Capacity
+	}
+	return 0
+}
+
+func (x *BunkerLog) GetFollowing() bool {
+	if x != nil {
+		return x.Following
+	}
+	return false
+}
+
+func (x *BunkerLog) GetKept() int64 {
+	if x != nil {
+		return x.Kept
+	}
+	return 0
+}
+
+// Divergence is what a Primary has written since its history parted from a rival's.
+type Divergence struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes of the log, and of the regions that they have changed.
+	Written int64 `protobuf:"varint,1,opt,name=written,proto3" json:"written,omitempty"`
+	Changed int64 `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"`
+	// Of its last batch: nanoseconds since 1970.
+	Time          int64 `protobuf:"varint,3,opt,name=time,proto3" json:"time,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Divergence) Reset() {
+	*x = Divergence{}
+	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Divergence) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Divergence) ProtoMessage() {}
+
+func (x *Divergence) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Divergence.ProtoReflect.Descriptor instead.
+func (*Divergence) Descriptor() ([]byte, []int) {
+	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Divergence) GetWritten() int64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
+func (x *Divergence) GetChanged() int64 {
+	if x != nil {
+		return x.Changed
+	}
+	return 0
+}
+
+func (x *Divergence) GetTime() int64 {
+	if x != nil {
+		return x.Time
+	}
+	return 0
+}
+
 // Range of a volume.
 type Range struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -390,7 +546,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[2]
+	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -402,7 +558,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[2]
+	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -415,7 +571,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Range) GetVolume() uint32 {
@@ -454,7 +610,7 @@ type Fitness struct {
 
 func (x *Fitness) Reset() {
 	*x = Fitness{}
-	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[3]
+	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +622,7 @@ func (x *Fitness) String() string {
 func (*Fitness) ProtoMessage() {}
 
 func (x *Fitness) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[3]
+	mi := &file_internal_volume_replicapb_fitness_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +635,7 @@ func (x *Fitness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fitness.ProtoReflect.Descriptor instead.
 func (*Fitness) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_replicapb_fitness_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Fitness) GetVerdict() Fitness_Verdict {
@@ -514,10 +670,10 @@ var File_internal_volume_replicapb_fitness_proto protoreflect.FileDescriptor
 
 const file_internal_volume_replicapb_fitness_proto_rawDesc = "" +
 	"\n" +
-	"'internal/volume/replicapb/fitness.proto\x12\x13holdfast.replica.v1\"\xd7\x02\n" +
+	"'internal/volume/replicapb/fitness.proto\x12\x13holdfast.replica.v1\"\xe8\x02\n" +
 	"\x04Flaw\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.holdfast.replica.v1.Flaw.KindR\x04kind\x12\x12\n" +
-	"\x04text\x18\x02 \x01(\tR\x04text\"\x86\x02\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\"\x97\x02\n" +
 	"\x04Kind\x12\x14\n" +
 	"\x10KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11KIND_INCONSISTENT\x10\x01\x12\x18\n" +
@@ -531,13 +687,28 @@ const file_internal_volume_replicapb_fitness_proto_rawDesc = "" +
 	"\fKIND_NO_ROOM\x10\t\x12\x10\n" +
 	"\fKIND_LEAVING\x10\n" +
 	"\x12\x10\n" +
-	"\fKIND_DIFFERS\x10\v\"\xca\x01\n" +
+	"\fKIND_DIFFERS\x10\v\x12\x0f\n" +
+	"\vKIND_BUNKER\x10\f\"\xc3\x02\n" +
 	"\tCondition\x12/\n" +
 	"\x05flaws\x18\x01 \x03(\v2\x19.holdfast.replica.v1.FlawR\x05flaws\x12$\n" +
 	"\rreconfiguring\x18\x02 \x01(\bR\rreconfiguring\x12\x1c\n" +
 	"\tunreached\x18\x03 \x03(\tR\tunreached\x12\x1a\n" +
 	"\bexamined\x18\x04 \x01(\x04R\bexamined\x12,\n" +
-	"\x03bad\x18\x05 \x03(\v2\x1a.holdfast.replica.v1.RangeR\x03bad\"O\n" +
+	"\x03bad\x18\x05 \x03(\v2\x1a.holdfast.replica.v1.RangeR\x03bad\x126\n" +
+	"\x06bunker\x18\x06 \x01(\v2\x1e.holdfast.replica.v1.BunkerLogR\x06bunker\x12?\n" +
+	"\n" +
+	"divergence\x18\a \x01(\v2\x1f.holdfast.replica.v1.DivergenceR\n" +
+	"divergence\"o\n" +
+	"\tBunkerLog\x12\x14\n" +
+	"\x05floor\x18\x01 \x01(\x03R\x05floor\x12\x1a\n" +
+	"\bcapacity\x18\x02 \x01(\x03R\bcapacity\x12\x1c\n" +
+	"\tfollowing\x18\x03 \x01(\bR\tfollowing\x12\x12\n" +
+	"\x04kept\x18\x04 \x01(\x03R\x04kept\"T\n" +
+	"\n" +
+	"Divergence\x12\x18\n" +
+	"\awritten\x18\x01 \x01(\x03R\awritten\x12\x18\n" +
+	"\achanged\x18\x02 \x01(\x03R\achanged\x12\x12\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\"O\n" +
 	"\x05Range\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\aR\x06volume\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
@@ -576,27 +747,31 @@ func file_internal_volume_replicapb_fitness_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_replicapb_fitness_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_internal_volume_replicapb_fitness_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
+var file_internal_volume_replicapb_fitness_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_internal_volume_replicapb_fitness_proto_goTypes = []any{
 	(Flaw_Kind)(0),       // 0: holdfast.replica.v1.Flaw.Kind
 	(Fitness_Verdict)(0), // 1: holdfast.replica.v1.Fitness.Verdict
 	(Fitness_Loss)(0),    // 2: holdfast.replica.v1.Fitness.Loss
 	(*Flaw)(nil),         // 3: holdfast.replica.v1.Flaw
 	(*Condition)(nil),    // 4: holdfast.replica.v1.Condition
-	(*Range)(nil),        // 5: holdfast.replica.v1.Range
-	(*Fitness)(nil),      // 6: holdfast.replica.v1.Fitness
+	(*BunkerLog)(nil),    // 5: holdfast.replica.v1.BunkerLog
+	(*Divergence)(nil),   // 6: holdfast.replica.v1.Divergence
+	(*Range)(nil),        // 7: holdfast.replica.v1.Range
+	(*Fitness)(nil),      // 8: holdfast.replica.v1.Fitness
 }
 var file_internal_volume_replicapb_fitness_proto_depIdxs = []int32{
 	0, // 0: holdfast.replica.v1.Flaw.kind:type_name -> holdfast.replica.v1.Flaw.Kind
 	3, // 1: holdfast.replica.v1.Condition.flaws:type_name -> holdfast.replica.v1.Flaw
-	5, // 2: holdfast.replica.v1.Condition.bad:type_name -> holdfast.replica.v1.Range
-	1, // 3: holdfast.replica.v1.Fitness.verdict:type_name -> holdfast.replica.v1.Fitness.Verdict
-	2, // 4: holdfast.replica.v1.Fitness.loss:type_name -> holdfast.replica.v1.Fitness.Loss
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	7, // 2: holdfast.replica.v1.Condition.bad:type_name -> holdfast.replica.v1.Range
+	5, // 3: holdfast.replica.v1.Condition.bunker:type_name -> holdfast.replica.v1.BunkerLog
+	6, // 4: holdfast.replica.v1.Condition.divergence:type_name -> holdfast.replica.v1.Divergence
+	1, // 5: holdfast.replica.v1.Fitness.verdict:type_name -> holdfast.replica.v1.Fitness.Verdict
+	2, // 6: holdfast.replica.v1.Fitness.loss:type_name -> holdfast.replica.v1.Fitness.Loss
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_replicapb_fitness_proto_init() }
@@ -610,7 +785,7 @@ func file_internal_volume_replicapb_fitness_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_replicapb_fitness_proto_rawDesc), len(file_internal_volume_replicapb_fitness_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   4,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -482,7 +482,10 @@ type Header struct {
 	// Blocks of 4 KiB that the volumes lack, whatever they read as. A header with any has version 2.
 	Lost []*Cursor `protobuf:"bytes,60,rep,name=lost,proto3" json:"lost,omitempty"`
 	// Of a Primary. A header with one has version 3.
-	Pledge        *Pledge `protobuf:"bytes,18,opt,name=pledge,proto3" json:"pledge,omitempty"`
+	Pledge *Pledge `protobuf:"bytes,18,opt,name=pledge,proto3" json:"pledge,omitempty"`
+	// The log is a bunker's. A header with one of these two, or with a bunker in its pledge, has version 4.
+	Bunker        bool    `protobuf:"varint,19,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	Replay        *Replay `protobuf:"bytes,20,opt,name=replay,proto3" json:"replay,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -650,6 +653,74 @@ func (x *Header) GetPledge() *Pledge {
 	return nil
 }
 
+func (x *Header) GetBunker() bool {
+	if x != nil {
+		return x.Bunker
+	}
+	return false
+}
+
+func (x *Header) GetReplay() *Replay {
+	if x != nil {
+		return x.Replay
+	}
+	return nil
+}
+
+// A Replay is a takeover that has its term, and becomes the Primary when it has all of a bunker's log.
+type Replay struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bunker string                 `protobuf:"bytes,1,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	// A person has accepted a copy that is not fit.
+	Forced        bool `protobuf:"varint,2,opt,name=forced,proto3" json:"forced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Replay) Reset() {
+	*x = Replay{}
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Replay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Replay) ProtoMessage() {}
+
+func (x *Replay) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Replay.ProtoReflect.Descriptor instead.
+func (*Replay) Descriptor() ([]byte, []int) {
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Replay) GetBunker() string {
+	if x != nil {
+		return x.Bunker
+	}
+	return ""
+}
+
+func (x *Replay) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
+}
+
 // A Pledge names the members without which the Primary answers no flush, because a ticket may list them.
 type Pledge struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -658,14 +729,16 @@ type Pledge struct {
 	// The ticket is to list these, sorted.
 	Members []string `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
 	// The ticket is to drop these. Flushes wait for them until an order confirms the id.
-	Ending        []string `protobuf:"bytes,3,rep,name=ending,proto3" json:"ending,omitempty"`
+	Ending []string `protobuf:"bytes,3,rep,name=ending,proto3" json:"ending,omitempty"`
+	// For these of them, flushes wait for the named bunker instead. With an empty name no flush is answered.
+	Bunkers       map[string]string `protobuf:"bytes,4,rep,name=bunkers,proto3" json:"bunkers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Pledge) Reset() {
 	*x = Pledge{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[5]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -677,7 +750,7 @@ func (x *Pledge) String() string {
 func (*Pledge) ProtoMessage() {}
 
 func (x *Pledge) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[5]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -690,7 +763,7 @@ func (x *Pledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pledge.ProtoReflect.Descriptor instead.
 func (*Pledge) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Pledge) GetId() uint64 {
@@ -714,20 +787,29 @@ func (x *Pledge) GetEnding() []string {
 	return nil
 }
 
+func (x *Pledge) GetBunkers() map[string]string {
+	if x != nil {
+		return x.Bunkers
+	}
+	return nil
+}
+
 // Lineage names the terms that a term succeeds: those that its Primary knew of, and meant to end.
 type Lineage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The last such term of each member, and the term itself. Without that one it succeeds all lower terms.
 	Terms map[string]uint64 `protobuf:"bytes,1,rep,name=terms,proto3" json:"terms,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// It also succeeds all terms below this.
-	Floor         uint64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
+	Floor uint64 `protobuf:"varint,2,opt,name=floor,proto3" json:"floor,omitempty"`
+	// A person has begun the term as a rival of the one before.
+	Provisional   bool `protobuf:"varint,3,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Lineage) Reset() {
 	*x = Lineage{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[6]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -739,7 +821,7 @@ func (x *Lineage) String() string {
 func (*Lineage) ProtoMessage() {}
 
 func (x *Lineage) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[6]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -752,7 +834,7 @@ func (x *Lineage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lineage.ProtoReflect.Descriptor instead.
 func (*Lineage) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Lineage) GetTerms() map[string]uint64 {
@@ -767,6 +849,13 @@ func (x *Lineage) GetFloor() uint64 {
 		return x.Floor
 	}
 	return 0
+}
+
+func (x *Lineage) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
 }
 
 // Circle says where an offset lies.
@@ -786,7 +875,7 @@ type Circle struct {
 
 func (x *Circle) Reset() {
 	*x = Circle{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[7]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -798,7 +887,7 @@ func (x *Circle) String() string {
 func (*Circle) ProtoMessage() {}
 
 func (x *Circle) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[7]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -811,7 +900,7 @@ func (x *Circle) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Circle.ProtoReflect.Descriptor instead.
 func (*Circle) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Circle) GetLap() int64 {
@@ -879,7 +968,7 @@ type Repair struct {
 
 func (x *Repair) Reset() {
 	*x = Repair{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[8]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +980,7 @@ func (x *Repair) String() string {
 func (*Repair) ProtoMessage() {}
 
 func (x *Repair) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[8]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,7 +993,7 @@ func (x *Repair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Repair.ProtoReflect.Descriptor instead.
 func (*Repair) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Repair) GetBase() int64 {
@@ -1002,7 +1091,7 @@ type Cursor struct {
 
 func (x *Cursor) Reset() {
 	*x = Cursor{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[9]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1014,7 +1103,7 @@ func (x *Cursor) String() string {
 func (*Cursor) ProtoMessage() {}
 
 func (x *Cursor) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[9]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1027,7 +1116,7 @@ func (x *Cursor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cursor.ProtoReflect.Descriptor instead.
 func (*Cursor) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Cursor) GetVolume() uint32 {
@@ -1057,7 +1146,7 @@ type Offer struct {
 
 func (x *Offer) Reset() {
 	*x = Offer{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[10]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1158,7 @@ func (x *Offer) String() string {
 func (*Offer) ProtoMessage() {}
 
 func (x *Offer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[10]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1171,7 @@ func (x *Offer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Offer.ProtoReflect.Descriptor instead.
 func (*Offer) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Offer) GetTo() string {
@@ -1121,7 +1210,7 @@ type LinkRecord struct {
 
 func (x *LinkRecord) Reset() {
 	*x = LinkRecord{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[11]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1222,7 @@ func (x *LinkRecord) String() string {
 func (*LinkRecord) ProtoMessage() {}
 
 func (x *LinkRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[11]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,7 +1235,7 @@ func (x *LinkRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkRecord.ProtoReflect.Descriptor instead.
 func (*LinkRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *LinkRecord) GetMember() string {
@@ -1204,7 +1293,7 @@ type Branch struct {
 
 func (x *Branch) Reset() {
 	*x = Branch{}
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[12]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1305,7 @@ func (x *Branch) String() string {
 func (*Branch) ProtoMessage() {}
 
 func (x *Branch) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_replicapb_log_proto_msgTypes[12]
+	mi := &file_internal_volume_replicapb_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1318,7 @@ func (x *Branch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Branch.ProtoReflect.Descriptor instead.
 func (*Branch) Descriptor() ([]byte, []int) {
-	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_replicapb_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Branch) GetLabel() string {
@@ -1305,7 +1394,7 @@ const file_internal_volume_replicapb_log_proto_rawDesc = "" +
 	"\bsnapshot\x18\x06 \x01(\tR\bsnapshot\x12.\n" +
 	"\x13snapshot_on_primary\x18\a \x01(\bR\x11snapshotOnPrimary\x12\x12\n" +
 	"\x04from\x18\b \x01(\tR\x04from\x12\x16\n" +
-	"\x06offset\x18\t \x01(\x03R\x06offset\"\x93\x06\n" +
+	"\x06offset\x18\t \x01(\x03R\x06offset\"\xe0\x06\n" +
 	"\x06Header\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x123\n" +
@@ -1327,14 +1416,24 @@ const file_internal_volume_replicapb_log_proto_rawDesc = "" +
 	"\n" +
 	"lost_until\x18\x11 \x01(\x03R\tlostUntil\x12/\n" +
 	"\x04lost\x18< \x03(\v2\x1b.holdfast.replica.v1.CursorR\x04lost\x123\n" +
-	"\x06pledge\x18\x12 \x01(\v2\x1b.holdfast.replica.v1.PledgeR\x06pledge\"J\n" +
+	"\x06pledge\x18\x12 \x01(\v2\x1b.holdfast.replica.v1.PledgeR\x06pledge\x12\x16\n" +
+	"\x06bunker\x18\x13 \x01(\bR\x06bunker\x123\n" +
+	"\x06replay\x18\x14 \x01(\v2\x1b.holdfast.replica.v1.ReplayR\x06replay\"8\n" +
+	"\x06Replay\x12\x16\n" +
+	"\x06bunker\x18\x01 \x01(\tR\x06bunker\x12\x16\n" +
+	"\x06forced\x18\x02 \x01(\bR\x06forced\"\xca\x01\n" +
 	"\x06Pledge\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\amembers\x18\x02 \x03(\tR\amembers\x12\x16\n" +
-	"\x06ending\x18\x03 \x03(\tR\x06ending\"\x98\x01\n" +
+	"\x06ending\x18\x03 \x03(\tR\x06ending\x12B\n" +
+	"\abunkers\x18\x04 \x03(\v2(.holdfast.replica.v1.Pledge.BunkersEntryR\abunkers\x1a:\n" +
+	"\fBunkersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xba\x01\n" +
 	"\aLineage\x12=\n" +
 	"\x05terms\x18\x01 \x03(\v2'.holdfast.replica.v1.Lineage.TermsEntryR\x05terms\x12\x14\n" +
-	"\x05floor\x18\x02 \x01(\x04R\x05floor\x1a8\n" +
+	"\x05floor\x18\x02 \x01(\x04R\x05floor\x12 \n" +
+	"\vprovisional\x18\x03 \x01(\bR\vprovisional\x1a8\n" +
 	"\n" +
 	"TermsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1398,7 +1497,7 @@ func file_internal_volume_replicapb_log_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_replicapb_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_volume_replicapb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_internal_volume_replicapb_log_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_internal_volume_replicapb_log_proto_goTypes = []any{
 	(Role)(0),          // 0: holdfast.replica.v1.Role
 	(*Epoch)(nil),      // 1: holdfast.replica.v1.Epoch
@@ -1406,46 +1505,50 @@ var file_internal_volume_replicapb_log_proto_goTypes = []any{
 	(*Note)(nil),       // 3: holdfast.replica.v1.Note
 	(*Message)(nil),    // 4: holdfast.replica.v1.Message
 	(*Header)(nil),     // 5: holdfast.replica.v1.Header
-	(*Pledge)(nil),     // 6: holdfast.replica.v1.Pledge
-	(*Lineage)(nil),    // 7: holdfast.replica.v1.Lineage
-	(*Circle)(nil),     // 8: holdfast.replica.v1.Circle
-	(*Repair)(nil),     // 9: holdfast.replica.v1.Repair
-	(*Cursor)(nil),     // 10: holdfast.replica.v1.Cursor
-	(*Offer)(nil),      // 11: holdfast.replica.v1.Offer
-	(*LinkRecord)(nil), // 12: holdfast.replica.v1.LinkRecord
-	(*Branch)(nil),     // 13: holdfast.replica.v1.Branch
-	nil,                // 14: holdfast.replica.v1.Lineage.TermsEntry
-	(*Config)(nil),     // 15: holdfast.replica.v1.Config
-	(*Position)(nil),   // 16: holdfast.replica.v1.Position
+	(*Replay)(nil),     // 6: holdfast.replica.v1.Replay
+	(*Pledge)(nil),     // 7: holdfast.replica.v1.Pledge
+	(*Lineage)(nil),    // 8: holdfast.replica.v1.Lineage
+	(*Circle)(nil),     // 9: holdfast.replica.v1.Circle
+	(*Repair)(nil),     // 10: holdfast.replica.v1.Repair
+	(*Cursor)(nil),     // 11: holdfast.replica.v1.Cursor
+	(*Offer)(nil),      // 12: holdfast.replica.v1.Offer
+	(*LinkRecord)(nil), // 13: holdfast.replica.v1.LinkRecord
+	(*Branch)(nil),     // 14: holdfast.replica.v1.Branch
+	nil,                // 15: holdfast.replica.v1.Pledge.BunkersEntry
+	nil,                // 16: holdfast.replica.v1.Lineage.TermsEntry
+	(*Config)(nil),     // 17: holdfast.replica.v1.Config
+	(*Position)(nil),   // 18: holdfast.replica.v1.Position
 }
 var file_internal_volume_replicapb_log_proto_depIdxs = []int32{
 	1,  // 0: holdfast.replica.v1.Mark.epochs:type_name -> holdfast.replica.v1.Epoch
-	15, // 1: holdfast.replica.v1.Mark.config:type_name -> holdfast.replica.v1.Config
+	17, // 1: holdfast.replica.v1.Mark.config:type_name -> holdfast.replica.v1.Config
 	1,  // 2: holdfast.replica.v1.Note.epoch:type_name -> holdfast.replica.v1.Epoch
-	15, // 3: holdfast.replica.v1.Note.config:type_name -> holdfast.replica.v1.Config
+	17, // 3: holdfast.replica.v1.Note.config:type_name -> holdfast.replica.v1.Config
 	4,  // 4: holdfast.replica.v1.Note.message:type_name -> holdfast.replica.v1.Message
-	8,  // 5: holdfast.replica.v1.Header.circle:type_name -> holdfast.replica.v1.Circle
+	9,  // 5: holdfast.replica.v1.Header.circle:type_name -> holdfast.replica.v1.Circle
 	2,  // 6: holdfast.replica.v1.Header.applied:type_name -> holdfast.replica.v1.Mark
 	0,  // 7: holdfast.replica.v1.Header.role:type_name -> holdfast.replica.v1.Role
-	9,  // 8: holdfast.replica.v1.Header.repair:type_name -> holdfast.replica.v1.Repair
-	11, // 9: holdfast.replica.v1.Header.offer:type_name -> holdfast.replica.v1.Offer
-	12, // 10: holdfast.replica.v1.Header.links:type_name -> holdfast.replica.v1.LinkRecord
-	13, // 11: holdfast.replica.v1.Header.branch:type_name -> holdfast.replica.v1.Branch
-	7,  // 12: holdfast.replica.v1.Header.lineage:type_name -> holdfast.replica.v1.Lineage
-	11, // 13: holdfast.replica.v1.Header.refused:type_name -> holdfast.replica.v1.Offer
-	10, // 14: holdfast.replica.v1.Header.lost:type_name -> holdfast.replica.v1.Cursor
-	6,  // 15: holdfast.replica.v1.Header.pledge:type_name -> holdfast.replica.v1.Pledge
-	14, // 16: holdfast.replica.v1.Lineage.terms:type_name -> holdfast.replica.v1.Lineage.TermsEntry
-	10, // 17: holdfast.replica.v1.Repair.cursor:type_name -> holdfast.replica.v1.Cursor
-	2,  // 18: holdfast.replica.v1.Repair.kept:type_name -> holdfast.replica.v1.Mark
-	10, // 19: holdfast.replica.v1.Repair.kept_lost:type_name -> holdfast.replica.v1.Cursor
-	16, // 20: holdfast.replica.v1.Offer.at:type_name -> holdfast.replica.v1.Position
-	12, // 21: holdfast.replica.v1.Offer.links:type_name -> holdfast.replica.v1.LinkRecord
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	10, // 8: holdfast.replica.v1.Header.repair:type_name -> holdfast.replica.v1.Repair
+	12, // 9: holdfast.replica.v1.Header.offer:type_name -> holdfast.replica.v1.Offer
+	13, // 10: holdfast.replica.v1.Header.links:type_name -> holdfast.replica.v1.LinkRecord
+	14, // 11: holdfast.replica.v1.Header.branch:type_name -> holdfast.replica.v1.Branch
+	8,  // 12: holdfast.replica.v1.Header.lineage:type_name -> holdfast.replica.v1.Lineage
+	12, // 13: holdfast.replica.v1.Header.refused:type_name -> holdfast.replica.v1.Offer
+	11, // 14: holdfast.replica.v1.Header.lost:type_name -> holdfast.replica.v1.Cursor
+	7,  // 15: holdfast.replica.v1.Header.pledge:type_name -> holdfast.replica.v1.Pledge
+	6,  // 16: holdfast.replica.v1.Header.replay:type_name -> holdfast.replica.v1.Replay
+	15, // 17: holdfast.replica.v1.Pledge.bunkers:type_name -> holdfast.replica.v1.Pledge.BunkersEntry
+	16, // 18: holdfast.replica.v1.Lineage.terms:type_name -> holdfast.replica.v1.Lineage.TermsEntry
+	11, // 19: holdfast.replica.v1.Repair.cursor:type_name -> holdfast.replica.v1.Cursor
+	2,  // 20: holdfast.replica.v1.Repair.kept:type_name -> holdfast.replica.v1.Mark
+	11, // 21: holdfast.replica.v1.Repair.kept_lost:type_name -> holdfast.replica.v1.Cursor
+	18, // 22: holdfast.replica.v1.Offer.at:type_name -> holdfast.replica.v1.Position
+	13, // 23: holdfast.replica.v1.Offer.links:type_name -> holdfast.replica.v1.LinkRecord
+	24, // [24:24] is the sub-list for method output_type
+	24, // [24:24] is the sub-list for method input_type
+	24, // [24:24] is the sub-list for extension type_name
+	24, // [24:24] is the sub-list for extension extendee
+	0,  // [0:24] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_replicapb_log_proto_init() }
@@ -1465,7 +1568,7 @@ func file_internal_volume_replicapb_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_replicapb_log_proto_rawDesc), len(file_internal_volume_replicapb_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

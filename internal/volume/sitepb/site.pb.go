@@ -550,7 +550,9 @@ type EnlistResponse struct {
 	Mismatches []string `protobuf:"bytes,1,rep,name=mismatches,proto3" json:"mismatches,omitempty"`
 	Actions    []string `protobuf:"bytes,2,rep,name=actions,proto3" json:"actions,omitempty"`
 	// The site knows log_rules.
-	PlacesLog     bool `protobuf:"varint,60,opt,name=places_log,json=placesLog,proto3" json:"places_log,omitempty"`
+	PlacesLog bool `protobuf:"varint,60,opt,name=places_log,json=placesLog,proto3" json:"places_log,omitempty"`
+	// The site knows bunkers. An older one would make volumes.
+	KnowsBunkers  bool `protobuf:"varint,3,opt,name=knows_bunkers,json=knowsBunkers,proto3" json:"knows_bunkers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -602,6 +604,13 @@ func (x *EnlistResponse) GetActions() []string {
 func (x *EnlistResponse) GetPlacesLog() bool {
 	if x != nil {
 		return x.PlacesLog
+	}
+	return false
+}
+
+func (x *EnlistResponse) GetKnowsBunkers() bool {
+	if x != nil {
+		return x.KnowsBunkers
 	}
 	return false
 }
@@ -1473,14 +1482,15 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\x05rules\x18\x03 \x01(\v2\x18.holdfast.v1.VolumeRulesR\x05rules\x12\x18\n" +
 	"\amirrors\x18\x04 \x01(\rR\amirrors\x12\x17\n" +
 	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x125\n" +
-	"\tlog_rules\x18< \x01(\v2\x18.holdfast.v1.VolumeRulesR\blogRules\"i\n" +
+	"\tlog_rules\x18< \x01(\v2\x18.holdfast.v1.VolumeRulesR\blogRules\"\x8e\x01\n" +
 	"\x0eEnlistResponse\x12\x1e\n" +
 	"\n" +
 	"mismatches\x18\x01 \x03(\tR\n" +
 	"mismatches\x12\x18\n" +
 	"\aactions\x18\x02 \x03(\tR\aactions\x12\x1d\n" +
 	"\n" +
-	"places_log\x18< \x01(\bR\tplacesLog\"-\n" +
+	"places_log\x18< \x01(\bR\tplacesLog\x12#\n" +
+	"\rknows_bunkers\x18\x03 \x01(\bR\fknowsBunkers\"-\n" +
 	"\x11MembershipRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\"\xea\x01\n" +
 	"\x12MembershipResponse\x126\n" +

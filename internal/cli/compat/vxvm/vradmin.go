@@ -48,6 +48,8 @@ func vradmin() vxTool {
 		Forms: []vxForm{
 			{"createpri RVG VOLUMES SRL", vxInGroup((*vxCall).createPrimary)},
 			{"addsec RVG PRIMARY SECONDARY", vxInGroup((*vxCall).addSecondary)},
+			{"addbunker RVG PRIMARY BUNKER", vxInGroup((*vxCall).addBunker)},
+			{"[-f] delbunker RVG BUNKER", link("remove", "--site")},
 			{"[-af] [-c CHECKPOINT] startrep RVG [SECONDARY]", func(x *vxCall) error {
 				if x.has("a") == (x.has("f") || x.has("c")) || x.has("f") && x.has("c") {
 					return kit.Usage("vradmin startrep needs one of -a, -c and -f")
@@ -77,11 +79,13 @@ func vradmin() vxTool {
 			"syncvol": "holdfast replica add --existing sends what differs of a volume",
 			"makesec": "an old Primary becomes a Secondary by itself when it reaches the new one: " +
 				"holdfast replica status",
-			"ibc":         "holdfast replica message regrecv runs a command at a message",
-			"changeip":    "holdfast replica set-site changes addresses",
-			"printvol":    "holdfast replica show lists the volumes",
-			"protocol":    "links always use TLS over TCP",
-			"packet_size": "links always use TLS over TCP",
+			"activatebunker":   "holdfast replica takeover at the Secondary replays the bunker's log",
+			"deactivatebunker": "a bunker needs no activation, and its replay ends by itself",
+			"ibc":              "holdfast replica message regrecv runs a command at a message",
+			"changeip":         "holdfast replica set-site changes addresses",
+			"printvol":         "holdfast replica show lists the volumes",
+			"protocol":         "links always use TLS over TCP",
+			"packet_size":      "links always use TLS over TCP",
 		}}
 }
 
@@ -124,7 +128,10 @@ func (x *vxCall) createPrimary() error {
 	return x.native("replica create", []string{"--name=" + x.operands[0], "--log=" + x.operands[2]}, volumes...)
 }
 
-func (x *vxCall) addSecondary() error {
+func (x *vxCall) addSecondary() error { return x.addSite("replica add --existing --stopped") }
+func (x *vxCall) addBunker() error    { return x.addSite("replica add --bunker --stopped") }
+
+func (x *vxCall) addSite(command string) error {
 	r, err := replicacmd.ShowReplica(x.ctx, x.v, volumecmd.ReplicaRef{Group: x.group(), Name: x.operands[0]})
 	if err != nil {
 		return err
@@ -133,7 +140,7 @@ func (x *vxCall) addSecondary() error {
 		return kit.Usage("the Primary's site is %s, not %s; holdfast replica sites lists the names", r.GetPrimary(),
 			x.operands[1])
 	}
-	return x.native("replica add --existing --stopped", []string{"--to=" + x.operands[2]}, volumecmd.RefOf(r).String())
+	return x.native(command, []string{"--to=" + x.operands[2]}, volumecmd.RefOf(r).String())
 }
 
 // resync resumes only stale links: others catch up by themselves, or somebody has paused them.
@@ -160,7 +167,7 @@ func (x *vxCall) growReplica() error {
 }
 
 func (x *vxCall) deletePrimary(r *v1.ReplicaInfo) error {
-	if len(r.GetMembers()) > 0 {
+	if len(r.GetMembers())+len(r.GetBunkers()) > 0 {
 		return &kit.Failure{Code: errcode.Conflict, Message: "replica " + volumecmd.RefOf(r).String() +
 			" has other members",
 			Next: "remove them with vradmin delsec; holdfast replica delete ends it at all sites"}
@@ -233,6 +240,13 @@ func (x *vxCall) repstatus(r *v1.ReplicaInfo) error {
 				fmt.Sprintf("SRL (%d Kbytes behind, %d %% full)", m.GetBehindBytes()>>10, vrFull(r, m)))
 		}
 		vrLine(w, "Timestamp Information", map[bool]string{true: "behind by " + vrLag(m), false: "N/A"}[primary])
+	}
+	for _, m := range r.GetBunkers() {
+		fmt.Fprintf(w, "\nBunker (%s):\n", kit.Either(m.GetBunkerOf() == r.GetPrimary(), "Secondary", "idle"))
+		vrLine(w, "Host name", m.GetSite())
+		vrLine(w, "RVG name", r.GetName())
+		vrLine(w, "Replication status", cmp.Or(vrLinkStatus[m.GetState()], "N/A"))
+		vrLine(w, "Current mode", replicacmd.OnlyIf(!m.GetSynchronous(), "a")+"synchronous")
 	}
 	return nil
 }

@@ -1,0 +1,198 @@
+package manager
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// replayPatience is how long a command waits for a replay that does not go on.
+const replayPatience = 10 * time.Second
+
+func isBunker(m *replicapb.Member) bool { return m.GetBunkerOf() != "" }
+
+func (r replica) isBunker() bool { return layout.IsBunker(r.config(), r.site()) }
+
+// withoutBunkers returns the members that have volumes.
+func withoutBunkers(all []*replicapb.Member) []*replicapb.Member {
+	return slices.DeleteFunc(slices.Clone(all), isBunker)
+}
+
+func (r replica) refuseAtBunker() error {
+	return refused("this site is a bunker of replica %s, and has no volumes: run the command at another site", r)
+}
+
+// makeBunker of a new member, for this site.
+func (c *enrollment) makeBunker(m *replicapb.Member, q *v1.NewSecondary) {
+	here := c.g.Config().Site.Name
+	m.BunkerOf = here
+	if m.Settings != nil && (q.Settings == nil || q.Settings.Synchronous == nil) {
+		m.Settings.Synchronous = replicapb.Protection_PROTECTION_OVERRIDE
+	}
+	if q.Existing || q.Equal || q.Checkpoint != "" {
+		c.addMismatch(errors.New("a bunker has no volumes, so it takes neither existing ones nor a checkpoint"))
+	}
+	for _, other := range c.config.Members {
+		if other.BunkerOf == here {
+			c.addMismatch(fmt.Errorf("site %s has the bunker %s already: remove that one first", here, other.Name))
+		}
+	}
+}
+
+// bunkerInfo describes another member that is a bunker.
+func (r replica) bunkerInfo(m *replicapb.Member, live *replicapb.State) *v1.ReplicaMember {
+	info, l := r.memberInfo(m, live), linkTo(live, m.Name)
+	serves := live.GetRole() == rolePrimary && m.BunkerOf == r.site()
+	info.Role, info.BunkerOf = "bunker", m.BunkerOf
+	info.Synchronous = serves && l.GetListed() && l.Connected
+	info.Summary = info.State
+	if !serves {
+		info.Next, info.Overflowed, info.Behind, info.BehindBytes, info.BehindWrites = "", false, nil, 0, 0
+		info.WhyNotSynchronous = "it takes only the log of site " + m.BunkerOf
+	}
+	switch fault := bunkerFault(l.GetFitness()); {
+	case l.GetBunker().GetKept() > 0:
+		info.Summary = r.keptText(m.Name, l.Bunker.Kept)
+		info.Next = ""
+	case !l.GetConnected():
+		info.State = phaseNames[phaseDisconnected]
+		info.Summary = info.State
+	case !serves:
+		info.State = phaseNames[phaseIdle]
+		info.Summary = "connected; " + info.WhyNotSynchronous
+	case fault != "":
+		info.Summary = "connected, but " + fault
+	case l.Phase == phaseReplicating:
+		info.Summary = lagText(info)
+	}
+	switch {
+	case info.Synchronous:
+		info.WhyNotSynchronous = ""
+	case serves && m.Settings.GetSynchronous() != 0:
+		info.WhyNotSynchronous = cmp.Or(l.GetUnlisted(), "it has not caught up yet")
+	}
+	return info
+}
+
+// bunkerFault says what is wrong with a bunker beside having no volumes, or returns "".
+func bunkerFault(f *replicapb.Fitness) string {
+	return shortList(slices.DeleteFunc(slices.Clone(f.GetReasons()), func(reason string) bool {
+		return reason == replicapb.BunkerReason
+	}))
+}
+
+func (r replica) keptText(bunker string, bytes int64) string {
+	return fmt.Sprintf("it keeps %s of writes that a takeover has gone on without, and takes nothing more. To give "+
+		"them up, run holdfast replica remove %s --site %s at the Primary, and add the bunker again",
+		layout.Bytes(bytes), r, bunker)
+}
+
+// judgeCover adds what keeps bunkers from protecting a Primary's writes.
+func (r replica) judgeCover(j *verdict, info *v1.ReplicaInfo, live *replicapb.State) {
+	for _, m := range info.Bunkers {
+		keeps := linkTo(live, m.Site).GetBunker().GetKept() > 0
+		if !keeps && (m.BunkerOf != r.site() || m.State == phaseNames[phaseReplicating]) {
+			continue
+		}
+		j.degraded = true
+		if m.Next != "" {
+			j.say("bunker %s: %s; %s", m.Site, m.Summary, m.Next)
+		} else {
+			j.say("bunker %s: %s", m.Site, m.Summary)
+		}
+	}
+	for _, m := range info.Members {
+		if m.WhyNotCovered != "" {
+			j.degraded = true
+			j.say("a takeover at site %s may lose flushed writes, in spite of bunker %s: %s", m.Site, m.ReliesOn,
+				m.WhyNotCovered)
+		}
+	}
+}
+
+// judgeBunker is the judgement of this site's own part, if that is a bunker.
+func (r replica) judgeBunker(j *verdict, info *v1.ReplicaInfo, live *replicapb.State) {
+	info.State = "degraded"
+	info.Summary = "This site is the bunker of site " + info.BunkerOf + "."
+	l := linkTo(live, info.BunkerOf)
+	switch fault := bunkerFault(live.Fitness); {
+	case live.Bunker.GetKept() > 0:
+		j.say("%s", r.keptText(r.site(), live.Bunker.Kept))
+	case live.Primary != "" && live.Primary != info.BunkerOf:
+		info.State = "ok"
+		info.Summary += " It takes nothing while site " + live.Primary + " is the Primary."
+	case l.GetPhase() != phaseReplicating:
+		j.say("its link to site %s is %s", info.BunkerOf, phaseName(l))
+	case fault != "":
+		j.say("%s", fault)
+	default:
+		info.State = "ok"
+	}
+}
+
+func replayInfo(s *replicapb.ReplayState) *v1.ReplicaReplay {
+	if s == nil {
+		return nil
+	}
+	return &v1.ReplicaReplay{
+		Bunker: s.Bunker, MissingBytes: s.Missing, Missing: milliseconds(s.MissingMilliseconds), Obstacle: s.Obstacle,
+	}
+}
+
+// replayText says how far a replay is, and what a person can do.
+func (r replica) replayText(s *replicapb.ReplayState) string {
+	text := "the takeover replays the log of bunker " + s.Bunker
+	if s.Missing > 0 {
+		text += fmt.Sprintf(", and has yet to get %s (%s of writes)", layout.Bytes(s.Missing),
+			roughly(milliseconds(s.MissingMilliseconds)))
+	}
+	if s.Obstacle == "" {
+		return text
+	}
+	return fmt.Sprintf("%s; it waits, because %s. It goes on by itself when it can; holdfast replica takeover %s "+
+		"--accept-loss ends it without the rest", text, s.Obstacle, r)
+}
+
+// awaitReplay returns nil when this site is the Primary. Giving up changes nothing: the replay goes on (B4).
+func (r replica) awaitReplay(ctx context.Context, limit time.Duration) error {
+	m := r.g.m
+	movedAt := m.Now()
+	live, _ := r.await(ctx, limit, func(s *replicapb.State) bool {
+		if s.GetReplay() != nil && s.Replay.Obstacle == "" {
+			movedAt = m.Now()
+		}
+		return s.GetRole() != 0 && s.Replay == nil || m.Now() > movedAt+replayPatience
+	})
+	switch {
+	case live.GetRole() == rolePrimary:
+		return nil
+	case live.GetReplay() != nil:
+		return refused("%s", r.replayText(live.Replay))
+	}
+	return refused("the takeover has not ended with this site as the Primary: see holdfast replica status %s", r)
+}
+
+// replayNote says what a takeover through a bunker gets.
+func replayNote(before *replicapb.State, a *replicapb.Answer) string {
+	text := fmt.Sprintf("The takeover gets all that bunker %s has: %s more than this site.", a.Replay.Bunker,
+		layout.Bytes(a.Replay.Missing))
+	switch {
+	case before.Replay != nil:
+		return text + " It has begun already."
+	case a.GetFitness().GetLoss() == replicapb.Fitness_LOSS_UNFLUSHED:
+		return text + fmt.Sprintf(" The bunker was synchronous when its link ended, so no write is lost that site %s "+
+			"had flushed, unless somebody there has stopped that link or changed its setting since.", before.Primary)
+	case a.Listed:
+		return text + fmt.Sprintf(" The bunker was synchronous when it last heard site %s. No flushed write is lost, "+
+			"unless that site has gone on without the bunker since.", before.Primary)
+	}
+	return text + fmt.Sprintf(" The bunker is not known to have been synchronous, so the last writes of site %s may "+
+		"be lost.", before.Primary)
+}

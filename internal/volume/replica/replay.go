@@ -1,0 +1,184 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+)
+
+// A takeover through a bunker records its term first. The bunker then learns that term, acknowledges nothing more to
+// the old Primary, and tells its end: B2. The member becomes the Primary when it has the log up to there, also after a
+// crash: B3. Only a person ends that earlier: B4.
+
+// A replayer is what a member keeps in memory of its replay.
+type replayer struct {
+	// replayStalled is true while the bunker has more, and has sent nothing at the last try.
+	replayStalled bool
+	// replayHolds counts the orders that wait to end the replay.
+	replayHolds int
+}
+
+// checkBunker notes whether the takeover replays a bunker's log, or does without one.
+func (t *takeoverCheck) checkBunker() error {
+	r := t.replica
+	t.bunker, t.withoutBunker = nil, ""
+	name := r.reliedOn()
+	if name == "" || t.provisional {
+		return nil
+	}
+	switch obstacle := t.bunkerObstacle(name); {
+	case obstacle == "":
+		t.bunker = r.link(name)
+	case t.byTicket:
+		return fmt.Errorf("it could lose flushed writes: %s", obstacle)
+	case t.force || t.acceptLoss:
+		t.withoutBunker = obstacle
+		return nil
+	default:
+		return fmt.Errorf("this copy may lack flushed writes, and %s: repair that, or give them up with "+
+			"--accept-loss", obstacle)
+	}
+	if t.bunker.condition.GetBunker().GetFollowing() && !t.force && !t.byTicket {
+		return fmt.Errorf("the Primary %s is still connected to its bunker %s: make sure that it has stopped, and "+
+			"repeat this, or use --force", t.bunker.hello.Primary, name)
+	}
+	t.heardLoss = t.bunker.hello.Loss
+	return nil
+}
+
+// beginReplay durably decides the takeover. The caller has r.changing.
+func (t *takeoverCheck) beginReplay() bool {
+	r, next := t.replica, t.nextTerm()
+	saved := r.save(func(h *replicapb.Header) {
+		claim(h, next)
+		h.Replay = &replicapb.Replay{Bunker: t.bunker.name, Forced: t.force}
+	})
+	if saved {
+		r.replayStalled = false
+		r.announce("replica.replaying", "this site takes over, and first replays the log of bunker %s", t.bunker.name)
+		r.greetAll()
+	}
+	return saved
+}
+
+// describeReplay from a bunker.
+func (r *replica) describeReplay(bunker string) *replicapb.ReplayState {
+	s := &replicapb.ReplayState{Bunker: bunker}
+	if l := r.link(bunker); l != nil && l.known.GetEnd() > r.head.offset {
+		s.Missing = l.known.End - r.head.offset
+		s.MissingMilliseconds = max(0, time.Duration(l.known.Time-r.head.time).Milliseconds())
+	}
+	return s
+}
+
+// replayState describes the replay that is under way, or returns nil.
+func (r *replica) replayState() *replicapb.ReplayState {
+	replay := r.header.Replay
+	if replay == nil {
+		return nil
+	}
+	t := &takeoverCheck{replica: r}
+	if r.replayStalled {
+		t.silent = []*link{r.link(replay.Bunker)}
+	}
+	s := r.describeReplay(replay.Bunker)
+	s.Obstacle = t.replayObstacle()
+	return s
+}
+
+// replayObstacle says why the replay can't go on, or returns "".
+func (t *takeoverCheck) replayObstacle() string {
+	r, replay := t.replica, t.replica.header.Replay
+	if obstacle := t.bunkerObstacle(replay.Bunker); obstacle != "" {
+		return obstacle
+	}
+	if !termOf(r.link(replay.Bunker).hello).is(r.term()) {
+		return fmt.Sprintf("bunker %s has not accepted this site's term", replay.Bunker)
+	}
+	source, _ := t.newerMembers()
+	if fitness := t.answer(source).Fitness; fitness.Verdict == impossible || fitness.Verdict != fit && !replay.Forced {
+		return "this copy is not usable: " + strings.Join(fitness.Reasons, "; ")
+	}
+	return ""
+}
+
+func (r *replica) mayReplay() bool {
+	return r.header.Replay != nil && r.replayHolds == 0 && !r.outranked()
+}
+
+func (r *replica) keepReplaying() {
+	t := &takeoverCheck{replica: r}
+	due := func() bool { return r.mayReplay() && r.session == nil && t.replayObstacle() == "" }
+	for r.wait(func() bool { return !r.changing.Held() && due() }) {
+		unlock := r.Lock(&r.changing)
+		if due() {
+			t.replaySome()
+		}
+		unlock()
+		// Other members that send nothing are passed over. The bunker never is.
+		if bunker := r.link(r.header.Replay.GetBunker()); bunker == nil || slices.Contains(t.silent, bunker) {
+			r.replayStalled = bunker != nil
+			t.silent = nil
+			r.waitFor(tick, never)
+		}
+	}
+}
+
+// replaySome fetches from the member that has most, or ends the replay if none has more. The caller has r.changing.
+func (t *takeoverCheck) replaySome() {
+	r := t.replica
+	source, _ := t.newerMembers()
+	if source == nil {
+		r.promote(r.term(), nil)
+		return
+	}
+	began := r.head.offset
+	f := &fetch{takeoverCheck: t, source: source}
+	f.wanted = func() bool {
+		r.replayStalled = r.replayStalled && r.head.offset == began
+		return r.mayReplay()
+	}
+	f.run()
+}
+
+// answerDuringReplay is the answer to another order to take over, and to its dry run.
+func (t *takeoverCheck) answerDuringReplay() (*replicapb.Answer, error) {
+	r := t.replica
+	answer := t.answer(nil)
+	state := r.replayState()
+	if !t.acceptLoss {
+		answer.Replay = state
+		return answer, nil
+	}
+	answer.WithoutBunker = cmp.Or(state.Obstacle, "the replay of bunker "+state.Bunker+" has not ended")
+	if state.Missing > 0 {
+		answer.WithoutBunker += fmt.Sprintf(", and %d KiB of its log are missing here", state.Missing>>10)
+	}
+	return answer, t.checkFitness(answer.Fitness)
+}
+
+// endReplay early, because a person accepts the loss.
+func (t *takeoverCheck) endReplay() (*replicapb.Answer, error) {
+	r := t.replica
+	r.replayHolds++
+	defer func() { r.replayHolds-- }()
+	defer r.Lock(&r.changing)()
+	switch {
+	case r.primary():
+		return t.answer(nil), nil
+	case r.header.Replay == nil || r.outranked():
+		return nil, r.errOvertaken()
+	}
+	answer, err := t.answerDuringReplay()
+	if err != nil {
+		return nil, err
+	}
+	if !r.promote(r.term(), nil) {
+		return nil, cmp.Or(r.failure, errStopped)
+	}
+	return answer, r.overtaken()
+}
