@@ -48,11 +48,19 @@ const (
 	GlobalServiceSwitchProcedure = "/holdfast.v1.GlobalService/Switch"
 	// GlobalServiceTakeoverProcedure is the fully-qualified name of the GlobalService's Takeover RPC.
 	GlobalServiceTakeoverProcedure = "/holdfast.v1.GlobalService/Takeover"
+	// GlobalServiceYieldProcedure is the fully-qualified name of the GlobalService's Yield RPC.
+	GlobalServiceYieldProcedure = "/holdfast.v1.GlobalService/Yield"
 	// GlobalServiceDrillProcedure is the fully-qualified name of the GlobalService's Drill RPC.
 	GlobalServiceDrillProcedure = "/holdfast.v1.GlobalService/Drill"
 	// GlobalServiceListDrillsProcedure is the fully-qualified name of the GlobalService's ListDrills
 	// RPC.
 	GlobalServiceListDrillsProcedure = "/holdfast.v1.GlobalService/ListDrills"
+	// GlobalServiceRunPlanProcedure is the fully-qualified name of the GlobalService's RunPlan RPC.
+	GlobalServiceRunPlanProcedure = "/holdfast.v1.GlobalService/RunPlan"
+	// GlobalServiceSteerPlanProcedure is the fully-qualified name of the GlobalService's SteerPlan RPC.
+	GlobalServiceSteerPlanProcedure = "/holdfast.v1.GlobalService/SteerPlan"
+	// GlobalServiceListPlansProcedure is the fully-qualified name of the GlobalService's ListPlans RPC.
+	GlobalServiceListPlansProcedure = "/holdfast.v1.GlobalService/ListPlans"
 )
 
 // GlobalServiceClient is a client for the holdfast.v1.GlobalService service.
@@ -68,9 +76,16 @@ type GlobalServiceClient interface {
 	Switch(context.Context, *connect.Request[SwitchSiteRequest]) (*connect.Response[SwitchSiteResponse], error)
 	// Takeover gives this site a group's ticket without the other sites. It starts nothing.
 	Takeover(context.Context, *connect.Request[TakeoverGroupRequest]) (*connect.Response[TakeoverGroupResponse], error)
+	// Yield ends a provisional takeover at this site, where the group then stops.
+	Yield(context.Context, *connect.Request[YieldGroupRequest]) (*connect.Response[YieldGroupResponse], error)
 	// Drill begins to try an isolated copy of a group at this site, on snapshots. ListDrills shows how it ends.
 	Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error)
 	ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error)
+	// RunPlan checks all tiers of a plan, and begins to move them. This cluster carries the steps out.
+	RunPlan(context.Context, *connect.Request[RunPlanRequest]) (*connect.Response[RunPlanResponse], error)
+	// SteerPlan is a person's decision about a run's present step.
+	SteerPlan(context.Context, *connect.Request[SteerPlanRequest]) (*connect.Response[SteerPlanResponse], error)
+	ListPlans(context.Context, *connect.Request[ListPlansRequest]) (*connect.Response[ListPlansResponse], error)
 }
 
 // NewGlobalServiceClient constructs a client for the holdfast.v1.GlobalService service. By default,
@@ -127,6 +142,12 @@ func NewGlobalServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(globalServiceMethods.ByName("Takeover")),
 			connect.WithClientOptions(opts...),
 		),
+		yield: connect.NewClient[YieldGroupRequest, YieldGroupResponse](
+			httpClient,
+			baseURL+GlobalServiceYieldProcedure,
+			connect.WithSchema(globalServiceMethods.ByName("Yield")),
+			connect.WithClientOptions(opts...),
+		),
 		drill: connect.NewClient[DrillSiteRequest, DrillSiteResponse](
 			httpClient,
 			baseURL+GlobalServiceDrillProcedure,
@@ -137,6 +158,25 @@ func NewGlobalServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			httpClient,
 			baseURL+GlobalServiceListDrillsProcedure,
 			connect.WithSchema(globalServiceMethods.ByName("ListDrills")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		runPlan: connect.NewClient[RunPlanRequest, RunPlanResponse](
+			httpClient,
+			baseURL+GlobalServiceRunPlanProcedure,
+			connect.WithSchema(globalServiceMethods.ByName("RunPlan")),
+			connect.WithClientOptions(opts...),
+		),
+		steerPlan: connect.NewClient[SteerPlanRequest, SteerPlanResponse](
+			httpClient,
+			baseURL+GlobalServiceSteerPlanProcedure,
+			connect.WithSchema(globalServiceMethods.ByName("SteerPlan")),
+			connect.WithClientOptions(opts...),
+		),
+		listPlans: connect.NewClient[ListPlansRequest, ListPlansResponse](
+			httpClient,
+			baseURL+GlobalServiceListPlansProcedure,
+			connect.WithSchema(globalServiceMethods.ByName("ListPlans")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
@@ -152,8 +192,12 @@ type globalServiceClient struct {
 	setAddresses *connect.Client[SetClusterAddressesRequest, SetClusterAddressesResponse]
 	_switch      *connect.Client[SwitchSiteRequest, SwitchSiteResponse]
 	takeover     *connect.Client[TakeoverGroupRequest, TakeoverGroupResponse]
+	yield        *connect.Client[YieldGroupRequest, YieldGroupResponse]
 	drill        *connect.Client[DrillSiteRequest, DrillSiteResponse]
 	listDrills   *connect.Client[ListDrillsRequest, ListDrillsResponse]
+	runPlan      *connect.Client[RunPlanRequest, RunPlanResponse]
+	steerPlan    *connect.Client[SteerPlanRequest, SteerPlanResponse]
+	listPlans    *connect.Client[ListPlansRequest, ListPlansResponse]
 }
 
 // List calls holdfast.v1.GlobalService.List.
@@ -191,6 +235,11 @@ func (c *globalServiceClient) Takeover(ctx context.Context, req *connect.Request
 	return c.takeover.CallUnary(ctx, req)
 }
 
+// Yield calls holdfast.v1.GlobalService.Yield.
+func (c *globalServiceClient) Yield(ctx context.Context, req *connect.Request[YieldGroupRequest]) (*connect.Response[YieldGroupResponse], error) {
+	return c.yield.CallUnary(ctx, req)
+}
+
 // Drill calls holdfast.v1.GlobalService.Drill.
 func (c *globalServiceClient) Drill(ctx context.Context, req *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error) {
 	return c.drill.CallUnary(ctx, req)
@@ -199,6 +248,21 @@ func (c *globalServiceClient) Drill(ctx context.Context, req *connect.Request[Dr
 // ListDrills calls holdfast.v1.GlobalService.ListDrills.
 func (c *globalServiceClient) ListDrills(ctx context.Context, req *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error) {
 	return c.listDrills.CallUnary(ctx, req)
+}
+
+// RunPlan calls holdfast.v1.GlobalService.RunPlan.
+func (c *globalServiceClient) RunPlan(ctx context.Context, req *connect.Request[RunPlanRequest]) (*connect.Response[RunPlanResponse], error) {
+	return c.runPlan.CallUnary(ctx, req)
+}
+
+// SteerPlan calls holdfast.v1.GlobalService.SteerPlan.
+func (c *globalServiceClient) SteerPlan(ctx context.Context, req *connect.Request[SteerPlanRequest]) (*connect.Response[SteerPlanResponse], error) {
+	return c.steerPlan.CallUnary(ctx, req)
+}
+
+// ListPlans calls holdfast.v1.GlobalService.ListPlans.
+func (c *globalServiceClient) ListPlans(ctx context.Context, req *connect.Request[ListPlansRequest]) (*connect.Response[ListPlansResponse], error) {
+	return c.listPlans.CallUnary(ctx, req)
 }
 
 // GlobalServiceHandler is an implementation of the holdfast.v1.GlobalService service.
@@ -214,9 +278,16 @@ type GlobalServiceHandler interface {
 	Switch(context.Context, *connect.Request[SwitchSiteRequest]) (*connect.Response[SwitchSiteResponse], error)
 	// Takeover gives this site a group's ticket without the other sites. It starts nothing.
 	Takeover(context.Context, *connect.Request[TakeoverGroupRequest]) (*connect.Response[TakeoverGroupResponse], error)
+	// Yield ends a provisional takeover at this site, where the group then stops.
+	Yield(context.Context, *connect.Request[YieldGroupRequest]) (*connect.Response[YieldGroupResponse], error)
 	// Drill begins to try an isolated copy of a group at this site, on snapshots. ListDrills shows how it ends.
 	Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error)
 	ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error)
+	// RunPlan checks all tiers of a plan, and begins to move them. This cluster carries the steps out.
+	RunPlan(context.Context, *connect.Request[RunPlanRequest]) (*connect.Response[RunPlanResponse], error)
+	// SteerPlan is a person's decision about a run's present step.
+	SteerPlan(context.Context, *connect.Request[SteerPlanRequest]) (*connect.Response[SteerPlanResponse], error)
+	ListPlans(context.Context, *connect.Request[ListPlansRequest]) (*connect.Response[ListPlansResponse], error)
 }
 
 // NewGlobalServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -269,6 +340,12 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(globalServiceMethods.ByName("Takeover")),
 		connect.WithHandlerOptions(opts...),
 	)
+	globalServiceYieldHandler := connect.NewUnaryHandler(
+		GlobalServiceYieldProcedure,
+		svc.Yield,
+		connect.WithSchema(globalServiceMethods.ByName("Yield")),
+		connect.WithHandlerOptions(opts...),
+	)
 	globalServiceDrillHandler := connect.NewUnaryHandler(
 		GlobalServiceDrillProcedure,
 		svc.Drill,
@@ -279,6 +356,25 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 		GlobalServiceListDrillsProcedure,
 		svc.ListDrills,
 		connect.WithSchema(globalServiceMethods.ByName("ListDrills")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	globalServiceRunPlanHandler := connect.NewUnaryHandler(
+		GlobalServiceRunPlanProcedure,
+		svc.RunPlan,
+		connect.WithSchema(globalServiceMethods.ByName("RunPlan")),
+		connect.WithHandlerOptions(opts...),
+	)
+	globalServiceSteerPlanHandler := connect.NewUnaryHandler(
+		GlobalServiceSteerPlanProcedure,
+		svc.SteerPlan,
+		connect.WithSchema(globalServiceMethods.ByName("SteerPlan")),
+		connect.WithHandlerOptions(opts...),
+	)
+	globalServiceListPlansHandler := connect.NewUnaryHandler(
+		GlobalServiceListPlansProcedure,
+		svc.ListPlans,
+		connect.WithSchema(globalServiceMethods.ByName("ListPlans")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -298,10 +394,18 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 			globalServiceSwitchHandler.ServeHTTP(w, r)
 		case GlobalServiceTakeoverProcedure:
 			globalServiceTakeoverHandler.ServeHTTP(w, r)
+		case GlobalServiceYieldProcedure:
+			globalServiceYieldHandler.ServeHTTP(w, r)
 		case GlobalServiceDrillProcedure:
 			globalServiceDrillHandler.ServeHTTP(w, r)
 		case GlobalServiceListDrillsProcedure:
 			globalServiceListDrillsHandler.ServeHTTP(w, r)
+		case GlobalServiceRunPlanProcedure:
+			globalServiceRunPlanHandler.ServeHTTP(w, r)
+		case GlobalServiceSteerPlanProcedure:
+			globalServiceSteerPlanHandler.ServeHTTP(w, r)
+		case GlobalServiceListPlansProcedure:
+			globalServiceListPlansHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -339,10 +443,26 @@ func (UnimplementedGlobalServiceHandler) Takeover(context.Context, *connect.Requ
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.Takeover is not implemented"))
 }
 
+func (UnimplementedGlobalServiceHandler) Yield(context.Context, *connect.Request[YieldGroupRequest]) (*connect.Response[YieldGroupResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.Yield is not implemented"))
+}
+
 func (UnimplementedGlobalServiceHandler) Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.Drill is not implemented"))
 }
 
 func (UnimplementedGlobalServiceHandler) ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.ListDrills is not implemented"))
+}
+
+func (UnimplementedGlobalServiceHandler) RunPlan(context.Context, *connect.Request[RunPlanRequest]) (*connect.Response[RunPlanResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.RunPlan is not implemented"))
+}
+
+func (UnimplementedGlobalServiceHandler) SteerPlan(context.Context, *connect.Request[SteerPlanRequest]) (*connect.Response[SteerPlanResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.SteerPlan is not implemented"))
+}
+
+func (UnimplementedGlobalServiceHandler) ListPlans(context.Context, *connect.Request[ListPlansRequest]) (*connect.Response[ListPlansResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.ListPlans is not implemented"))
 }

@@ -23,6 +23,298 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type RunPlanRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Plan   *SitePlan              `protobuf:"bytes,1,opt,name=plan,proto3" json:"plan,omitempty"`
+	ToSite string                 `protobuf:"bytes,2,opt,name=to_site,json=toSite,proto3" json:"to_site,omitempty"`
+	// Only check, and list the steps.
+	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunPlanRequest) Reset() {
+	*x = RunPlanRequest{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunPlanRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunPlanRequest) ProtoMessage() {}
+
+func (x *RunPlanRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunPlanRequest.ProtoReflect.Descriptor instead.
+func (*RunPlanRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RunPlanRequest) GetPlan() *SitePlan {
+	if x != nil {
+		return x.Plan
+	}
+	return nil
+}
+
+func (x *RunPlanRequest) GetToSite() string {
+	if x != nil {
+		return x.ToSite
+	}
+	return ""
+}
+
+func (x *RunPlanRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RunPlanResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Run           *PlanRun               `protobuf:"bytes,1,opt,name=run,proto3" json:"run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RunPlanResponse) Reset() {
+	*x = RunPlanResponse{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RunPlanResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RunPlanResponse) ProtoMessage() {}
+
+func (x *RunPlanResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RunPlanResponse.ProtoReflect.Descriptor instead.
+func (*RunPlanResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RunPlanResponse) GetRun() *PlanRun {
+	if x != nil {
+		return x.Run
+	}
+	return nil
+}
+
+type SteerPlanRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// "continue" confirms the step, or repeats one that has failed. "skip" passes over it. "cancel" ends the run.
+	Decision string `protobuf:"bytes,2,opt,name=decision,proto3" json:"decision,omitempty"`
+	// The step that continue and skip mean, from 1. They are refused if the run is at another one.
+	Step          uint32 `protobuf:"varint,3,opt,name=step,proto3" json:"step,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SteerPlanRequest) Reset() {
+	*x = SteerPlanRequest{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SteerPlanRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SteerPlanRequest) ProtoMessage() {}
+
+func (x *SteerPlanRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SteerPlanRequest.ProtoReflect.Descriptor instead.
+func (*SteerPlanRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SteerPlanRequest) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *SteerPlanRequest) GetDecision() string {
+	if x != nil {
+		return x.Decision
+	}
+	return ""
+}
+
+func (x *SteerPlanRequest) GetStep() uint32 {
+	if x != nil {
+		return x.Step
+	}
+	return 0
+}
+
+type SteerPlanResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Run           *PlanRun               `protobuf:"bytes,1,opt,name=run,proto3" json:"run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SteerPlanResponse) Reset() {
+	*x = SteerPlanResponse{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SteerPlanResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SteerPlanResponse) ProtoMessage() {}
+
+func (x *SteerPlanResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SteerPlanResponse.ProtoReflect.Descriptor instead.
+func (*SteerPlanResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SteerPlanResponse) GetRun() *PlanRun {
+	if x != nil {
+		return x.Run
+	}
+	return nil
+}
+
+type ListPlansRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPlansRequest) Reset() {
+	*x = ListPlansRequest{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPlansRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPlansRequest) ProtoMessage() {}
+
+func (x *ListPlansRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPlansRequest.ProtoReflect.Descriptor instead.
+func (*ListPlansRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{4}
+}
+
+type ListPlansResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Oldest first.
+	Runs          []*PlanRun `protobuf:"bytes,1,rep,name=runs,proto3" json:"runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPlansResponse) Reset() {
+	*x = ListPlansResponse{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPlansResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPlansResponse) ProtoMessage() {}
+
+func (x *ListPlansResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPlansResponse.ProtoReflect.Descriptor instead.
+func (*ListPlansResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListPlansResponse) GetRuns() []*PlanRun {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
 type DrillSiteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -34,7 +326,7 @@ type DrillSiteRequest struct {
 
 func (x *DrillSiteRequest) Reset() {
 	*x = DrillSiteRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -46,7 +338,7 @@ func (x *DrillSiteRequest) String() string {
 func (*DrillSiteRequest) ProtoMessage() {}
 
 func (x *DrillSiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -59,7 +351,7 @@ func (x *DrillSiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillSiteRequest.ProtoReflect.Descriptor instead.
 func (*DrillSiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{0}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DrillSiteRequest) GetGroup() string {
@@ -85,7 +377,7 @@ type DrillSiteResponse struct {
 
 func (x *DrillSiteResponse) Reset() {
 	*x = DrillSiteResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -97,7 +389,7 @@ func (x *DrillSiteResponse) String() string {
 func (*DrillSiteResponse) ProtoMessage() {}
 
 func (x *DrillSiteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -110,7 +402,7 @@ func (x *DrillSiteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillSiteResponse.ProtoReflect.Descriptor instead.
 func (*DrillSiteResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DrillSiteResponse) GetDrill() *SiteDrill {
@@ -130,7 +422,7 @@ type ListDrillsRequest struct {
 
 func (x *ListDrillsRequest) Reset() {
 	*x = ListDrillsRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -142,7 +434,7 @@ func (x *ListDrillsRequest) String() string {
 func (*ListDrillsRequest) ProtoMessage() {}
 
 func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -155,7 +447,7 @@ func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrillsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListDrillsRequest) GetGroup() string {
@@ -175,7 +467,7 @@ type ListDrillsResponse struct {
 
 func (x *ListDrillsResponse) Reset() {
 	*x = ListDrillsResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -187,7 +479,7 @@ func (x *ListDrillsResponse) String() string {
 func (*ListDrillsResponse) ProtoMessage() {}
 
 func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -200,7 +492,7 @@ func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrillsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListDrillsResponse) GetDrills() []*SiteDrill {
@@ -232,7 +524,7 @@ type GlobalSite struct {
 
 func (x *GlobalSite) Reset() {
 	*x = GlobalSite{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -244,7 +536,7 @@ func (x *GlobalSite) String() string {
 func (*GlobalSite) ProtoMessage() {}
 
 func (x *GlobalSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -257,7 +549,7 @@ func (x *GlobalSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GlobalSite.ProtoReflect.Descriptor instead.
 func (*GlobalSite) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GlobalSite) GetName() string {
@@ -332,7 +624,7 @@ type GlobalGroup struct {
 
 func (x *GlobalGroup) Reset() {
 	*x = GlobalGroup{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -344,7 +636,7 @@ func (x *GlobalGroup) String() string {
 func (*GlobalGroup) ProtoMessage() {}
 
 func (x *GlobalGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -357,7 +649,7 @@ func (x *GlobalGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GlobalGroup.ProtoReflect.Descriptor instead.
 func (*GlobalGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *GlobalGroup) GetName() string {
@@ -405,14 +697,16 @@ type GroupAtSite struct {
 	// Why it would not, although the policy is auto.
 	NoTakeover string `protobuf:"bytes,7,opt,name=no_takeover,json=noTakeover,proto3" json:"no_takeover,omitempty"`
 	// Why the site's last drill of the group has failed. Empty: it has passed, or there was none.
-	FailedDrill   string `protobuf:"bytes,8,opt,name=failed_drill,json=failedDrill,proto3" json:"failed_drill,omitempty"`
+	FailedDrill string `protobuf:"bytes,8,opt,name=failed_drill,json=failedDrill,proto3" json:"failed_drill,omitempty"`
+	// The site may serve it without the ticket, until a person elects a site.
+	Provisional   bool `protobuf:"varint,9,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GroupAtSite) Reset() {
 	*x = GroupAtSite{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -424,7 +718,7 @@ func (x *GroupAtSite) String() string {
 func (*GroupAtSite) ProtoMessage() {}
 
 func (x *GroupAtSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -437,7 +731,7 @@ func (x *GroupAtSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAtSite.ProtoReflect.Descriptor instead.
 func (*GroupAtSite) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GroupAtSite) GetSite() string {
@@ -496,6 +790,13 @@ func (x *GroupAtSite) GetFailedDrill() string {
 	return ""
 }
 
+func (x *GroupAtSite) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
 type ListGlobalRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -504,7 +805,7 @@ type ListGlobalRequest struct {
 
 func (x *ListGlobalRequest) Reset() {
 	*x = ListGlobalRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +817,7 @@ func (x *ListGlobalRequest) String() string {
 func (*ListGlobalRequest) ProtoMessage() {}
 
 func (x *ListGlobalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +830,7 @@ func (x *ListGlobalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGlobalRequest.ProtoReflect.Descriptor instead.
 func (*ListGlobalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{13}
 }
 
 type ListGlobalResponse struct {
@@ -542,7 +843,7 @@ type ListGlobalResponse struct {
 
 func (x *ListGlobalResponse) Reset() {
 	*x = ListGlobalResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -554,7 +855,7 @@ func (x *ListGlobalResponse) String() string {
 func (*ListGlobalResponse) ProtoMessage() {}
 
 func (x *ListGlobalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -567,7 +868,7 @@ func (x *ListGlobalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGlobalResponse.ProtoReflect.Descriptor instead.
 func (*ListGlobalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListGlobalResponse) GetSites() []*GlobalSite {
@@ -596,7 +897,7 @@ type InviteClusterRequest struct {
 
 func (x *InviteClusterRequest) Reset() {
 	*x = InviteClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -608,7 +909,7 @@ func (x *InviteClusterRequest) String() string {
 func (*InviteClusterRequest) ProtoMessage() {}
 
 func (x *InviteClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -621,7 +922,7 @@ func (x *InviteClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteClusterRequest.ProtoReflect.Descriptor instead.
 func (*InviteClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *InviteClusterRequest) GetAddresses() []string {
@@ -649,7 +950,7 @@ type InviteClusterResponse struct {
 
 func (x *InviteClusterResponse) Reset() {
 	*x = InviteClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -661,7 +962,7 @@ func (x *InviteClusterResponse) String() string {
 func (*InviteClusterResponse) ProtoMessage() {}
 
 func (x *InviteClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -674,7 +975,7 @@ func (x *InviteClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteClusterResponse.ProtoReflect.Descriptor instead.
 func (*InviteClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *InviteClusterResponse) GetToken() string {
@@ -709,7 +1010,7 @@ type JoinClusterRequest struct {
 
 func (x *JoinClusterRequest) Reset() {
 	*x = JoinClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +1022,7 @@ func (x *JoinClusterRequest) String() string {
 func (*JoinClusterRequest) ProtoMessage() {}
 
 func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,7 +1035,7 @@ func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterRequest.ProtoReflect.Descriptor instead.
 func (*JoinClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *JoinClusterRequest) GetToken() string {
@@ -761,7 +1062,7 @@ type JoinClusterResponse struct {
 
 func (x *JoinClusterResponse) Reset() {
 	*x = JoinClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -773,7 +1074,7 @@ func (x *JoinClusterResponse) String() string {
 func (*JoinClusterResponse) ProtoMessage() {}
 
 func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -786,7 +1087,7 @@ func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterResponse.ProtoReflect.Descriptor instead.
 func (*JoinClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *JoinClusterResponse) GetLocal() *GlobalSite {
@@ -812,7 +1113,7 @@ type RemoveClusterRequest struct {
 
 func (x *RemoveClusterRequest) Reset() {
 	*x = RemoveClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +1125,7 @@ func (x *RemoveClusterRequest) String() string {
 func (*RemoveClusterRequest) ProtoMessage() {}
 
 func (x *RemoveClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +1138,7 @@ func (x *RemoveClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveClusterRequest.ProtoReflect.Descriptor instead.
 func (*RemoveClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RemoveClusterRequest) GetName() string {
@@ -855,7 +1156,7 @@ type RemoveClusterResponse struct {
 
 func (x *RemoveClusterResponse) Reset() {
 	*x = RemoveClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -867,7 +1168,7 @@ func (x *RemoveClusterResponse) String() string {
 func (*RemoveClusterResponse) ProtoMessage() {}
 
 func (x *RemoveClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -880,7 +1181,7 @@ func (x *RemoveClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveClusterResponse.ProtoReflect.Descriptor instead.
 func (*RemoveClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{20}
 }
 
 type SetClusterAddressesRequest struct {
@@ -895,7 +1196,7 @@ type SetClusterAddressesRequest struct {
 
 func (x *SetClusterAddressesRequest) Reset() {
 	*x = SetClusterAddressesRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -907,7 +1208,7 @@ func (x *SetClusterAddressesRequest) String() string {
 func (*SetClusterAddressesRequest) ProtoMessage() {}
 
 func (x *SetClusterAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -920,7 +1221,7 @@ func (x *SetClusterAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterAddressesRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SetClusterAddressesRequest) GetName() string {
@@ -945,7 +1246,7 @@ type SetClusterAddressesResponse struct {
 
 func (x *SetClusterAddressesResponse) Reset() {
 	*x = SetClusterAddressesResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -957,7 +1258,7 @@ func (x *SetClusterAddressesResponse) String() string {
 func (*SetClusterAddressesResponse) ProtoMessage() {}
 
 func (x *SetClusterAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -970,7 +1271,7 @@ func (x *SetClusterAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterAddressesResponse.ProtoReflect.Descriptor instead.
 func (*SetClusterAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{22}
 }
 
 type SwitchSiteRequest struct {
@@ -987,7 +1288,7 @@ type SwitchSiteRequest struct {
 
 func (x *SwitchSiteRequest) Reset() {
 	*x = SwitchSiteRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -999,7 +1300,7 @@ func (x *SwitchSiteRequest) String() string {
 func (*SwitchSiteRequest) ProtoMessage() {}
 
 func (x *SwitchSiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1012,7 +1313,7 @@ func (x *SwitchSiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchSiteRequest.ProtoReflect.Descriptor instead.
 func (*SwitchSiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SwitchSiteRequest) GetGroup() string {
@@ -1053,7 +1354,7 @@ type SwitchSiteResponse struct {
 
 func (x *SwitchSiteResponse) Reset() {
 	*x = SwitchSiteResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1065,7 +1366,7 @@ func (x *SwitchSiteResponse) String() string {
 func (*SwitchSiteResponse) ProtoMessage() {}
 
 func (x *SwitchSiteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1078,7 +1379,7 @@ func (x *SwitchSiteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchSiteResponse.ProtoReflect.Descriptor instead.
 func (*SwitchSiteResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SwitchSiteResponse) GetOperation() *Operation {
@@ -1094,14 +1395,16 @@ type TakeoverGroupRequest struct {
 	// Only check.
 	DryRun bool `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Refuse unless this node could start the group. Empty: any node.
-	Node          string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	// Leave the ticket where it is, and let this site serve beside its holder.
+	Provisional   bool `protobuf:"varint,4,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TakeoverGroupRequest) Reset() {
 	*x = TakeoverGroupRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1113,7 +1416,7 @@ func (x *TakeoverGroupRequest) String() string {
 func (*TakeoverGroupRequest) ProtoMessage() {}
 
 func (x *TakeoverGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1126,7 +1429,7 @@ func (x *TakeoverGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverGroupRequest.ProtoReflect.Descriptor instead.
 func (*TakeoverGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *TakeoverGroupRequest) GetGroup() string {
@@ -1150,6 +1453,93 @@ func (x *TakeoverGroupRequest) GetNode() string {
 	return ""
 }
 
+func (x *TakeoverGroupRequest) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
+type YieldGroupRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *YieldGroupRequest) Reset() {
+	*x = YieldGroupRequest{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *YieldGroupRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*YieldGroupRequest) ProtoMessage() {}
+
+func (x *YieldGroupRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use YieldGroupRequest.ProtoReflect.Descriptor instead.
+func (*YieldGroupRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *YieldGroupRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type YieldGroupResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *YieldGroupResponse) Reset() {
+	*x = YieldGroupResponse{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *YieldGroupResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*YieldGroupResponse) ProtoMessage() {}
+
+func (x *YieldGroupResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use YieldGroupResponse.ProtoReflect.Descriptor instead.
+func (*YieldGroupResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{27}
+}
+
 type TakeoverGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What a person must make sure of. Empty: the ticket needs no force.
@@ -1160,7 +1550,7 @@ type TakeoverGroupResponse struct {
 
 func (x *TakeoverGroupResponse) Reset() {
 	*x = TakeoverGroupResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1172,7 +1562,7 @@ func (x *TakeoverGroupResponse) String() string {
 func (*TakeoverGroupResponse) ProtoMessage() {}
 
 func (x *TakeoverGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1185,7 +1575,7 @@ func (x *TakeoverGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverGroupResponse.ProtoReflect.Descriptor instead.
 func (*TakeoverGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TakeoverGroupResponse) GetRisk() string {
@@ -1199,7 +1589,22 @@ var File_api_holdfast_v1_global_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/holdfast/v1/global.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\"<\n" +
+	"\x1capi/holdfast/v1/global.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\x1a\x1fapi/holdfast/v1/siteplans.proto\"m\n" +
+	"\x0eRunPlanRequest\x12)\n" +
+	"\x04plan\x18\x01 \x01(\v2\x15.holdfast.v1.SitePlanR\x04plan\x12\x17\n" +
+	"\ato_site\x18\x02 \x01(\tR\x06toSite\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"9\n" +
+	"\x0fRunPlanResponse\x12&\n" +
+	"\x03run\x18\x01 \x01(\v2\x14.holdfast.v1.PlanRunR\x03run\"Z\n" +
+	"\x10SteerPlanRequest\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x1a\n" +
+	"\bdecision\x18\x02 \x01(\tR\bdecision\x12\x12\n" +
+	"\x04step\x18\x03 \x01(\rR\x04step\";\n" +
+	"\x11SteerPlanResponse\x12&\n" +
+	"\x03run\x18\x01 \x01(\v2\x14.holdfast.v1.PlanRunR\x03run\"\x12\n" +
+	"\x10ListPlansRequest\"=\n" +
+	"\x11ListPlansResponse\x12(\n" +
+	"\x04runs\x18\x01 \x03(\v2\x14.holdfast.v1.PlanRunR\x04runs\"<\n" +
 	"\x10DrillSiteRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"A\n" +
@@ -1224,7 +1629,7 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12.\n" +
-	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\"\xe6\x01\n" +
+	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\"\x88\x02\n" +
 	"\vGroupAtSite\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\bR\acurrent\x12\x16\n" +
@@ -1235,7 +1640,8 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"takes_over\x18\x06 \x01(\bR\ttakesOver\x12\x1f\n" +
 	"\vno_takeover\x18\a \x01(\tR\n" +
 	"noTakeover\x12!\n" +
-	"\ffailed_drill\x18\b \x01(\tR\vfailedDrill\"\x13\n" +
+	"\ffailed_drill\x18\b \x01(\tR\vfailedDrill\x12 \n" +
+	"\vprovisional\x18\t \x01(\bR\vprovisional\"\x13\n" +
 	"\x11ListGlobalRequest\"u\n" +
 	"\x12ListGlobalResponse\x12-\n" +
 	"\x05sites\x18\x01 \x03(\v2\x17.holdfast.v1.GlobalSiteR\x05sites\x120\n" +
@@ -1270,13 +1676,17 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\tR\x04node\"J\n" +
 	"\x12SwitchSiteResponse\x124\n" +
-	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"Y\n" +
+	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"{\n" +
 	"\x14TakeoverGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x17\n" +
 	"\adry_run\x18\x02 \x01(\bR\x06dryRun\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"+\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12 \n" +
+	"\vprovisional\x18\x04 \x01(\bR\vprovisional\")\n" +
+	"\x11YieldGroupRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"\x14\n" +
+	"\x12YieldGroupResponse\"+\n" +
 	"\x15TakeoverGroupResponse\x12\x12\n" +
-	"\x04risk\x18\x01 \x01(\tR\x04risk2\xe7\x05\n" +
+	"\x04risk\x18\x01 \x01(\tR\x04risk2\x94\b\n" +
 	"\rGlobalService\x12L\n" +
 	"\x04List\x12\x1e.holdfast.v1.ListGlobalRequest\x1a\x1f.holdfast.v1.ListGlobalResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\x06Invite\x12!.holdfast.v1.InviteClusterRequest\x1a\".holdfast.v1.InviteClusterResponse\x12I\n" +
@@ -1284,10 +1694,14 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x06Remove\x12!.holdfast.v1.RemoveClusterRequest\x1a\".holdfast.v1.RemoveClusterResponse\x12a\n" +
 	"\fSetAddresses\x12'.holdfast.v1.SetClusterAddressesRequest\x1a(.holdfast.v1.SetClusterAddressesResponse\x12I\n" +
 	"\x06Switch\x12\x1e.holdfast.v1.SwitchSiteRequest\x1a\x1f.holdfast.v1.SwitchSiteResponse\x12Q\n" +
-	"\bTakeover\x12!.holdfast.v1.TakeoverGroupRequest\x1a\".holdfast.v1.TakeoverGroupResponse\x12F\n" +
+	"\bTakeover\x12!.holdfast.v1.TakeoverGroupRequest\x1a\".holdfast.v1.TakeoverGroupResponse\x12H\n" +
+	"\x05Yield\x12\x1e.holdfast.v1.YieldGroupRequest\x1a\x1f.holdfast.v1.YieldGroupResponse\x12F\n" +
 	"\x05Drill\x12\x1d.holdfast.v1.DrillSiteRequest\x1a\x1e.holdfast.v1.DrillSiteResponse\x12R\n" +
 	"\n" +
-	"ListDrills\x12\x1e.holdfast.v1.ListDrillsRequest\x1a\x1f.holdfast.v1.ListDrillsResponse\"\x03\x90\x02\x01B<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
+	"ListDrills\x12\x1e.holdfast.v1.ListDrillsRequest\x1a\x1f.holdfast.v1.ListDrillsResponse\"\x03\x90\x02\x01\x12D\n" +
+	"\aRunPlan\x12\x1b.holdfast.v1.RunPlanRequest\x1a\x1c.holdfast.v1.RunPlanResponse\x12J\n" +
+	"\tSteerPlan\x12\x1d.holdfast.v1.SteerPlanRequest\x1a\x1e.holdfast.v1.SteerPlanResponse\x12O\n" +
+	"\tListPlans\x12\x1d.holdfast.v1.ListPlansRequest\x1a\x1e.holdfast.v1.ListPlansResponse\"\x03\x90\x02\x01B<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_api_holdfast_v1_global_proto_rawDescOnce sync.Once
@@ -1301,67 +1715,89 @@ func file_api_holdfast_v1_global_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_global_proto_rawDescData
 }
 
-var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_api_holdfast_v1_global_proto_goTypes = []any{
-	(*DrillSiteRequest)(nil),            // 0: holdfast.v1.DrillSiteRequest
-	(*DrillSiteResponse)(nil),           // 1: holdfast.v1.DrillSiteResponse
-	(*ListDrillsRequest)(nil),           // 2: holdfast.v1.ListDrillsRequest
-	(*ListDrillsResponse)(nil),          // 3: holdfast.v1.ListDrillsResponse
-	(*GlobalSite)(nil),                  // 4: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 5: holdfast.v1.GlobalGroup
-	(*GroupAtSite)(nil),                 // 6: holdfast.v1.GroupAtSite
-	(*ListGlobalRequest)(nil),           // 7: holdfast.v1.ListGlobalRequest
-	(*ListGlobalResponse)(nil),          // 8: holdfast.v1.ListGlobalResponse
-	(*InviteClusterRequest)(nil),        // 9: holdfast.v1.InviteClusterRequest
-	(*InviteClusterResponse)(nil),       // 10: holdfast.v1.InviteClusterResponse
-	(*JoinClusterRequest)(nil),          // 11: holdfast.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),         // 12: holdfast.v1.JoinClusterResponse
-	(*RemoveClusterRequest)(nil),        // 13: holdfast.v1.RemoveClusterRequest
-	(*RemoveClusterResponse)(nil),       // 14: holdfast.v1.RemoveClusterResponse
-	(*SetClusterAddressesRequest)(nil),  // 15: holdfast.v1.SetClusterAddressesRequest
-	(*SetClusterAddressesResponse)(nil), // 16: holdfast.v1.SetClusterAddressesResponse
-	(*SwitchSiteRequest)(nil),           // 17: holdfast.v1.SwitchSiteRequest
-	(*SwitchSiteResponse)(nil),          // 18: holdfast.v1.SwitchSiteResponse
-	(*TakeoverGroupRequest)(nil),        // 19: holdfast.v1.TakeoverGroupRequest
-	(*TakeoverGroupResponse)(nil),       // 20: holdfast.v1.TakeoverGroupResponse
-	nil,                                 // 21: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	(*SiteDrill)(nil),                   // 22: holdfast.v1.SiteDrill
-	(*Operation)(nil),                   // 23: holdfast.v1.Operation
+	(*RunPlanRequest)(nil),              // 0: holdfast.v1.RunPlanRequest
+	(*RunPlanResponse)(nil),             // 1: holdfast.v1.RunPlanResponse
+	(*SteerPlanRequest)(nil),            // 2: holdfast.v1.SteerPlanRequest
+	(*SteerPlanResponse)(nil),           // 3: holdfast.v1.SteerPlanResponse
+	(*ListPlansRequest)(nil),            // 4: holdfast.v1.ListPlansRequest
+	(*ListPlansResponse)(nil),           // 5: holdfast.v1.ListPlansResponse
+	(*DrillSiteRequest)(nil),            // 6: holdfast.v1.DrillSiteRequest
+	(*DrillSiteResponse)(nil),           // 7: holdfast.v1.DrillSiteResponse
+	(*ListDrillsRequest)(nil),           // 8: holdfast.v1.ListDrillsRequest
+	(*ListDrillsResponse)(nil),          // 9: holdfast.v1.ListDrillsResponse
+	(*GlobalSite)(nil),                  // 10: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 11: holdfast.v1.GlobalGroup
+	(*GroupAtSite)(nil),                 // 12: holdfast.v1.GroupAtSite
+	(*ListGlobalRequest)(nil),           // 13: holdfast.v1.ListGlobalRequest
+	(*ListGlobalResponse)(nil),          // 14: holdfast.v1.ListGlobalResponse
+	(*InviteClusterRequest)(nil),        // 15: holdfast.v1.InviteClusterRequest
+	(*InviteClusterResponse)(nil),       // 16: holdfast.v1.InviteClusterResponse
+	(*JoinClusterRequest)(nil),          // 17: holdfast.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),         // 18: holdfast.v1.JoinClusterResponse
+	(*RemoveClusterRequest)(nil),        // 19: holdfast.v1.RemoveClusterRequest
+	(*RemoveClusterResponse)(nil),       // 20: holdfast.v1.RemoveClusterResponse
+	(*SetClusterAddressesRequest)(nil),  // 21: holdfast.v1.SetClusterAddressesRequest
+	(*SetClusterAddressesResponse)(nil), // 22: holdfast.v1.SetClusterAddressesResponse
+	(*SwitchSiteRequest)(nil),           // 23: holdfast.v1.SwitchSiteRequest
+	(*SwitchSiteResponse)(nil),          // 24: holdfast.v1.SwitchSiteResponse
+	(*TakeoverGroupRequest)(nil),        // 25: holdfast.v1.TakeoverGroupRequest
+	(*YieldGroupRequest)(nil),           // 26: holdfast.v1.YieldGroupRequest
+	(*YieldGroupResponse)(nil),          // 27: holdfast.v1.YieldGroupResponse
+	(*TakeoverGroupResponse)(nil),       // 28: holdfast.v1.TakeoverGroupResponse
+	nil,                                 // 29: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	(*SitePlan)(nil),                    // 30: holdfast.v1.SitePlan
+	(*PlanRun)(nil),                     // 31: holdfast.v1.PlanRun
+	(*SiteDrill)(nil),                   // 32: holdfast.v1.SiteDrill
+	(*Operation)(nil),                   // 33: holdfast.v1.Operation
 }
 var file_api_holdfast_v1_global_proto_depIdxs = []int32{
-	22, // 0: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
-	22, // 1: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
-	6,  // 2: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
-	4,  // 3: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
-	5,  // 4: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
-	21, // 5: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	4,  // 6: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
-	4,  // 7: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
-	4,  // 8: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
-	23, // 9: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
-	7,  // 10: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
-	9,  // 11: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
-	11, // 12: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
-	13, // 13: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
-	15, // 14: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
-	17, // 15: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
-	19, // 16: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
-	0,  // 17: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
-	2,  // 18: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
-	8,  // 19: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
-	10, // 20: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
-	12, // 21: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
-	14, // 22: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
-	16, // 23: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
-	18, // 24: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
-	20, // 25: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
-	1,  // 26: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
-	3,  // 27: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
-	19, // [19:28] is the sub-list for method output_type
-	10, // [10:19] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	30, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
+	31, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	31, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	31, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
+	32, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
+	32, // 5: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
+	12, // 6: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
+	10, // 7: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
+	11, // 8: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
+	29, // 9: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	10, // 10: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
+	10, // 11: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
+	10, // 12: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
+	33, // 13: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
+	13, // 14: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
+	15, // 15: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
+	17, // 16: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
+	19, // 17: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
+	21, // 18: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
+	23, // 19: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
+	25, // 20: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
+	26, // 21: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
+	6,  // 22: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
+	8,  // 23: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
+	0,  // 24: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
+	2,  // 25: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
+	4,  // 26: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
+	14, // 27: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
+	16, // 28: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
+	18, // 29: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
+	20, // 30: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
+	22, // 31: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
+	24, // 32: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
+	28, // 33: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
+	27, // 34: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
+	7,  // 35: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
+	9,  // 36: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
+	1,  // 37: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
+	3,  // 38: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
+	5,  // 39: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
+	27, // [27:40] is the sub-list for method output_type
+	14, // [14:27] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_global_proto_init() }
@@ -1371,13 +1807,14 @@ func file_api_holdfast_v1_global_proto_init() {
 	}
 	file_api_holdfast_v1_objects_proto_init()
 	file_api_holdfast_v1_sitedrills_proto_init()
+	file_api_holdfast_v1_siteplans_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_global_proto_rawDesc), len(file_api_holdfast_v1_global_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

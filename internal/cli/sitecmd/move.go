@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cli/replicacmd"
 )
 
 // Switch moves a group to another site. It asks the site that has the ticket.
@@ -57,12 +58,14 @@ type takeover struct {
 	group string
 	// node is to start the group; empty: any.
 	node string
+	// provisional and acceptLoss are as in a replica's takeover.
+	provisional, acceptLoss bool
 	// replicas are those of the group whose Primary is another site.
 	replicas []*v1.TakeoverReplicaRequest
 }
 
 func takeoverCommand(a *kit.App) *cobra.Command {
-	force, dry, node, waiting := false, false, "", &kit.Waiting{}
+	force, dry, t, waiting := false, false, &takeover{App: a}, &kit.Waiting{}
 	c := a.WithOutput(&cobra.Command{
 		Use: "takeover GROUP [--force]", Short: "Start a global group here after its site is lost", Args: kit.Args(1, 1),
 		ValidArgsFunction: a.Complete(kit.GroupNames),
@@ -70,9 +73,10 @@ func takeoverCommand(a *kit.App) *cobra.Command {
 and what is lost. With --force this site then takes the group's ticket and its replicas,
 and brings the group online. You can repeat it after a failure.
 
-A site that is only cut off goes on serving until it hears of the takeover.`,
+A site that is only cut off goes on serving until it hears of the takeover. With
+--provisional it goes on even then, and holdfast site elect chooses between the two.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
-			t := &takeover{App: a, c: c, group: args[0], node: node}
+			t.c, t.group, t.replicas = c, args[0], nil
 			risky, err := t.showRisks(ctx)
 			if err != nil {
 				return err
@@ -89,7 +93,9 @@ A site that is only cut off goes on serving until it hears of the takeover.`,
 	})
 	c.Flags().BoolVar(&force, "force", false, "accept the risks, and take over")
 	c.Flags().BoolVar(&dry, "dry-run", false, "only check, and say what is at risk")
-	a.NodeFlag(c, &node, "node", "start it on this node")
+	c.Flags().BoolVar(&t.provisional, "provisional", false, "leave the ticket to the other site, and elect one later")
+	c.Flags().BoolVar(&t.acceptLoss, "accept-loss", false, replicacmd.AcceptLossHelp)
+	a.NodeFlag(c, &t.node, "node", "start it on this node")
 	waiting.Flags(c)
 	return c
 }
@@ -100,6 +106,8 @@ func (t *takeover) nextCommand(risky bool) string {
 		arguments += " --node " + t.node
 	}
 	if risky {
+		arguments += replicacmd.OnlyIf(t.provisional, " --provisional")
+		arguments += replicacmd.OnlyIf(t.acceptLoss, " --accept-loss")
 		return "if you accept that: holdfast site takeover " + arguments + " --force"
 	}
 	return "holdfast group online " + arguments + " starts it, and needs no takeover"
@@ -107,7 +115,7 @@ func (t *takeover) nextCommand(risky bool) string {
 
 // showRisks changes nothing, and fails if any step would be refused.
 func (t *takeover) showRisks(ctx context.Context) (risky bool, _ error) {
-	check := &v1.TakeoverGroupRequest{Group: t.group, Node: t.node, DryRun: true}
+	check := &v1.TakeoverGroupRequest{Group: t.group, Node: t.node, Provisional: t.provisional, DryRun: true}
 	m, err := kit.Call(ctx, t.c, t.c.Global.Takeover, check)
 	if err != nil {
 		return false, err
@@ -136,10 +144,17 @@ func (t *takeover) showLoss(ctx context.Context, diskGroup, replica string) erro
 		return err
 	}
 	shown, err := kit.Call(ctx, v.Client, v.Replicas.Show, &v1.ShowReplicaRequest{Group: diskGroup, Replica: replica})
-	if err != nil || !needsTakeover(shown.GetReplica()) {
+	// A role that was taken provisionally has yet to end that of the old Primary.
+	confirms := shown.GetReplica().GetProvisional() && shown.Replica.GetRole() == "primary" && !t.provisional
+	// A provisional takeover must never migrate the role: the replica refuses it while its Primary answers.
+	rivals := t.provisional && shown.GetReplica().GetRole() != "primary"
+	if err != nil || !needsTakeover(shown.GetReplica()) && !confirms && !rivals {
 		return err
 	}
-	q := &v1.TakeoverReplicaRequest{Group: diskGroup, Replica: replica, DryRun: true}
+	q := &v1.TakeoverReplicaRequest{
+		Group: diskGroup, Replica: replica, Force: confirms, Provisional: t.provisional, AcceptLoss: t.acceptLoss,
+		DryRun: true,
+	}
 	m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Takeover, q)
 	if err != nil {
 		return err
@@ -168,7 +183,7 @@ func needsTakeover(r *v1.ReplicaInfo) bool {
 }
 
 func (t *takeover) carryOut(ctx context.Context, waiting *kit.Waiting) error {
-	take := &v1.TakeoverGroupRequest{Group: t.group, Node: t.node}
+	take := &v1.TakeoverGroupRequest{Group: t.group, Node: t.node, Provisional: t.provisional}
 	if _, err := kit.Call(ctx, t.c, t.c.Global.Takeover, take); err != nil {
 		return err
 	}
@@ -177,7 +192,7 @@ func (t *takeover) carryOut(ctx context.Context, waiting *kit.Waiting) error {
 		if err != nil {
 			return err
 		}
-		if _, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Takeover, q); err != nil {
+		if _, err := replicacmd.TakeOver(ctx, t.App, v, q); err != nil {
 			return err
 		}
 	}

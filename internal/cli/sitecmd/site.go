@@ -20,8 +20,8 @@ import (
 // Command is holdfast site.
 func Command(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{Use: "site", Short: "Join other clusters, and take their groups over"},
-		joinCommand(a), listCommand(a), readyCommand(a), takeoverCommand(a), drillCommand(a), drillsCommand(a),
-		runCommand(a), setCommand(a), removeCommand(a))
+		joinCommand(a), listCommand(a), readyCommand(a), takeoverCommand(a), electCommand(a), drillCommand(a),
+		drillsCommand(a), planCommand(a), runCommand(a), setCommand(a), removeCommand(a))
 }
 
 // completeSite completes the first argument with the other sites.

@@ -87,7 +87,7 @@ func awaitedRole(t *pb.Ticket, g *v1.Group) string {
 		switch trouble := t.GetReplicas()[replica].GetTrouble(); {
 		case t.GetReplicas()[replica] == nil || !AwaitsRole(t, replica):
 		case trouble != "":
-			return fmt.Sprintf("this site has its ticket, and can't take replica %s over: %s", replica, trouble)
+			return fmt.Sprintf("this site has its ticket, and has yet to take replica %s over: %s", replica, trouble)
 		default:
 			return "this site is taking replica " + replica + " over"
 		}

@@ -64,14 +64,22 @@ func (a *applier) changeSites(c *pb.ChangeSites) *Refused {
 		a.doubtTickets()
 	case *pb.ChangeSites_Force:
 		refused = a.forceTicket(what.Force)
+	case *pb.ChangeSites_BeginProvisional:
+		refused = a.beginProvisional(what.BeginProvisional)
+	case *pb.ChangeSites_EndProvisional:
+		a.endProvisional(what.EndProvisional)
 	case *pb.ChangeSites_Progress:
 		refused = a.sitesProgress(what.Progress)
-	case *pb.ChangeSites_Node: // for these three, a new revision would restart the leader's waits
+	case *pb.ChangeSites_Node: // for these, a new revision would restart the leader's waits
 		return a.setNodeTickets(what.Node)
 	case *pb.ChangeSites_BeginDrill:
 		return a.beginDrill(what.BeginDrill)
 	case *pb.ChangeSites_EndDrill:
 		return a.endDrill(what.EndDrill)
+	case *pb.ChangeSites_BeginPlan:
+		return a.beginPlan(what.BeginPlan)
+	case *pb.ChangeSites_ChangePlan:
+		return a.changePlan(what.ChangePlan)
 	default:
 		refused = refuse(CodeInvalid, "the command about sites has no change in it")
 	}
@@ -176,7 +184,8 @@ func (a *applier) setSiteAddresses(c *pb.SiteAddresses) *Refused {
 func (a *applier) doubtTickets() {
 	a.s.Sites.Doubts++
 	for _, t := range a.s.Sites.GetTickets() {
-		t.Force = false // the person who has ordered it knew nothing of what has happened since
+		// The person who has ordered these knew nothing of what has happened since.
+		t.Force, t.Provisional = false, false
 	}
 }
 

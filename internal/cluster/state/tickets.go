@@ -80,6 +80,8 @@ func PermitOf(s *pb.State, g *v1.Group) Permit {
 	switch move := MoveOf(s, group); {
 	case t.GetForce():
 		return Permit{Lacks: "this site is taking its ticket over", Awaited: true}
+	case t.GetProvisional() && !holds:
+		return Permit{}
 	case holder == here && !holds:
 		return Permit{Lacks: "this site had its ticket before it was restored" + takeoverHint(group), Gone: true}
 	case holder != "" && !holds:
@@ -88,6 +90,9 @@ func PermitOf(s *pb.State, g *v1.Group) Permit {
 		return Permit{Lacks: "this site is releasing its ticket", Awaited: move == nil, Gone: true}
 	case move != nil:
 		return Permit{Lacks: fmt.Sprintf("it is moving to site %s (operation %d)", move.GetSite(), move.GetId())}
+	case holds && ProvisionalSite(s, group) != "":
+		return Permit{Lacks: "site " + ProvisionalSite(s, group) + " has taken it over provisionally" + ElectHint(group),
+			Awaited: true}
 	case holds && activeElsewhere(s, group) != "":
 		return Permit{Lacks: "it has yet to stop at site " + activeElsewhere(s, group), Awaited: true}
 	case holds && NeedsDeadline(t.GetRecord().GetGrant()) && expiredEverywhere(s, g):
@@ -214,6 +219,8 @@ func MayForce(s *pb.State, group string) *Refused {
 		return refuse(CodeConflict, "group %s has no clusterList, so it needs no ticket", group)
 	case move != nil:
 		return refuseWhileMoving(move)
+	case IsProvisional(s, group) && holder.GetConnected(), ProvisionalSite(s, group) != "":
+		return refuse(CodeConflict, "two sites may serve %s%s", group, ElectHint(group))
 	case holder.GetConnected() && holder.GetVoter() == TicketValue(s, group).GetBallot().GetVoter():
 		return refuse(CodeConflict, "the site that has the ticket answers: holdfast group switch %s --to-site %s",
 			group, s.GetCluster().GetName())
@@ -231,6 +238,9 @@ func staysGlobal(s *pb.State, old, now *v1.Group) *Refused {
 	}
 	if move := MoveOf(s, group); move != nil {
 		return refuseWhileMoving(move)
+	}
+	if IsProvisional(s, group) || ProvisionalSite(s, group) != "" {
+		return refuse(CodeConflict, "group %s needs its clusterList until an election%s", group, ElectHint(group))
 	}
 	holder := HolderOf(TicketValue(s, group))
 	if now != nil && s.GetSites().GetPeers()[holder].GetNews().GetGroups()[group] != nil {

@@ -91,7 +91,7 @@ var folders = []folder{
 	{path: "internal/node", why: "daemons wire the cores to the machine; the API is a view of the engine",
 		floors: []string{
 			"engine sites servicemap history",
-			"sitenet sitedrill",
+			"sitenet sitedrill siteplan",
 			"api",
 			"console monitoring points",
 			".",

@@ -131,6 +131,10 @@ var permissions = map[string]permission{
 	"GlobalService/Switch":       {operator, group},
 	"GlobalService/Drill":        {operator, group},
 	"GlobalService/ListDrills":   {guest, someone},
+	"GlobalService/RunPlan":      {administrator, cluster},
+	"GlobalService/SteerPlan":    {administrator, cluster},
+	"GlobalService/ListPlans":    {operator, cluster},
+	"GlobalService/Yield":        {administrator, group},
 	"GlobalService/Takeover":     {administrator, group},
 
 	"LinkService/List": {guest, someone},

@@ -74,7 +74,11 @@ func (s *globalServer) Takeover(
 	if err != nil {
 		return nil, err
 	}
-	if refused := state.MayForce(l.State, group); refused != nil {
+	may := state.MayForce
+	if req.Msg.GetProvisional() {
+		may = state.MayServeProvisionally
+	}
+	if refused := may(l.State, group); refused != nil {
 		return nil, fail(refused.Code, "", "%v", refused)
 	}
 	// The old site would stop it for nothing.
@@ -82,6 +86,13 @@ func (s *globalServer) Takeover(
 		return nil, fail(CodeConflict, "", "%s could not start here: %s", group, why)
 	}
 	resp := &v1.TakeoverGroupResponse{Risk: sites.RiskOfForce(l.State, group)}
+	change := &statepb.ChangeSites{What: &statepb.ChangeSites_Force{Force: group}}
+	if req.Msg.GetProvisional() {
+		change.What = &statepb.ChangeSites_BeginProvisional{BeginProvisional: group}
+		resp.Risk = fmt.Sprintf("If site %s is only cut off, both sites then serve %s. An election later keeps the "+
+			"writes of one, and only snapshots keep those of the other.",
+			state.HolderOf(state.TicketValue(l.State, group)), group)
+	}
 	if req.Msg.GetDryRun() || resp.Risk == "" {
 		return connect.NewResponse(resp), nil
 	}
@@ -90,11 +101,23 @@ func (s *globalServer) Takeover(
 			return nil, err
 		}
 	}
-	force := &statepb.ChangeSites_Force{Force: group}
-	if err := s.submit(ctx, sitesCommand(&statepb.ChangeSites{What: force})); err != nil {
+	if err := s.submit(ctx, sitesCommand(change)); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(resp), nil
+}
+
+func (s *globalServer) Yield(
+	ctx context.Context, req *connect.Request[v1.YieldGroupRequest],
+) (*connect.Response[v1.YieldGroupResponse], error) {
+	if _, err := s.lookAtGroup(ctx, req.Msg.GetGroup()); err != nil {
+		return nil, err
+	}
+	end := &statepb.ChangeSites_EndProvisional{EndProvisional: req.Msg.GetGroup()}
+	if err := s.submit(ctx, sitesCommand(&statepb.ChangeSites{What: end})); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&v1.YieldGroupResponse{}), nil
 }
 
 // checkGlobalGroups refuses those that a member would start without their tickets, or that could run twice.
@@ -122,7 +145,7 @@ func (l *look) judgeSites(st *v1.StatusResponse) (found []finding) {
 	for _, g := range st.GetGlobalGroups() {
 		found = append(found, l.judgeGlobal(g)...)
 	}
-	return found
+	return append(found, l.judgePlans()...)
 }
 
 func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
@@ -133,7 +156,14 @@ func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
 			active = append(active, at.GetSite())
 		}
 	}
+	provisional := state.ProvisionalSite(l.State, name)
+	if state.IsProvisional(l.State, name) {
+		provisional = l.GetCluster().GetName()
+	}
 	switch permit := state.PermitOf(l.State, l.GetGroups()[name]); {
+	case provisional != "":
+		return []finding{{failed: len(active) > 1, text: fmt.Sprintf("site %s has taken %s over provisionally, "+
+			"and site %s may serve it too%s", provisional, name, g.GetHolder(), state.ElectHint(name))}}
 	case len(active) > 1:
 		return []finding{{failed: true, text: name + " runs at the sites " + strings.Join(active, " and ")}}
 	case state.MoveOf(l.State, name) != nil:

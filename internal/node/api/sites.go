@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/sitenet"
+	"github.com/holdfast-ha/holdfast/internal/node/siteplan"
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
 	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
 )
@@ -31,7 +32,11 @@ const SiteHeader = "Holdfast-Site"
 const siteTokenLife = time.Hour
 
 // A SiteBackend reaches other sites.
-type SiteBackend interface{ Sites() *sitenet.Net }
+type SiteBackend interface {
+	Sites() *sitenet.Net
+	// PlanSites calls the API of this site, which has that name, and of the others.
+	PlanSites(here string) siteplan.Sites
+}
 
 type globalServer struct{ *server }
 

@@ -33,6 +33,8 @@ type siteSide struct {
 	command uint64
 	tickets ticketSide
 	drills  drillSide
+	// plans has this node's work on runs of plans, by their numbers.
+	plans map[uint64]planWork
 }
 
 func (n *node) openSites() *sitenet.Net {
@@ -41,6 +43,7 @@ func (n *node) openSites() *sitenet.Net {
 		arbiters: map[string]ticketArbiter{}, replicas: v1.NewReplicaServiceClient(n.voldClient(), voldURL),
 	}
 	n.sites.drills.underWay = map[uint64]context.CancelCauseFunc{}
+	n.sites.plans = map[uint64]planWork{}
 	return n.sites.net
 }
 
@@ -63,6 +66,7 @@ func (n *node) sitesOn(in sites.Input) {
 	n.renew(sites.RenewerInput{Tick: in.Tick})
 	n.stepSites(in)
 	n.drillsOn(in.Tick)
+	n.plansOn()
 }
 
 // beginRenewing does not wait for a tick: after a restart, the last deadline is near.

@@ -4,7 +4,7 @@
 //
 // What must never happen:
 //
-//	G1  a global group is ordered online at two sites, unless a person has forced its ticket
+//	G1  a global group is ordered online at two sites, unless a person has taken it over
 //	G2  a site tells of a vote that it has not committed
 //	G3  a site releases a ticket while one of its nodes may run the group
 //	G4  a move neither ends nor says what it waits for

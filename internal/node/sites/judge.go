@@ -41,6 +41,7 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		ReadyNodes:  g.ReadyNodes,
 		Stays:       g.CannotStop,
 		FailedDrill: state.FailedDrill(s, group),
+		Provisional: t.GetProvisional(),
 		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group])),
 	}
 	if state.IsAutomatic(s.GetGroups()[group]) {
@@ -147,6 +148,10 @@ func refuseMove(s *statepb.State, group, site string, here planner.Global) strin
 	if why := cmp.Or(whyUnreachable(s, group, site), here.CannotStop); why != "" {
 		return why
 	}
+	// An election stops the group here, and then moves it to the winner.
+	if rival := state.ProvisionalSite(s, group); rival != "" && (here.Active || rival != site) {
+		return "site " + rival + " has taken it over provisionally" + state.ElectHint(group)
+	}
 	// A group that runs nowhere loses nothing. It must be able to go back to its data after a failed move.
 	if why := s.GetSites().GetPeers()[site].GetNews().GetGroups()[group].GetUnready(); why != "" && here.Active {
 		return fmt.Sprintf("site %s is not ready: %s", site, why)
@@ -193,10 +198,12 @@ func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.
 	news := newsAt(s, group, site, here)
 	at := &v1.GroupAtSite{
 		Site: site, Current: isHere || peer.GetConnected() && news != nil, Active: news.GetActive(),
-		Nodes: news.GetNodes(), FailedDrill: news.GetFailedDrill(),
+		Nodes: news.GetNodes(), FailedDrill: news.GetFailedDrill(), Provisional: news.GetProvisional(),
 	}
 	switch holder := state.HolderOf(state.TicketValue(s, group)); {
 	case holder == site:
+	case at.Provisional:
+		at.Unready = "it has taken the group over provisionally"
 	case holder == "":
 		at.Unready = cmp.Or(state.WhyNoTicket(s, s.GetGroups()[group]), news.GetUnready())
 	case isHere:
@@ -242,7 +249,7 @@ func RefuseStart(s *statepb.State, group, node string) string {
 func RiskOfForce(s *statepb.State, group string) string {
 	g := s.GetGroups()[group]
 	permit := state.PermitOf(s, g)
-	if permit.Awaited || permit.Lacks == "" && !hasLostVoters(s, group) {
+	if permit.Awaited || permit.Lacks == "" && !hasLostVoters(s, group) && !state.IsProvisional(s, group) {
 		return ""
 	}
 	var silent []string

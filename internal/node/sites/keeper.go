@@ -122,6 +122,7 @@ func (k *keeper) tend() {
 	if newest := k.site.Newest(); newest.NewerThan(ticketwire.ValueOf(state.ValueOf(k.draft)).Version) {
 		k.draft.Newer = ticketwire.ValueMessage(newest)
 	}
+	k.draft.Provisional = k.draft.Provisional && k.heldTerm() == 0
 	k.keepList()
 	k.site.SetWish(k.wish())
 	if doubts := s.GetSites().GetDoubts(); k.draft.Doubts != doubts {
@@ -201,7 +202,12 @@ func (k *keeper) wantsTicket() bool {
 		return op.GetKind() == online && op.GetState() == running
 	})
 	startsByItself := g.GetClusterList()[0] == s.GetCluster().GetName() && len(g.GetAutoStartList()) > 0
-	return starts != nil || value.GetTerm() == 0 && (k.c.globals[k.group].Active || startsByItself)
+	return starts != nil || k.isOfferedHere() || value.GetTerm() == 0 && (k.c.globals[k.group].Active || startsByItself)
+}
+
+// isOfferedHere says whether a site that serves provisionally has won. Its online has nothing to wait for.
+func (k *keeper) isOfferedHere() bool {
+	return k.draft.Provisional && k.draft.AcceptedTerm == state.ValueOf(k.draft).GetTerm()
 }
 
 // Now implements ticket.SiteMachine.

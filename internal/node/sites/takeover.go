@@ -204,8 +204,8 @@ func judgeTakeover(s *statepb.State, group, site string, here planner.Global) (t
 	case atSite.GetHindrance() != "":
 		return false, fmt.Sprintf("at site %s, %s", site, atSite.GetHindrance())
 	case !isListed(value, voter):
-		return false, "it could lose writes, because a replica's link to it is not synchronous: " +
-			"see holdfast replica status"
+		return false, "it could lose writes, because a replica's link to it is not synchronous, and no bunker " +
+			"covers it: see holdfast replica status"
 	case value.GetState() != leased:
 		return false, "site " + holder + " has not given up the ticket's pin"
 	}

@@ -149,7 +149,9 @@ type Sites struct {
 	// What each node has said last, by its name. It changes without a new revision.
 	Nodes map[string]*NodeTickets `protobuf:"bytes,10,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The newest drills, oldest first. They change without a new revision.
-	Drills        []*v1.SiteDrill `protobuf:"bytes,11,rep,name=drills,proto3" json:"drills,omitempty"`
+	Drills []*v1.SiteDrill `protobuf:"bytes,11,rep,name=drills,proto3" json:"drills,omitempty"`
+	// The newest runs of plans, oldest first. They change without a new revision.
+	Plans         []*v1.PlanRun `protobuf:"bytes,12,rep,name=plans,proto3" json:"plans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -257,6 +259,13 @@ func (x *Sites) GetNodes() map[string]*NodeTickets {
 func (x *Sites) GetDrills() []*v1.SiteDrill {
 	if x != nil {
 		return x.Drills
+	}
+	return nil
+}
+
+func (x *Sites) GetPlans() []*v1.PlanRun {
+	if x != nil {
+		return x.Plans
 	}
 	return nil
 }
@@ -538,7 +547,9 @@ type GroupNews struct {
 	// With automatic: the identities of its replicas, sorted.
 	Replicas []string `protobuf:"bytes,16,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// Why its last drill has failed.
-	FailedDrill   string `protobuf:"bytes,17,opt,name=failed_drill,json=failedDrill,proto3" json:"failed_drill,omitempty"`
+	FailedDrill string `protobuf:"bytes,17,opt,name=failed_drill,json=failedDrill,proto3" json:"failed_drill,omitempty"`
+	// Ticket.provisional.
+	Provisional   bool `protobuf:"varint,18,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -692,6 +703,13 @@ func (x *GroupNews) GetFailedDrill() string {
 	return ""
 }
 
+func (x *GroupNews) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
+}
+
 // Ticket is what this site keeps of one.
 type Ticket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -715,7 +733,9 @@ type Ticket struct {
 	// A majority of the ticket's arbiters answers this site.
 	HearsArbiters bool `protobuf:"varint,10,opt,name=hears_arbiters,json=hearsArbiters,proto3" json:"hears_arbiters,omitempty"`
 	// The last term that this site has inherited, and begun to start the group for.
-	StartedTerm   uint64 `protobuf:"varint,11,opt,name=started_term,json=startedTerm,proto3" json:"started_term,omitempty"`
+	StartedTerm uint64 `protobuf:"varint,11,opt,name=started_term,json=startedTerm,proto3" json:"started_term,omitempty"`
+	// A person lets this site serve without the ticket, until an election.
+	Provisional   bool `protobuf:"varint,12,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -825,6 +845,13 @@ func (x *Ticket) GetStartedTerm() uint64 {
 		return x.StartedTerm
 	}
 	return 0
+}
+
+func (x *Ticket) GetProvisional() bool {
+	if x != nil {
+		return x.Provisional
+	}
+	return false
 }
 
 // TicketReplica is what this site's member of a replica has said last.
@@ -1597,6 +1624,10 @@ type ChangeSites struct {
 	//	*ChangeSites_Node
 	//	*ChangeSites_BeginDrill
 	//	*ChangeSites_EndDrill
+	//	*ChangeSites_BeginProvisional
+	//	*ChangeSites_EndProvisional
+	//	*ChangeSites_BeginPlan
+	//	*ChangeSites_ChangePlan
 	What          isChangeSites_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1738,6 +1769,42 @@ func (x *ChangeSites) GetEndDrill() *v1.SiteDrill {
 	return nil
 }
 
+func (x *ChangeSites) GetBeginProvisional() string {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_BeginProvisional); ok {
+			return x.BeginProvisional
+		}
+	}
+	return ""
+}
+
+func (x *ChangeSites) GetEndProvisional() string {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_EndProvisional); ok {
+			return x.EndProvisional
+		}
+	}
+	return ""
+}
+
+func (x *ChangeSites) GetBeginPlan() *v1.PlanRun {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_BeginPlan); ok {
+			return x.BeginPlan
+		}
+	}
+	return nil
+}
+
+func (x *ChangeSites) GetChangePlan() *PlanChange {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_ChangePlan); ok {
+			return x.ChangePlan
+		}
+	}
+	return nil
+}
+
 type isChangeSites_What interface {
 	isChangeSites_What()
 }
@@ -1792,6 +1859,24 @@ type ChangeSites_EndDrill struct {
 	EndDrill *v1.SiteDrill `protobuf:"bytes,11,opt,name=end_drill,json=endDrill,proto3,oneof"`
 }
 
+type ChangeSites_BeginProvisional struct {
+	// The group that a person lets this site serve without its ticket, or no longer.
+	BeginProvisional string `protobuf:"bytes,12,opt,name=begin_provisional,json=beginProvisional,proto3,oneof"`
+}
+
+type ChangeSites_EndProvisional struct {
+	EndProvisional string `protobuf:"bytes,13,opt,name=end_provisional,json=endProvisional,proto3,oneof"`
+}
+
+type ChangeSites_BeginPlan struct {
+	// Name, site, user and steps.
+	BeginPlan *v1.PlanRun `protobuf:"bytes,14,opt,name=begin_plan,json=beginPlan,proto3,oneof"`
+}
+
+type ChangeSites_ChangePlan struct {
+	ChangePlan *PlanChange `protobuf:"bytes,15,opt,name=change_plan,json=changePlan,proto3,oneof"`
+}
+
 func (*ChangeSites_Seed) isChangeSites_What() {}
 
 func (*ChangeSites_Invite) isChangeSites_What() {}
@@ -1814,6 +1899,93 @@ func (*ChangeSites_BeginDrill) isChangeSites_What() {}
 
 func (*ChangeSites_EndDrill) isChangeSites_What() {}
 
+func (*ChangeSites_BeginProvisional) isChangeSites_What() {}
+
+func (*ChangeSites_EndProvisional) isChangeSites_What() {}
+
+func (*ChangeSites_BeginPlan) isChangeSites_What() {}
+
+func (*ChangeSites_ChangePlan) isChangeSites_What() {}
+
+// PlanChange gives the present step of a run another state.
+type PlanChange struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
+	// It is refused unless the run still has this revision.
+	BaseRevision uint64 `protobuf:"varint,2,opt,name=base_revision,json=baseRevision,proto3" json:"base_revision,omitempty"`
+	// As in PlanStep, or "cancelled" to end the run.
+	State         string `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	Message       string `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Node          string `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlanChange) Reset() {
+	*x = PlanChange{}
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlanChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlanChange) ProtoMessage() {}
+
+func (x *PlanChange) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlanChange.ProtoReflect.Descriptor instead.
+func (*PlanChange) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *PlanChange) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
+func (x *PlanChange) GetBaseRevision() uint64 {
+	if x != nil {
+		return x.BaseRevision
+	}
+	return 0
+}
+
+func (x *PlanChange) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *PlanChange) GetMessage() string {
+	if x != nil {
+		return x.Message
+	}
+	return ""
+}
+
+func (x *PlanChange) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
 type SiteInvitation struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hash          string                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
@@ -1824,7 +1996,7 @@ type SiteInvitation struct {
 
 func (x *SiteInvitation) Reset() {
 	*x = SiteInvitation{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[17]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1836,7 +2008,7 @@ func (x *SiteInvitation) String() string {
 func (*SiteInvitation) ProtoMessage() {}
 
 func (x *SiteInvitation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[17]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1849,7 +2021,7 @@ func (x *SiteInvitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteInvitation.ProtoReflect.Descriptor instead.
 func (*SiteInvitation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{17}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *SiteInvitation) GetHash() string {
@@ -1879,7 +2051,7 @@ type JoinSite struct {
 
 func (x *JoinSite) Reset() {
 	*x = JoinSite{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[18]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1891,7 +2063,7 @@ func (x *JoinSite) String() string {
 func (*JoinSite) ProtoMessage() {}
 
 func (x *JoinSite) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[18]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1904,7 +2076,7 @@ func (x *JoinSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinSite.ProtoReflect.Descriptor instead.
 func (*JoinSite) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{18}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JoinSite) GetName() string {
@@ -1946,7 +2118,7 @@ type SiteAddresses struct {
 
 func (x *SiteAddresses) Reset() {
 	*x = SiteAddresses{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[19]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1958,7 +2130,7 @@ func (x *SiteAddresses) String() string {
 func (*SiteAddresses) ProtoMessage() {}
 
 func (x *SiteAddresses) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[19]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1971,7 +2143,7 @@ func (x *SiteAddresses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAddresses.ProtoReflect.Descriptor instead.
 func (*SiteAddresses) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{19}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *SiteAddresses) GetName() string {
@@ -2008,7 +2180,7 @@ type SitesProgress struct {
 
 func (x *SitesProgress) Reset() {
 	*x = SitesProgress{}
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[20]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2020,7 +2192,7 @@ func (x *SitesProgress) String() string {
 func (*SitesProgress) ProtoMessage() {}
 
 func (x *SitesProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[20]
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2033,7 +2205,7 @@ func (x *SitesProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SitesProgress.ProtoReflect.Descriptor instead.
 func (*SitesProgress) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{20}
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *SitesProgress) GetBaseRevision() uint64 {
@@ -2082,7 +2254,7 @@ var File_internal_cluster_state_statepb_sites_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\"\x9f\x06\n" +
+	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\x1a\x1fapi/holdfast/v1/siteplans.proto\"\xcb\x06\n" +
 	"\x05Sites\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1d\n" +
 	"\n" +
@@ -2096,7 +2268,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x06doubts\x18\t \x01(\x04R\x06doubts\x129\n" +
 	"\x05nodes\x18\n" +
 	" \x03(\v2#.holdfast.state.v1.Sites.NodesEntryR\x05nodes\x12.\n" +
-	"\x06drills\x18\v \x03(\v2\x16.holdfast.v1.SiteDrillR\x06drills\x1a>\n" +
+	"\x06drills\x18\v \x03(\v2\x16.holdfast.v1.SiteDrillR\x06drills\x12*\n" +
+	"\x05plans\x18\f \x03(\v2\x14.holdfast.v1.PlanRunR\x05plans\x1a>\n" +
 	"\x10InvitationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aQ\n" +
@@ -2136,7 +2309,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\barbiters\x18\x05 \x03(\tR\barbiters\x1aW\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xa7\x04\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xc9\x04\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -2157,7 +2330,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\tautomatic\x18\x0e \x01(\bR\tautomatic\x12\x1c\n" +
 	"\thindrance\x18\x0f \x01(\tR\thindrance\x12\x1a\n" +
 	"\breplicas\x18\x10 \x03(\tR\breplicas\x12!\n" +
-	"\ffailed_drill\x18\x11 \x01(\tR\vfailedDrill\"\xa2\x04\n" +
+	"\ffailed_drill\x18\x11 \x01(\tR\vfailedDrill\x12 \n" +
+	"\vprovisional\x18\x12 \x01(\bR\vprovisional\"\xc4\x04\n" +
 	"\x06Ticket\x127\n" +
 	"\x06record\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketRecordR\x06record\x12\x16\n" +
 	"\x06doubts\x18\x02 \x01(\x04R\x06doubts\x12\x14\n" +
@@ -2170,7 +2344,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\thindrance\x18\t \x01(\tR\thindrance\x12%\n" +
 	"\x0ehears_arbiters\x18\n" +
 	" \x01(\bR\rhearsArbiters\x12!\n" +
-	"\fstarted_term\x18\v \x01(\x04R\vstartedTerm\x1a]\n" +
+	"\fstarted_term\x18\v \x01(\x04R\vstartedTerm\x12 \n" +
+	"\vprovisional\x18\f \x01(\bR\vprovisional\x1a]\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
 	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\xb5\x01\n" +
@@ -2256,7 +2431,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"BASIS_NONE\x10\x00\x12\x12\n" +
 	"\x0eBASIS_DEADLINE\x10\x01\x12\r\n" +
 	"\tBASIS_PIN\x10\x02\x12\x13\n" +
-	"\x0fBASIS_UNPINNING\x10\x03\"\x9b\x04\n" +
+	"\x0fBASIS_UNPINNING\x10\x03\"\xee\x05\n" +
 	"\vChangeSites\x12\x19\n" +
 	"\x04seed\x18\x01 \x01(\fB\x03\x80\x01\x01H\x00R\x04seed\x12;\n" +
 	"\x06invite\x18\x02 \x01(\v2!.holdfast.state.v1.SiteInvitationH\x00R\x06invite\x121\n" +
@@ -2270,8 +2445,21 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\vbegin_drill\x18\n" +
 	" \x01(\v2\x16.holdfast.v1.SiteDrillH\x00R\n" +
 	"beginDrill\x125\n" +
-	"\tend_drill\x18\v \x01(\v2\x16.holdfast.v1.SiteDrillH\x00R\bendDrillB\x06\n" +
-	"\x04what\"C\n" +
+	"\tend_drill\x18\v \x01(\v2\x16.holdfast.v1.SiteDrillH\x00R\bendDrill\x12-\n" +
+	"\x11begin_provisional\x18\f \x01(\tH\x00R\x10beginProvisional\x12)\n" +
+	"\x0fend_provisional\x18\r \x01(\tH\x00R\x0eendProvisional\x125\n" +
+	"\n" +
+	"begin_plan\x18\x0e \x01(\v2\x14.holdfast.v1.PlanRunH\x00R\tbeginPlan\x12@\n" +
+	"\vchange_plan\x18\x0f \x01(\v2\x1d.holdfast.state.v1.PlanChangeH\x00R\n" +
+	"changePlanB\x06\n" +
+	"\x04what\"\x8d\x01\n" +
+	"\n" +
+	"PlanChange\x12\x16\n" +
+	"\x06number\x18\x01 \x01(\x04R\x06number\x12#\n" +
+	"\rbase_revision\x18\x02 \x01(\x04R\fbaseRevision\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12\x18\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12\x12\n" +
+	"\x04node\x18\x05 \x01(\tR\x04node\"C\n" +
 	"\x0eSiteInvitation\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\tR\x04hash\x12\x1d\n" +
 	"\n" +
@@ -2312,7 +2500,7 @@ func file_internal_cluster_state_statepb_sites_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_sites_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	(TicketValue_State)(0), // 0: holdfast.state.v1.TicketValue.State
 	(TicketGrant_Basis)(0), // 1: holdfast.state.v1.TicketGrant.Basis
@@ -2333,83 +2521,88 @@ var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	(*TicketRenewal)(nil),  // 16: holdfast.state.v1.TicketRenewal
 	(*TicketGrant)(nil),    // 17: holdfast.state.v1.TicketGrant
 	(*ChangeSites)(nil),    // 18: holdfast.state.v1.ChangeSites
-	(*SiteInvitation)(nil), // 19: holdfast.state.v1.SiteInvitation
-	(*JoinSite)(nil),       // 20: holdfast.state.v1.JoinSite
-	(*SiteAddresses)(nil),  // 21: holdfast.state.v1.SiteAddresses
-	(*SitesProgress)(nil),  // 22: holdfast.state.v1.SitesProgress
-	nil,                    // 23: holdfast.state.v1.Sites.InvitationsEntry
-	nil,                    // 24: holdfast.state.v1.Sites.PeersEntry
-	nil,                    // 25: holdfast.state.v1.Sites.TicketsEntry
-	nil,                    // 26: holdfast.state.v1.Sites.NodesEntry
-	nil,                    // 27: holdfast.state.v1.NodeTickets.ConfirmedEntry
-	nil,                    // 28: holdfast.state.v1.SiteNews.GroupsEntry
-	nil,                    // 29: holdfast.state.v1.Ticket.ReplicasEntry
-	nil,                    // 30: holdfast.state.v1.TicketRecord.AskedEntry
-	nil,                    // 31: holdfast.state.v1.TicketRecord.ConfirmedEntry
-	nil,                    // 32: holdfast.state.v1.TicketValue.ListsEntry
-	nil,                    // 33: holdfast.state.v1.SitesProgress.PeersEntry
-	nil,                    // 34: holdfast.state.v1.SitesProgress.TicketsEntry
-	(*v1.SiteDrill)(nil),   // 35: holdfast.v1.SiteDrill
-	(v1.OperationState)(0), // 36: holdfast.v1.OperationState
-	(*v1.Operation)(nil),   // 37: holdfast.v1.Operation
+	(*PlanChange)(nil),     // 19: holdfast.state.v1.PlanChange
+	(*SiteInvitation)(nil), // 20: holdfast.state.v1.SiteInvitation
+	(*JoinSite)(nil),       // 21: holdfast.state.v1.JoinSite
+	(*SiteAddresses)(nil),  // 22: holdfast.state.v1.SiteAddresses
+	(*SitesProgress)(nil),  // 23: holdfast.state.v1.SitesProgress
+	nil,                    // 24: holdfast.state.v1.Sites.InvitationsEntry
+	nil,                    // 25: holdfast.state.v1.Sites.PeersEntry
+	nil,                    // 26: holdfast.state.v1.Sites.TicketsEntry
+	nil,                    // 27: holdfast.state.v1.Sites.NodesEntry
+	nil,                    // 28: holdfast.state.v1.NodeTickets.ConfirmedEntry
+	nil,                    // 29: holdfast.state.v1.SiteNews.GroupsEntry
+	nil,                    // 30: holdfast.state.v1.Ticket.ReplicasEntry
+	nil,                    // 31: holdfast.state.v1.TicketRecord.AskedEntry
+	nil,                    // 32: holdfast.state.v1.TicketRecord.ConfirmedEntry
+	nil,                    // 33: holdfast.state.v1.TicketValue.ListsEntry
+	nil,                    // 34: holdfast.state.v1.SitesProgress.PeersEntry
+	nil,                    // 35: holdfast.state.v1.SitesProgress.TicketsEntry
+	(*v1.SiteDrill)(nil),   // 36: holdfast.v1.SiteDrill
+	(*v1.PlanRun)(nil),     // 37: holdfast.v1.PlanRun
+	(v1.OperationState)(0), // 38: holdfast.v1.OperationState
+	(*v1.Operation)(nil),   // 39: holdfast.v1.Operation
 }
 var file_internal_cluster_state_statepb_sites_proto_depIdxs = []int32{
-	23, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
-	24, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
-	25, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
-	26, // 3: holdfast.state.v1.Sites.nodes:type_name -> holdfast.state.v1.Sites.NodesEntry
-	35, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
-	27, // 5: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
-	5,  // 6: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
-	28, // 7: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
-	36, // 8: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
-	9,  // 9: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
-	12, // 10: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
-	29, // 11: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
-	11, // 12: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 13: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 14: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
-	17, // 15: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
-	30, // 16: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
-	31, // 17: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
-	11, // 18: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
-	0,  // 19: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
-	13, // 20: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
-	32, // 21: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
-	12, // 22: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
-	11, // 23: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
-	11, // 24: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 25: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 26: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
-	1,  // 27: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
-	11, // 28: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
-	13, // 29: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
-	19, // 30: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
-	20, // 31: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
-	21, // 32: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
-	22, // 33: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
-	3,  // 34: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
-	35, // 35: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
-	35, // 36: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
-	33, // 37: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
-	34, // 38: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
-	37, // 39: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
-	37, // 40: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
-	4,  // 41: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 42: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	3,  // 43: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
-	6,  // 44: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
-	8,  // 45: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
-	10, // 46: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 47: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 48: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
-	4,  // 49: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 50: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	51, // [51:51] is the sub-list for method output_type
-	51, // [51:51] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	24, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
+	25, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
+	26, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
+	27, // 3: holdfast.state.v1.Sites.nodes:type_name -> holdfast.state.v1.Sites.NodesEntry
+	36, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
+	37, // 5: holdfast.state.v1.Sites.plans:type_name -> holdfast.v1.PlanRun
+	28, // 6: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
+	5,  // 7: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
+	29, // 8: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
+	38, // 9: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
+	9,  // 10: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
+	12, // 11: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
+	30, // 12: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
+	11, // 13: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 14: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 15: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
+	17, // 16: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
+	31, // 17: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
+	32, // 18: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
+	11, // 19: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
+	0,  // 20: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
+	13, // 21: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
+	33, // 22: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
+	12, // 23: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
+	11, // 24: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
+	11, // 25: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 26: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 27: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
+	1,  // 28: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
+	11, // 29: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
+	13, // 30: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
+	20, // 31: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
+	21, // 32: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
+	22, // 33: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
+	23, // 34: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
+	3,  // 35: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
+	36, // 36: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
+	36, // 37: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
+	37, // 38: holdfast.state.v1.ChangeSites.begin_plan:type_name -> holdfast.v1.PlanRun
+	19, // 39: holdfast.state.v1.ChangeSites.change_plan:type_name -> holdfast.state.v1.PlanChange
+	34, // 40: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
+	35, // 41: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
+	39, // 42: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
+	39, // 43: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
+	4,  // 44: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 45: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	3,  // 46: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
+	6,  // 47: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
+	8,  // 48: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
+	10, // 49: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 50: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 51: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
+	4,  // 52: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 53: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	54, // [54:54] is the sub-list for method output_type
+	54, // [54:54] is the sub-list for method input_type
+	54, // [54:54] is the sub-list for extension type_name
+	54, // [54:54] is the sub-list for extension extendee
+	0,  // [0:54] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_sites_proto_init() }
@@ -2429,6 +2622,10 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 		(*ChangeSites_Node)(nil),
 		(*ChangeSites_BeginDrill)(nil),
 		(*ChangeSites_EndDrill)(nil),
+		(*ChangeSites_BeginProvisional)(nil),
+		(*ChangeSites_EndProvisional)(nil),
+		(*ChangeSites_BeginPlan)(nil),
+		(*ChangeSites_ChangePlan)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2436,7 +2633,7 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_sites_proto_rawDesc), len(file_internal_cluster_state_statepb_sites_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
