@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: demo-sites sim-sites
+.PHONY: demo-sites sim-sites test-sites
 .PHONY: sim-tickets test-fs-many console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
@@ -93,6 +93,10 @@ test-import: ## as root: imports nine sample clusters, runs each in a lab, and k
 test-fs: ## as root: ROUNDS=N of overlapping faults under a cluster file system, from SEED or from a fresh one
 	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \
 		-fs-rounds $(or $(ROUNDS),200) -first $(or $(SEED),$$(date +%s))
+
+test-sites: ## as root: ROUNDS=N of overlapping faults under a database at two distant sites, from SEED or a fresh one
+	$(GO) test -count=1 -timeout 0 -v -run '^TestSiteFaults$$' ./internal/lab \
+		-site-rounds $(or $(ROUNDS),150) -first $(or $(SEED),$$(date +%s))
 
 test-fs-many: ## as root: a directory of FILES=N entries in a cluster file system; a million by default
 	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSWithManyFiles$$' ./internal/lab \

@@ -102,7 +102,7 @@ func (d *databaseLab) format(ctx context.Context, node string) error {
 	return nil
 }
 
-func (d *databaseLab) disk(node string) string { return filepath.Join(d.lab.Dir(), "disk-"+node) }
+func (d *databaseLab) disk(node string) string { return d.lab.disk(node) }
 
 // share makes a disk group of a disk of each node, with so many MiB each, and imports it on the first.
 func (d *databaseLab) share(ctx context.Context, size int) error {

@@ -37,8 +37,11 @@ type fsSite struct {
 
 func newFSSite(t *testing.T) fsSite { return newFSSiteOf(t, 512) }
 
-func newFSSiteOf(t *testing.T, mebibytes int) fsSite {
-	s := newSite(t, Options{Sample: "volumes"})
+func newFSSiteOf(t *testing.T, mebibytes int) fsSite { return newFSSiteIn(t, mebibytes, "") }
+
+// newFSSiteIn has its disks in a directory; empty: the lab's.
+func newFSSiteIn(t *testing.T, mebibytes int, disks string) fsSite {
+	s := newSite(t, Options{Sample: "volumes", DiskDir: disks})
 	f := fsSite{s, fsLab{stage{w: io.Discard, lab: s.Lab}}}
 	s.must(f.fs.create(s.ctx, mebibytes))
 	f.whole()
@@ -206,9 +209,11 @@ func (s fsSite) server(node string) (server string, mounting []string) {
 }
 
 // Programs on three nodes write, append, lock and rename, while nodes and daemons fail. Those on the other nodes get no
-// error, and all that they are told fits one history.
+// error, and all that they are told fits one history. A node without power loses what its disk has not flushed.
 func TestClusterFSFaults(t *testing.T) {
-	f := &fsFaults{fsSite: newFSSite(t), workers: map[string]*watchedWorker{}}
+	disks := newVolatileDisks(t)
+	f := &fsFaults{fsSite: newFSSiteIn(t, 512, disks.dir), workers: map[string]*watchedWorker{}}
+	f.afterKill = disks.losePower
 	for seed := range testkit.Seeds(1, 1) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		longest := map[string][]time.Duration{}
@@ -231,6 +236,7 @@ func TestClusterFSFaults(t *testing.T) {
 		}
 		t.Logf("seed %d, pauses after single faults: %v", seed, longest)
 	}
+	t.Logf("power cuts have taken %d blocks back", disks.lostBlocks())
 	f.ctx = t.Context()
 	f.judge()
 }

@@ -36,7 +36,7 @@ func (f fsLab) create(ctx context.Context, mebibytes int) error {
 	nodes := f.lab.Nodes()
 	group := []string{"dg", "create", "data", "--shared"}
 	for _, node := range nodes {
-		disk := filepath.Join(f.lab.Dir(), "disk-"+node)
+		disk := f.lab.disk(node)
 		if err := f.holdfast(ctx, node, "disk", "init", "--create", fmt.Sprint(2*mebibytes, "M"), disk); err != nil {
 			return err
 		}

@@ -47,6 +47,8 @@ type Options struct {
 	Arbiters, LockDisks int
 	// What a machine receives on each link, bits per second; 0: as much as comes.
 	LinkRate int64
+	// Directory for the disks of demos and benches; empty: the lab's own.
+	DiskDir string
 	// Groups that the default cluster has instead of a web server: one of sampleNames. Empty: none.
 	Sample string
 	// A configuration in YAML that replaces the default cluster.
@@ -73,6 +75,8 @@ type Lab struct {
 	owner *os.File
 	// cluster to whose nodes it is limited; empty: it has all.
 	cluster string
+	// afterKill is told of each machine that has lost its power; nil: nobody is.
+	afterKill func(machine string)
 }
 
 // Name of the lab.
@@ -80,6 +84,11 @@ func (l *Lab) Name() string { return l.rec.Plan.Name }
 
 // Dir is the lab's directory.
 func (l *Lab) Dir() string { return l.rec.Plan.Dir }
+
+// disk is the file that demos and benches give a node.
+func (l *Lab) disk(node string) string {
+	return filepath.Join(cmp.Or(l.rec.Plan.DiskDir, l.Dir()), "disk-"+node)
+}
 
 // Mode of the lab.
 func (l *Lab) Mode() Mode { return l.rec.Plan.Mode }
@@ -218,7 +227,7 @@ func newRecord(o Options, reg registry) (*record, *clusterSpec, error) {
 		return nil, nil, err
 	}
 	p.divide(o.Clusters)
-	p.LinkRate = o.LinkRate
+	p.LinkRate, p.DiskDir = o.LinkRate, o.DiskDir
 	rec.Plan, rec.Service = *p, cluster.service
 	rec.Nodes, rec.Arbiters = make([]nodeRecord, len(p.Nodes)), make([]nodeRecord, len(p.Arbiters))
 	if entries, err := os.ReadDir(dir); err == nil && len(entries) > 0 {

@@ -47,13 +47,17 @@ var manual = []struct {
 	{"sites", Options{Nodes: 4, Clusters: []string{"east", "west"}, Sample: "volumes"}, []string{"tasks/sites"}},
 	{"takeover", Options{Nodes: 4, Clusters: []string{"east", "west"}, Arbiters: 1, Sample: "volumes"},
 		[]string{"tasks/sites-takeover"}},
+	{"bunker", Options{Sample: "volumes"}, []string{"tasks/replica-bunker"}},
+	{"elect", Options{Clusters: []string{"east", "west"}, Sample: "volumes"},
+		[]string{"tasks/sites-elect", "tasks/sites-plan"}},
 }
 
 // readers counts those that have got a lab.
 var readers atomic.Int32
 
 // TestManual follows the manual as a reader would. Each command must succeed and print the lines shown below it.
-// A comment <!-- test: STEP --> prepares what the text assumes: a command, "kill NODE", or "lose NODE" with its state.
+// A comment <!-- test: STEP --> prepares what the text assumes: a command, "cut NODE", "heal NODE", "kill NODE", or
+// "lose NODE" with its state.
 func TestManual(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("the examples need nodes with namespaces of their own: run as root")
@@ -202,7 +206,19 @@ func (r *reader) follow(step manualStep) {
 
 func (r *reader) breakNode(step string) {
 	verb, node, _ := strings.Cut(step, " ")
-	if verb != "kill" && verb != "lose" {
+	switch verb {
+	case "cut":
+		others := slices.DeleteFunc(r.Nodes(), func(other string) bool { return other == node })
+		_, err := r.Split([]string{node}, others, false)
+		r.must(err)
+		return
+	case "heal":
+		for _, each := range r.Nodes() {
+			r.must(r.Heal(each))
+		}
+		return
+	case "kill", "lose":
+	default:
 		r.t.Fatalf("%q has no prompt such as n1#", step)
 	}
 	_, err := r.Kill(node)

@@ -245,6 +245,9 @@ func (l *Lab) Kill(name string) (time.Duration, error) {
 			return fmt.Errorf("kill node %s: %w", name, err)
 		}
 		abort()
+		if l.afterKill != nil {
+			defer l.afterKill(name)
+		}
 		return l.powerOff(p, r)
 	})
 	return at, err

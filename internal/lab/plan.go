@@ -61,6 +61,8 @@ type nodePlan struct {
 type portPlan struct {
 	// Switch side, in the switch's namespace.
 	Port string `json:"port,omitempty"`
+	// Bridge that the port is in; empty: that of its link.
+	Bridge string `json:"bridge,omitempty"`
 	// Node side, in the node's namespace.
 	Device  string       `json:"device,omitempty"`
 	MAC     string       `json:"mac,omitempty"`
@@ -103,7 +105,8 @@ type plan struct {
 	// Cgroup directory that holds the nodes' ones.
 	Cgroup  string   `json:"cgroup,omitempty"`
 	Bridges []string `json:"bridges,omitempty"`
-	// LinkRate of [Options].
+	// LinkRate and DiskDir of [Options].
+	DiskDir  string     `json:"disk_dir,omitempty"`
 	LinkRate int64      `json:"link_rate,omitempty"`
 	Probe    []portPlan `json:"probe,omitempty"`
 	Nodes    []nodePlan `json:"nodes"`

@@ -29,6 +29,8 @@ type siteLab struct {
 	active, standby siteCluster
 	// global: the clusters have joined, and the database's group has a ticket.
 	global bool
+	// hasVault: a fifth node is a cluster of its own, for a bunker.
+	hasVault bool
 }
 
 // A siteCluster is one of the clusters.
@@ -44,6 +46,9 @@ func bringSites(ctx context.Context, w io.Writer, o Options, database string) (*
 
 func (l *siteLab) bring(ctx context.Context, o Options, database string) error {
 	o.Nodes, o.Clusters, o.Arbiters, o.Sample = 4, []string{"east", "west"}, 1, "volumes"
+	if l.hasVault {
+		o.Nodes, o.Clusters = 5, append(o.Clusters, vaultSite)
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -55,6 +60,9 @@ func (l *siteLab) bring(ctx context.Context, o Options, database string) error {
 		return refused("lab %s is up already: holdfast lab down --name %[1]s removes it", old.Name())
 	}
 	l.say("== Two sites of two nodes each: east (n1, n2) and west (n3, n4)")
+	if l.hasVault {
+		l.say("An arbiter decides between them, and n5 will be a bunker near east.")
+	}
 	if l.lab, err = Bring(ctx, o); err != nil {
 		return err
 	}
@@ -115,19 +123,23 @@ func (l *siteLab) pair(ctx context.Context) error {
 	if l.global {
 		invite, accept = []string{"site", "join", "--disk-group", "data"}, []string{"site", "join", "--token-file", file}
 	}
-	fmt.Fprintf(l.w, "\n%s$ holdfast %s >token\n", east.lab.Nodes()[0], strings.Join(invite, " "))
-	cmd, err := east.lab.cli(ctx, east.lab.Nodes()[0], invite...)
-	if err != nil {
-		return err
+	return steps(ctx, east.saveToken(file, invite...), west.run(accept...))
+}
+
+// saveToken is a step that gives the site a command which prints a token.
+func (s siteCluster) saveToken(file string, invite ...string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		fmt.Fprintf(s.w, "\n%s$ holdfast %s >%s\n", s.node(), strings.Join(invite, " "), filepath.Base(file))
+		cmd, err := s.lab.cli(ctx, s.node(), invite...)
+		if err != nil {
+			return err
+		}
+		token, err := cmd.Output()
+		if err != nil {
+			return fmt.Errorf("holdfast %s: %w", strings.Join(invite, " "), err)
+		}
+		return os.WriteFile(file, token, 0o600)
 	}
-	token, err := cmd.Output()
-	if err != nil {
-		return fmt.Errorf("holdfast %s: %w", strings.Join(invite, " "), err)
-	}
-	if err := os.WriteFile(file, token, 0o600); err != nil {
-		return err
-	}
-	return west.run(accept...)(ctx)
 }
 
 func (l *siteLab) applyGroups(s siteCluster) func(context.Context) error {

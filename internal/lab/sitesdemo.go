@@ -36,7 +36,7 @@ func (c *commandLine) demoSites() *cobra.Command {
 
 func showSites(ctx context.Context, w io.Writer, o Options, database string) error {
 	o.Progress = indented(w)
-	l := &siteLab{databaseLab: databaseLab{stage: stage{w: w}}, global: true}
+	l := &siteLab{databaseLab: databaseLab{stage: stage{w: w}}, global: true, hasVault: true}
 	defer l.close()
 	if err := l.bring(ctx, o, database); err != nil {
 		return err
@@ -53,6 +53,10 @@ func showSites(ctx context.Context, w io.Writer, o Options, database string) err
 		l.heading("West returns. It asks before it starts anything, and catches up"), l.powerOn,
 		west.dropBranches, l.standsBy, // a write may have been under way when the power failed
 		west.run("site", "list"),
+		l.heading("Now west is far away, and its link asynchronous. A bunker near east keeps the log"), l.addBunker,
+		l.heading("West falls behind, and east loses its power. West replays the bunker's log, and takes over"),
+		l.loseSiteWithBunker,
+		l.heading("East returns, and gets the database back"), l.removeBunker, l.moveTo(east, east), l.standsBy,
 	)
 	commits := 0
 	if err == nil {

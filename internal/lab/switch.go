@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -71,7 +72,7 @@ func plugIn(p *plan, name string, ports []portPlan) error {
 		}
 		return inNetns(p.SwitchNetns, func(sw *netlink.Handle, _ netns.NsHandle) error {
 			for link, port := range ports {
-				err := plugPort(sw, inside, ns, p.Bridges[link], port)
+				err := plugPort(sw, inside, ns, cmp.Or(port.Bridge, p.Bridges[link]), port)
 				if err == nil && p.LinkRate > 0 {
 					err = slow(sw, port.Port, uint64(p.LinkRate)/8)
 				}

@@ -121,8 +121,20 @@ func benchTakeovers(ctx context.Context, w io.Writer, o Options, d DatabaseOptio
 		return err
 	}
 	b := newTakeoverBench(l, seed)
+	commits, err := b.run(ctx, faults, d.Runs, o.Progress)
+	if err != nil {
+		return fmt.Errorf("%w; the lab is left as it is: holdfast lab logs n1 --name %s, holdfast lab down --name %[2]s",
+			err, l.lab.Name())
+	}
+	return errors.Join(b.report(w, commits), l.lab.Down())
+}
+
+// run some rounds, and return how many commits the database has kept.
+func (b *takeoverBench) run(
+	ctx context.Context, faults []takeoverFault, rounds int, progress func(string),
+) (commits int, _ error) {
 	err := b.whole(ctx)
-	for round := 0; round < d.Runs && err == nil; round++ {
+	for round := 0; round < rounds && err == nil; round++ {
 		if round%len(faults) == 0 {
 			b.random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
 		}
@@ -133,18 +145,13 @@ func benchTakeovers(ctx context.Context, w io.Writer, o Options, d DatabaseOptio
 		}
 		var outage time.Duration
 		if outage, err = b.round(ctx, chosen...); err == nil {
-			o.Progress(fmt.Sprintf("%d of %d, %s: %.2f s", round+1, d.Runs, describe(chosen), outage.Seconds()))
+			progress(fmt.Sprintf("%d of %d, %s: %.2f s", round+1, rounds, describe(chosen), outage.Seconds()))
 		}
 	}
-	commits := 0
-	if err == nil {
-		commits, err = l.verify(ctx)
-	}
 	if err != nil {
-		return fmt.Errorf("%w; the lab is left as it is: holdfast lab logs n1 --name %s, holdfast lab down --name %[2]s",
-			err, l.lab.Name())
+		return 0, err
 	}
-	return errors.Join(b.report(w, commits), l.lab.Down())
+	return b.verify(ctx)
 }
 
 func newTakeoverBench(l *siteLab, seed uint64) *takeoverBench {
