@@ -167,8 +167,9 @@ sim-tickets: ## SEEDS=N seeds of tickets from SEED on, or from a fresh one; then
 	$(GO) test ./internal/cluster/ticket -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 	$(GO) test ./internal/cluster/ticket -run BrokenVariants -timeout 0 -v -broken
 
-sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh one
+sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh one; then broken variants
 	$(GO) test ./internal/volume/replica -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
+	$(GO) test ./internal/volume/replica -run BrokenVariants -timeout 0 -v -broken
 
 console: ## the built files of the web console, with a client for today's API; needs Node.js
 	$(GO) test ./internal/node/console -run ClientFits -rewrite

@@ -1,20 +1,12 @@
 package ticket_test
 
 import (
-	"encoding/json"
-	"flag"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strings"
 	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
-var runBroken = flag.Bool("broken", false, "compile each broken variant, and see the simulation find it")
-
-// Each variant leaves one rule out, by replacing a text of the source.
-var variants = []struct{ name, file, correct, broken string }{
+var variants = []testkit.Variant{
 	{"T1 a message overtakes its save", "voter.go", "if v.record.Serial == v.durable.Serial {", "if true {"},
 	{"T1 an answer about a replaced value counts", "hold.go",
 		"Accepted.Version == s.record.Accepted.Version", "Accepted.Ballot == s.record.Accepted.Ballot"},
@@ -55,39 +47,4 @@ var variants = []struct{ name, file, correct, broken string }{
 	{"T14 a deadline outlives its setup", "lease.go", " || g.Setup.Number != l.grant.Setup.Number {", " {"},
 }
 
-var finding = regexp.MustCompile(`.*VIOLATION.*`)
-
-// TestBrokenVariants checks that each variant still fits the source. With -broken, it runs them.
-func TestBrokenVariants(t *testing.T) {
-	for _, v := range variants {
-		t.Run(v.name, func(t *testing.T) {
-			source, err := os.ReadFile(v.file)
-			if n := strings.Count(string(source), v.correct); n != 1 {
-				t.Fatalf("%s has %q %d times (%v)", v.file, v.correct, n, err)
-			}
-			if !*runBroken {
-				return
-			}
-			out := testWith(t, v.file, strings.Replace(string(source), v.correct, v.broken, 1))
-			if !finding.Match(out) {
-				t.Fatalf("the simulation has not found it:\n%s", out)
-			}
-			t.Logf("%.200s", strings.TrimSpace(string(finding.Find(out))))
-		})
-	}
-}
-
-// testWith runs this package's tests with another text for one file, until the first fails.
-func testWith(t *testing.T, file, text string) []byte {
-	dir := t.TempDir()
-	copied, overlay := filepath.Join(dir, file), filepath.Join(dir, "overlay.json")
-	replace, _ := json.Marshal(map[string]any{"Replace": map[string]string{file: copied}})
-	for path, content := range map[string][]byte{copied: []byte(text), overlay: replace} {
-		if err := os.WriteFile(path, content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-vet=off", "-failfast", ".")
-	out, _ := cmd.CombinedOutput() // it should fail
-	return out
-}
+func TestBrokenVariants(t *testing.T) { testkit.BrokenVariants(t, variants, ".", "VIOLATION") }

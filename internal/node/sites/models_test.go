@@ -1,12 +1,10 @@
 package sites_test
 
 import (
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -16,7 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
-// What automatic takeover adds to the world: guards with real renewers, an arbiter with a real voter, and replicas.
+// What automatic takeover adds to the world: guards with real renewers, and an arbiter with a real voter.
 
 const arbiterName = "arbiter"
 
@@ -132,117 +130,4 @@ func (x *site) askArbiter(all sites.ToArbiters, heard func(string, *arbiterpb.Ti
 			x.send(arbiterName, x.name, func() { heard(voter, answers) })
 		})
 	}
-}
-
-// replica is a site's member. Its links are synchronous with override.
-type replica struct {
-	// term is 0 for a Secondary.
-	term int
-	// has is the number of the last flush that it has.
-	has   int
-	unfit bool
-	// pledge, members and ending are those of the header.
-	pledge          uint64
-	members, ending []string
-	wanted          bool
-}
-
-func (x *site) isLinkedTo(other *site) bool {
-	return !other.off && !x.cut[[2]string{x.name, other.name}] && !x.cut[[2]string{other.name, x.name}]
-}
-
-// replicate is one moment of a Primary. If the service runs, it flushes.
-func (x *site) replicate() {
-	r := x.replica
-	if r == nil || r.term == 0 {
-		return
-	}
-	var linked []string
-	for _, other := range x.sites {
-		switch {
-		case other == x || !x.isLinkedTo(other):
-		case other.replica.term > r.term:
-			*r = replica{has: other.replica.has}
-			return
-		case other.replica.term == 0:
-			other.replica.has = r.has
-			linked = append(linked, other.name)
-		}
-	}
-	isLinked := func(site string) bool { return slices.Contains(linked, site) }
-	var members []string
-	if r.wanted {
-		members = slices.DeleteFunc(slices.Clone(linked), func(s string) bool { return slices.Contains(r.ending, s) })
-	}
-	if !slices.Equal(members, r.members) {
-		leaves := slices.DeleteFunc(r.members, func(s string) bool { return slices.Contains(members, s) })
-		r.pledge, r.members, r.ending = x.Uint64()|1, members, append(r.ending, leaves...)
-	}
-	waits := slices.ContainsFunc(r.ending, func(site string) bool { return !isLinked(site) })
-	if waits || !slices.Contains(x.serving(), x.name) {
-		return
-	}
-	if r.has < x.flushed && !x.twiceAllowed {
-		x.t.Fatalf("G5: at %v, %s serves with flush %d, and %d was answered", x.now, x.name, r.has, x.flushed)
-	}
-	x.flushed++
-	for _, member := range x.sites {
-		if member == x || isLinked(member.name) {
-			member.replica.has = x.flushed
-		}
-	}
-}
-
-func (x *site) promote() {
-	term := 0
-	for _, other := range x.sites {
-		term = max(term, other.replica.term)
-	}
-	*x.replica = replica{term: term + 1, has: x.replica.has}
-}
-
-// bringRole is the start of a ReplicaPrimary.
-func (x *site) bringRole() bool {
-	if x.replica == nil || x.replica.term != 0 {
-		return true
-	}
-	newest := slices.MaxFunc(x.sites, func(a, b *site) int { return a.replica.term - b.replica.term })
-	if !x.isLinkedTo(newest) {
-		return false
-	}
-	x.replica.has = newest.replica.has
-	x.promote()
-	*newest.replica = replica{has: newest.replica.has}
-	return true
-}
-
-// callReplica is slow in both directions, and may fail after it has had its effect.
-func (x *site) callReplica(call sites.ReplicaCall) {
-	x.later(func() {
-		answer := &sites.ReplicaAnswer{ReplicaCall: call, Fault: "vold does not answer"}
-		if !x.off {
-			answer.Response, answer.Fault = x.pledge(call.Request), ""
-		}
-		if x.mishap(10) {
-			answer.Response, answer.Fault = nil, "vold has restarted"
-		}
-		x.later(func() { x.feed(sites.Input{Replica: answer}) })
-	})
-}
-
-func (x *site) pledge(q *v1.PledgeReplicaRequest) *v1.PledgeReplicaResponse {
-	r, m := x.replica, &v1.PledgeReplicaResponse{Identity: "01", Site: x.name, Volumes: []string{"db"}}
-	if r.unfit {
-		m.Unfit = "a volume has failed"
-	} else if q.TakeOver && r.term == 0 {
-		x.promote()
-	}
-	if r.wanted = q.Wanted; q.Confirmed == r.pledge {
-		r.ending = nil
-	}
-	if len(r.members)+len(r.ending) == 0 {
-		r.pledge = 0
-	}
-	m.Primary, m.Pledge, m.Sites = r.term != 0, r.pledge, slices.Clone(r.members)
-	return m
 }

@@ -20,12 +20,16 @@ const takeoverLimit = 5 * time.Second
 
 // automaticWorld has an arbiter, and a group with a replica and the policy auto.
 func automaticWorld(t *testing.T, seed uint64, count int) *world {
+	return automaticWorldWith(t, seed, count, false)
+}
+
+func automaticWorldWith(t *testing.T, seed uint64, count int, bunkers bool) *world {
 	w := newWorld(t, seed, count)
+	w.addReplica(bunkers)
 	w.arbiter = &arbiter{world: w}
 	w.arbiter.restart()
 	point := &v1.CoordinationPoint{Kind: &v1.CoordinationPoint_Arbiter{Arbiter: &v1.ArbiterPoint{Instance: "0a"}}}
 	for _, x := range w.sites {
-		x.replica = &replica{}
 		x.s.Witness = &statepb.Witness{Points: []*v1.CoordinationPoint{point}}
 		x.s.Types["ReplicaPrimary"] = &v1.ResourceType{Operations: v1.Operations_OPERATIONS_ON_OFF}
 		g := x.s.Groups[group]
@@ -35,7 +39,6 @@ func automaticWorld(t *testing.T, seed uint64, count int) *world {
 			&v1.Resource{Name: "role", Type: "ReplicaPrimary", Attributes: map[string]string{"DiskGroup": "data"}})
 		x.elect()
 	}
-	w.sites[0].promote()
 	w.run(long)
 	w.expect("at the start", "east")
 	w.sites[1].mustStandBy()
@@ -104,6 +107,23 @@ func TestAutomaticTakeover(t *testing.T) {
 	}
 }
 
+func TestTakeoverThroughABunker(t *testing.T) {
+	w := automaticWorldWith(t, 1, 2, true)
+	east, west, bunker := w.sites[0], w.sites[1], w.members[1]
+	bunker.crash()
+	east.mustGoOn("the bunker is lost")
+	west.mustNotStandBy(east, "bunker east-bunker is not connected")
+	bunker.start()
+	w.run(2 * long)
+	west.mustStandBy()
+
+	w.split(east, west, true)
+	w.run(2 * time.Second) // west falls behind
+	east.powerOff()
+	w.run(takeoverLimit)
+	west.mustGoOn("it has replayed the bunker's log")
+}
+
 func TestIsolatedSiteStops(t *testing.T) {
 	w := automaticWorld(t, 1, 2)
 	east, west := w.sites[0], w.sites[1]
@@ -146,7 +166,7 @@ func TestOneFailureStopsNothing(t *testing.T) {
 			west.cutFromArbiter(true)
 		},
 		"site west does not answer": func(east, west *site) { east.split(east, west, true) },
-		"a volume has failed":       func(_, west *site) { west.replica.unfit = true },
+		"a volume has failed":       func(_, west *site) { west.replica.fail() },
 		"data/other is in no replica": func(east, _ *site) {
 			east.s.Groups[group].Resources[0].Attributes = map[string]string{"Disks": "/dev/holdfast/data/other"}
 		},
@@ -235,6 +255,9 @@ func (w *world) strikeAutomatic() {
 		x = w.sites[max(0, slices.IndexFunc(w.sites, holds))]
 	}
 	node := nodes[w.IntN(len(nodes))]
+	if m := w.members[w.IntN(len(w.members))]; len(m.disks) == 1 && w.IntN(3) == 0 {
+		m.crash() // a bunker
+	}
 	switch what := w.IntN(20); {
 	case what < 8:
 		w.repair()
@@ -270,6 +293,9 @@ func (w *world) strikeAutomatic() {
 
 func (w *world) repair() {
 	clear(w.cut)
+	for _, m := range w.members {
+		m.start()
+	}
 	for _, x := range w.sites {
 		x.powerOn()
 		for _, g := range x.guards {
@@ -284,7 +310,7 @@ func TestAutomaticStorms(t *testing.T) {
 	takeovers := uint64(0)
 	for seed := range *seeds / 2 {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := automaticWorld(t, seed, 2+int(seed%2))
+			w := automaticWorldWith(t, seed, 2+int(seed%2), seed%4 == 2)
 			for range 30 {
 				w.strikeAutomatic()
 				w.run(time.Duration(1<<w.IntN(8)) * step)

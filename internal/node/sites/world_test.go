@@ -28,7 +28,7 @@ var (
 	nodes     = []string{"n1", "n2"}
 )
 
-// world has clusters with the real state, planner and connector. Their logs, agents and the network are models.
+// world has clusters with the real state, planner, connector and replica. Their logs, agents and the network are models.
 type world struct {
 	*rand.Rand
 	t     *testing.T
@@ -42,8 +42,13 @@ type world struct {
 	twiceAllowed bool
 	// arbiter is nil if the sites have none.
 	arbiter *arbiter
+	members []*member
+	wires   []*wire
 	// flushed is the number of the last flush that a Primary has answered.
-	flushed int
+	flushed uint64
+	// reader is the member at which the service has started last, with the number that it has read.
+	reader *member
+	read   uint64
 }
 
 type flight struct {
@@ -68,7 +73,7 @@ type site struct {
 	broken bool
 	guards map[string]*guard
 	// replica is nil if the group has none.
-	replica *replica
+	replica *member
 }
 
 func newWorld(t *testing.T, seed uint64, count int) *world {
@@ -195,8 +200,12 @@ func (w *world) run(d time.Duration) {
 				f.arrive()
 			}
 		}
+		w.replicate()
 		for _, x := range w.sites {
 			x.work()
+		}
+		if w.t.Failed() {
+			w.t.FailNow()
 		}
 		if serving := w.serving(); len(serving) > 1 && !w.twiceAllowed {
 			w.t.Fatalf("G1: at %v it runs at %v", w.now, serving)
@@ -215,7 +224,7 @@ func (x *site) work() {
 		x.watchDeadline(node)
 		x.obey(node)
 	}
-	x.replicate()
+	x.serve()
 	if x.planned != x.s.GetPlanRevision() {
 		x.planned = x.s.GetPlanRevision()
 		if plan, _ := planner.Plan(x.s, planner.Env{Seeded: true}); plan != nil {
@@ -244,8 +253,10 @@ func (x *site) obey(node string) {
 	case want == v1.Want_WANT_ONLINE && x.isBarred(node):
 		return
 	case want == v1.Want_WANT_ONLINE && x.guards[node].expired: // the order is void
+	case want == v1.Want_WANT_ONLINE && x.replica.lacksRole():
+		return
 	case want == v1.Want_WANT_ONLINE:
-		x.runs[node] = !x.broken && x.bringRole()
+		x.runs[node] = !x.broken
 		x.faulted[node] = x.faulted[node] || x.broken
 	case want == v1.Want_WANT_OFFLINE:
 		x.runs[node] = false
@@ -297,6 +308,7 @@ func (w *world) serving() (names []string) {
 func (x *site) powerOff() {
 	x.off, x.log = true, nil
 	clear(x.runs)
+	x.replica.crash()
 }
 
 func (x *site) powerOn() {
@@ -308,6 +320,7 @@ func (x *site) powerOn() {
 		x.report(node)
 	}
 	x.off = false
+	x.replica.start()
 	x.elect()
 	x.startGuards()
 }

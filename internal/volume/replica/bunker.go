@@ -134,7 +134,8 @@ func (l *link) sendLimit() int64 {
 // sendEnd is the pass for a bunker that the log can't serve. Without volumes it needs only a place to go on from.
 func (s *sender) sendEnd() {
 	r := s.replica
-	if !s.wait(func() bool { return len(r.notes) == 0 && !r.edited() }) {
+	// It then forgets its log, which a site that a ticket lists may still need.
+	if !s.wait(func() bool { return len(r.notes) == 0 && !r.edited() && !r.pledgeNeeds(s.name) }) {
 		return
 	}
 	s.passing, s.ack = true, nil

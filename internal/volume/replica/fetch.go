@@ -64,7 +64,7 @@ func (f *fetch) abandoned() bool { return f.replica.Loop.Now() >= f.askedAt+repe
 func (f *fetch) isAwaited() bool {
 	r := f.replica
 	returned := func(l *link) bool { return l.end != nil && f.isPrimary(l) }
-	return !f.abandoned() && !r.outranked() && (f.force || !slices.ContainsFunc(r.links, returned))
+	return !f.abandoned() && !r.outranked() && (f.force || f.byTicket || !slices.ContainsFunc(r.links, returned))
 }
 
 func (f *fetch) run() {

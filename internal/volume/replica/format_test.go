@@ -65,7 +65,7 @@ func TestFormats(t *testing.T) {
 	if _, err := decodeHeader(ID{2}, encoded); err == nil {
 		t.Error("a header counts in another volume")
 	}
-	le.PutUint32(encoded[12:], pledgeVersion+1)
+	le.PutUint32(encoded[12:], bunkerVersion+1)
 	le.PutUint32(encoded[8:], checksum(checksum(0, append([]byte{1}, make([]byte, 15)...)), encoded[12:]))
 	if _, err := decodeHeader(ID{1}, encoded); err == nil || !strings.Contains(err.Error(), "upgrade") {
 		t.Errorf("a younger format: %v", err)
@@ -76,6 +76,12 @@ func TestFormats(t *testing.T) {
 		t.Fatal(err)
 	}
 	golden(t, "header-pledged", encoded)
+	h.Pledge.Bunkers = map[string]string{"b": "k"}
+	h.Bunker, h.Replay = true, &replicapb.Replay{Bunker: "k", Forced: true}
+	if encoded, err = encodeHeader(ID{1}, h); err != nil {
+		t.Fatal(err)
+	}
+	golden(t, "header-bunker", encoded)
 	entries, buffer := make([]int64, entriesPerPage), make([]byte, page)
 	entries[0], entries[2] = page, 1<<40
 	encodeMapPage(ID{1}, 5, entries, buffer)

@@ -111,3 +111,15 @@ func TestTakeoverByTicket(t *testing.T) {
 		t.Fatal("UNSAFE: a ticket overrules the judge")
 	}
 }
+
+// The Primary is connected and goes on, as when only its clusterd hangs.
+func TestTakeoverByTicketFetchesFromAnotherSecondary(t *testing.T) {
+	w, a, b := synchronised(t, options{sites: 3})
+	w.wire(a, b).latency = 2 * time.Second
+	a.puts(3)
+	w.runFor(100 * ms)
+	b.must(takeoverWith(&replicapb.Takeover{ByTicket: true}))
+	if writes := b.state().Writes; !b.leads() || writes != 3 {
+		t.Fatalf("b has %d writes", writes)
+	}
+}

@@ -392,12 +392,14 @@ func (s *site) edit(f func(c *replicapb.Config)) bool {
 	return true
 }
 
+func (s *site) isBunker() bool { return memberIn(s.table.Config, s.name).GetBunkerOf() != "" }
+
 func (s *site) adopt(c *replicapb.Config) {
 	s.table.Config, s.lengths[0] = proto.CloneOf(c), max(s.lengths[0], c.LogSize)
 	for _, v := range s.table.Config.Volumes {
 		v.Uncopied, v.Grown, v.Source, v.Lacking = 0, false, "", 0
 		v.Restorer, v.Torn = "", false
-		s.bound[v.Number], s.lengths[v.Number] = true, max(s.lengths[v.Number], v.Length)
+		s.bound[v.Number], s.lengths[v.Number] = !s.isBunker(), max(s.lengths[v.Number], v.Length)
 	}
 	s.retable()
 }
@@ -612,6 +614,9 @@ func (w *world) agreed() bool {
 		return false
 	}
 	for n, s := range w.sites {
+		if s.isBunker() {
+			continue
+		}
 		if !s.whole() {
 			return false
 		}
@@ -630,6 +635,9 @@ func (w *world) converge() {
 	w.await("all sites have the same", w.agreed)
 	first := w.sites[0]
 	for _, s := range w.sites {
+		if s.isBunker() {
+			continue
+		}
 		w.isPrefix(s.name+" at rest", s.raw())
 		if s.reign != nil && s.leads() && s.term == s.core().header.Term {
 			w.has(s.name+" at rest", s.raw(), s.reign, w.ticks)

@@ -1,0 +1,77 @@
+package sites_test
+
+import (
+	"strings"
+	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/sites"
+)
+
+func (x *site) serveProvisionally() *state.Refused {
+	begin := &statepb.ChangeSites_BeginProvisional{BeginProvisional: group}
+	refused := x.apply(changeSites(&statepb.ChangeSites{What: begin}))
+	if refused == nil {
+		x.online()
+	}
+	return refused
+}
+
+// bothServe returns sites that have met again after a provisional takeover.
+func bothServe(t *testing.T) (w *world, east, west *site) {
+	w, east, west = twoSites(t)
+	if west.serveProvisionally() == nil {
+		t.Fatal("a provisional takeover is allowed while the holder answers")
+	}
+	w.split(east, west, true)
+	w.run(long)
+	w.twiceAllowed = true
+	west.serveProvisionally()
+	w.run(long)
+	clear(w.cut)
+	w.run(long)
+	w.expect("E1: nobody has chosen", "east", "west")
+	if why := sites.RefuseMove(east.s, group, "west"); !strings.Contains(why, "site elect") || !west.takeOver() {
+		t.Fatalf("a move or a takeover is allowed: %q", why)
+	}
+	return w, east, west
+}
+
+func TestProvisionalSiteWins(t *testing.T) {
+	w, east, west := bothServe(t)
+	east.operate(v1.OperationKind_OPERATION_KIND_GROUP_OFFLINE, "")
+	w.run(long)
+	move := east.move(west)
+	west.mustRun("it gets the ticket")
+	if ended(t, move, done, "at site west"); !state.HoldsTicket(west.s, group) || state.IsProvisional(west.s, group) {
+		t.Fatalf("west has %v", west.s.GetSites().GetTickets())
+	}
+}
+
+func TestProvisionalSiteYields(t *testing.T) {
+	w, east, west := bothServe(t)
+	west.apply(changeSites(&statepb.ChangeSites{What: &statepb.ChangeSites_EndProvisional{EndProvisional: group}}))
+	w.run(long)
+	east.mustRun("west has yielded")
+}
+
+func TestProvisionalTakeoverAndPowerCuts(t *testing.T) {
+	w, east, west := bothServe(t)
+	east.powerOff()
+	east.powerOn()
+	west.mustRun("east does not start beside it")
+	west.powerOff()
+	west.powerOn()
+	w.run(long)
+	east.mustRun("west does not know what has happened since")
+}
+
+func (x *site) mustRun(what string) {
+	x.t.Helper()
+	for range long / step {
+		x.run(step)
+		x.expect(what, x.name)
+	}
+}

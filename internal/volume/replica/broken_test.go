@@ -1,0 +1,29 @@
+package replica
+
+import (
+	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+)
+
+var variants = []testkit.Variant{
+	{"B1 the bunker overwrites what a pledged site lacks", "send.go", " && s.next+r.unit <= s.sendLimit()", ""},
+	{"B1 the bunker begins anew under a pledge", "bunker.go", " && !r.pledgeNeeds(s.name)", ""},
+	{"B1 flushes go on without a pledged bunker", "pledge.go", "if bunker == member {", "if bunker == member && false {"},
+	{"B1 a site counts as covered below the bunker's floor", "bunker.go", "case l.acked < log.Floor:", "case false:"},
+	{"B1 a site that no longer knows of its bunker stays pledged", "pledge.go",
+		"	case l.bunker() == nil || l.bunker().name != bunker:",
+		"	case l.bunker() == nil:\n		return r.link(bunker)\n	case false:"},
+	{"B2 the replay ends before the bunker has the term", "replay.go",
+		"if !termOf(r.link(replay.Bunker).hello).is(r.term()) {", "if false {"},
+	{"B2 a ticket does without the bunker", "replay.go", "	case t.byTicket:\n", "	case t.byTicket:\n		return nil\n	case false:\n"},
+	{"B3 a restart forgets the replay", "recover.go", "		if damaged {\n			r.noteDamage(h)",
+		"		h.Replay = nil\n		if damaged {\n			r.noteDamage(h)"},
+	{"B4 a replay ends when its bunker is gone", "replay.go",
+		"obstacle != \"\" {\n		return obstacle", "obstacle != \"\" {\n		return \"\""},
+	{"B4 the bunker gives up what only it has", "follow.go", " && r.keptFrom(l.hello) == 0", ""},
+	{"E1 a provisional takeover deposes", "election.go", "= present.number - 1", "= present.number"},
+	{"E2 an election decides any conflict", "election.go", "l.conflict().GetId() == t.conflict", "l.conflict() != nil"},
+}
+
+func TestBrokenVariants(t *testing.T) { testkit.BrokenVariants(t, variants, "Bunker|Elect", "UNSAFE") }
