@@ -15,11 +15,16 @@ const vaultSite = "vault"
 func (l *siteLab) addBunker(ctx context.Context) error {
 	vault := siteCluster{&databaseLab{stage: stage{w: l.w, lab: l.lab.Clusters()[2]}}}
 	disk, file := vault.disk(vault.node()), filepath.Join(l.lab.Dir(), "vault-token")
+	machine, err := l.lab.rec.Plan.node(vault.node())
+	if err != nil {
+		return err
+	}
+	address := machine.Ports[0].Address.Addr().String()
 	return steps(ctx,
 		vault.run("disk", "init", "--create", fmt.Sprintf("%dM", siteVolume), disk),
-		vault.run("dg", "create", "data", "--shared", disk),
+		vault.run("dg", "create", "data", disk),
 		l.active.saveToken(file, "replica", "pair", "data"),
-		vault.run("replica", "pair", "data", "--name", vaultSite, "--token-file", file),
+		vault.run("replica", "pair", "data", "--name", vaultSite, "--address", address, "--token-file", file),
 		l.active.quietly("replica", "set", databaseVolume, "--synchronous", "off"),
 		l.active.run("replica", "add", databaseVolume, "--to", vaultSite, "--bunker", "--link-timeout", "3s", "--wait"),
 		l.standsBy, l.active.run("site", "ready"),

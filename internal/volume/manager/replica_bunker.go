@@ -59,7 +59,7 @@ func (r replica) bunkerInfo(m *replicapb.Member, live *replicapb.State) *v1.Repl
 	}
 	switch fault := bunkerFault(l.GetFitness()); {
 	case l.GetBunker().GetKept() > 0:
-		info.Summary = r.keptText(m.Name, l.Bunker.Kept)
+		info.Summary = keptText(m.Name, l.Bunker.Kept)
 		info.Next = ""
 	case !l.GetConnected():
 		info.State = phaseNames[phaseDisconnected]
@@ -81,6 +81,37 @@ func (r replica) bunkerInfo(m *replicapb.Member, live *replicapb.State) *v1.Repl
 	return info
 }
 
+// strictBunker is the bunker without which a site's writes are to fail, or nil.
+func (r replica) strictBunker(site string) *replicapb.Member {
+	for _, m := range r.others() {
+		strict := m.Settings.GetSynchronous() == replicapb.Protection_PROTECTION_FAIL
+		if m.BunkerOf == site && strict && m.Activity != replicapb.Activity_ACTIVITY_STOPPED {
+			return m
+		}
+	}
+	return nil
+}
+
+// judgeStrictBunker adds that the setting fail protects nothing. It counts only once the bunker has caught up.
+func (r replica) judgeStrictBunker(j *verdict, live *replicapb.State) {
+	m := r.strictBunker(r.site())
+	if m == nil || linkTo(live, m.Name).GetConnected() || live.Throttle != "" {
+		return
+	}
+	j.degraded = true
+	if live.Role != rolePrimary {
+		j.say("%s", r.unreachedBunkerText(r.site(), m.Name))
+	} else if !linkTo(live, m.Name).GetRequired() {
+		j.say("writes go on without bunker %s in spite of its setting fail, because it has not caught up since this "+
+			"site became the Primary, or since it was added or stopped", m.Name)
+	}
+}
+
+func (r replica) unreachedBunkerText(site, bunker string) string {
+	return fmt.Sprintf("site %s does not reach its bunker %s, whose setting is synchronous fail: repair that link, or "+
+		"run holdfast replica stop %s --site %[2]s at the Primary", site, bunker, r)
+}
+
 // bunkerFault says what is wrong with a bunker beside having no volumes, or returns "".
 func bunkerFault(f *replicapb.Fitness) string {
 	return shortList(slices.DeleteFunc(slices.Clone(f.GetReasons()), func(reason string) bool {
@@ -88,10 +119,10 @@ func bunkerFault(f *replicapb.Fitness) string {
 	}))
 }
 
-func (r replica) keptText(bunker string, bytes int64) string {
+func keptText(bunker string, bytes int64) string {
 	return fmt.Sprintf("it keeps %s of writes that a takeover has gone on without, and takes nothing more. To give "+
-		"them up, run holdfast replica remove %s --site %s at the Primary, and add the bunker again",
-		layout.Bytes(bytes), r, bunker)
+		"them up, run holdfast replica remove with --site %s at the Primary, and add the bunker again",
+		layout.Bytes(bytes), bunker)
 }
 
 // judgeCover adds what keeps bunkers from protecting a Primary's writes.
@@ -124,7 +155,10 @@ func (r replica) judgeBunker(j *verdict, info *v1.ReplicaInfo, live *replicapb.S
 	l := linkTo(live, info.BunkerOf)
 	switch fault := bunkerFault(live.Fitness); {
 	case live.Bunker.GetKept() > 0:
-		j.say("%s", r.keptText(r.site(), live.Bunker.Kept))
+		j.say("%s", keptText(r.site(), live.Bunker.Kept))
+	case live.Bunker.GetUnreadable() > 0:
+		j.say("it can't read its log at offset %d, so it covers no site that lacks that: check its disks",
+			live.Bunker.Unreadable)
 	case live.Primary != "" && live.Primary != info.BunkerOf:
 		info.State = "ok"
 		info.Summary += " It takes nothing while site " + live.Primary + " is the Primary."

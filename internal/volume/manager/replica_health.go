@@ -208,6 +208,7 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 		return
 	}
 	r.judgeMember(&j, info, live)
+	r.judgeStrictBunker(&j, live)
 	if live.Role == rolePrimary {
 		r.judgeCover(&j, info, live)
 	}

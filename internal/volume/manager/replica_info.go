@@ -227,7 +227,7 @@ func (r replica) memberInfo(m *replicapb.Member, live *replicapb.State) *v1.Repl
 		ReliesOn: l.GetReliesOn(), WhyNotCovered: l.GetUncovered(), Conflict: conflictInfo(l.GetConflict()),
 	}
 	info.Usable = isFit(info.Fitness)
-	info.Synchronous = l.GetListed() && l.Connected && isFit(secondaryFitness(info, live))
+	info.Synchronous = l.GetListed() && l.Connected && (isFit(secondaryFitness(info, live)) || r.isBunker())
 	if t := l.GetTraffic(); t != nil {
 		info.Traffic = &v1.ReplicaTraffic{
 			Address: t.Address, Connections: t.Connections, Sent: t.Sent, SentWire: t.SentWire, Received: t.Received,

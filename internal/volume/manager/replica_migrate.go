@@ -101,6 +101,12 @@ func (r replica) awaitReach(ctx context.Context, to *replicapb.Member) error {
 		}
 		return ""
 	}
+	if bunker := r.strictBunker(to.Name); bunker != nil {
+		reaches := func(s *replicapb.State) bool { return !slices.Contains(linkTo(s, to.Name).GetUnreached(), bunker.Name) }
+		if _, ok := r.await(ctx, defaultTimeout, reaches); !ok {
+			return refused("%s", r.unreachedBunkerText(to.Name, bunker.Name))
+		}
+	}
 	live, reached := r.await(ctx, defaultTimeout, func(s *replicapb.State) bool { return unreached(s) == "" })
 	if reached {
 		return nil

@@ -109,7 +109,7 @@ func (r replica) removeMembers(
 		return nil, err
 	}
 	fiber.Each(r.g.m.Scheduler, all, atOnce, func(m *replicapb.Member) {
-		if l := linkTo(live, m.Name); l.GetUsable() && l.LagBytes > 0 {
+		if l := linkTo(live, m.Name); l.GetUsable() && l.LagBytes > 0 && !isBunker(m) {
 			notes = append(notes, fmt.Sprintf("Site %s lacks the last %s of writes.", m.Name, layout.Bytes(l.LagBytes)))
 		}
 		theirs, err := r.g.review(ctx, id, r.contact(m))

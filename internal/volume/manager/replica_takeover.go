@@ -207,8 +207,13 @@ func (r replica) losses(
 		}
 	}
 	for _, l := range before.Links {
-		if !l.Connected && l.Member != before.Primary && !layout.IsBunker(r.config(), l.Member) {
+		switch bunkerOf := layout.MemberNamed(r.config(), l.Member).GetBunkerOf(); {
+		case l.Connected || l.Member == before.Primary:
+		case bunkerOf == "":
 			say("Site %s is not connected, and may have newer writes.", l.Member)
+		case bunkerOf == before.Primary && a.GetWithoutBunker() == "":
+			say("WARNING: bunker %s is not connected, and may have newer writes. If you can, bring it back first.",
+				l.Member)
 		}
 	}
 	if provisional {

@@ -41,6 +41,9 @@ func (r *replica) bunkerLog() *replicapb.BunkerLog {
 	}
 	log := &replicapb.BunkerLog{Following: r.session != nil && r.session.alive()}
 	log.Floor, log.Capacity = r.ring().reach(r.head.offset)
+	if r.header.Unreadable >= r.ring().oldest(r.head.offset) {
+		log.Unreadable = r.header.Unreadable
+	}
 	if l := r.link(r.header.Primary); l != nil && l.known.GetRole() == primary && termOf(l.known).is(r.term()) {
 		log.Kept = r.keptFrom(l.known)
 	}
@@ -58,6 +61,18 @@ func (r *replica) keptFrom(hello *replicapb.Hello) int64 {
 		return 0
 	}
 	return r.head.offset - max(common, r.ring().oldest(r.head.offset))
+}
+
+// noteRead remembers whether a bunker could read its log at an offset. Nothing else ever reads it.
+func (r *replica) noteRead(offset int64, length int) {
+	switch was := r.header.Unreadable; {
+	case !r.isBunker() || r.closing() || offset < r.ring().oldest(r.head.offset):
+	case length == 0 && offset > was:
+		r.announce("replica.failed", "this bunker can't read its log at offset %d", offset)
+		r.save(func(h *replicapb.Header) { h.Unreadable = offset })
+	case was > 0 && offset <= was && was < offset+int64(length):
+		r.save(func(h *replicapb.Header) { h.Unreadable = 0 })
+	}
 }
 
 // beginAnew is a bunker's whole pass: its log is empty, and goes on at the Primary's end.
@@ -95,12 +110,32 @@ func (l *link) coverBlocker() string {
 		return "the bunker's log is of no use now: " + bunker.logFlaw()
 	case !l.usable || l.conflicts():
 		return "its copy is not known to be usable"
+	case !l.knowsBunker():
+		return "it has yet to get the settings by which it relies on the bunker"
+	case log.Unreadable > 0 && l.acked <= log.Unreadable:
+		return "the bunker can't read a part of its log"
 	case l.acked < log.Floor:
 		return "it has yet to reach the point at which the bunker's log begins"
 	case !l.logged || r.head.offset-l.acked > log.Capacity-log.Capacity/4:
 		return "it is behind by more than three quarters of the bunker's log"
 	}
 	return ""
+}
+
+// knowsBunker reports whether a Secondary's own log says that a takeover needs its present bunker.
+func (l *link) knowsBunker() bool {
+	r := l.replica
+	isLogged := bunkerFor(r.head.config, l.name, r.table.Member) == l.bunker().name
+	return isLogged && r.leading && l.acked >= max(l.bunkerChangedAt, r.epochEnd)
+}
+
+// noteBunkers after the log has got another configuration.
+func (r *replica) noteBunkers(before *replicapb.Config) {
+	for _, l := range r.links {
+		if bunkerFor(before, l.name, r.table.Member) != bunkerFor(r.head.config, l.name, r.table.Member) {
+			l.bunkerChangedAt = r.head.offset
+		}
+	}
 }
 
 // isCovered reports whether a Secondary and its bunker together have every flush that was answered.
@@ -168,6 +203,8 @@ func (t *takeoverCheck) bunkerObstacle(name string) string {
 		return fmt.Sprintf("the log of bunker %s is of no use: %s", name, l.logFlaw())
 	case l.hello.Role != secondary || !l.hello.Usable:
 		return fmt.Sprintf("the log of bunker %s is not ready", name)
+	case t.replica.header.Replay == nil && l.condition.GetBunker().GetUnreadable() >= max(t.replica.head.offset, 1):
+		return fmt.Sprintf("bunker %s can't read a part of its log", name)
 	case slices.Contains(t.silent, l):
 		return fmt.Sprintf("bunker %s sends nothing, so its log may be damaged", name)
 	}

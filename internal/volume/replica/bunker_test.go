@@ -206,6 +206,40 @@ func TestBunkerThatBeginsAnew(t *testing.T) {
 	w.await("b has reached its floor", func() bool { return a.covers(b) })
 }
 
+func TestBunkerCoversNoSiteThatDoesNotKnowIt(t *testing.T) {
+	w, a, b, _ := withBunker(t, 1)
+	set := func(p replicapb.Protection) {
+		a.edit(func(c *replicapb.Config) { memberIn(c, b.name).Settings.Synchronous = p })
+		w.runFor(time.Second)
+	}
+	set(protectionOverride)
+	w.disconnect(a, b)
+	if set(protectionOff); a.covers(b) || a.pledge(true, 0) != nil {
+		t.Error("UNSAFE: b would take over without the bunker, and is said to be covered")
+	}
+}
+
+func TestBunkerWithADamagedLog(t *testing.T) {
+	w, a, b, k := withBunker(t, 1)
+	damaged := k.state().End.Offset + 2*testUnit
+	leaveBehind(a, b, 18)
+	w.runFor(3 * time.Second) // the bunker will not read that part at a start
+	k.rotLog(damaged)
+	reign := a.reign
+	a.crash(true)
+	w.runFor(time.Second)
+	b.must(takeover(false))
+	w.runFor(time.Minute)
+	k.crash(true)
+	k.start()
+	if w.runFor(time.Second); b.leads() || k.state().Bunker.GetUnreadable() == 0 {
+		t.Fatalf("UNSAFE: the damage goes unnoticed: %v", k.state().Bunker)
+	}
+	w.wire(a, b).cut = false
+	a.start() // it stands in for its bunker
+	b.owe(reign)
+}
+
 // L15.
 func TestFlushWaitsForTheTicketWithABunker(t *testing.T) {
 	for name, lose := range map[string]func(w *world, a, b, k *site){

@@ -181,6 +181,7 @@ func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
 		h.Bound = m.offset
 		h.Messages = nil
 		h.LostUntil = 0
+		h.Unreadable = 0
 		edit(h)
 	})
 	if saved {

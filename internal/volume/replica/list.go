@@ -28,6 +28,8 @@ type peerProgress struct {
 	listed bool
 	// joinAt is the offset that acked must reach before an awaited member is listed.
 	joinAt int64
+	// bunkerChangedAt is the end of the last configuration that has changed which bunker the member relies on.
+	bunkerChangedAt int64
 	// flushTo is the offset that somebody waits for acked to reach.
 	flushTo int64
 	// slow is true if the member was awaited and has not advanced within its time-out. It ends when acked reaches

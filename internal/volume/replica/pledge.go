@@ -74,7 +74,7 @@ func (r *replica) keepsPledge(member string) bool {
 		return false
 	}
 	// A Primary that has just started knows nothing of either yet. The takeover itself finds any hole.
-	unheard := func(x *link) bool { return x.sender == nil && r.Loop.Now() < x.graceUntil }
+	unheard := func(x *link) bool { return x.acked < r.epochEnd && r.Loop.Now() < x.graceUntil }
 	return guarantor == l || l.isCovered() || unheard(l) || unheard(guarantor)
 }
 
@@ -86,9 +86,8 @@ func (r *replica) joinsPledge(l *link) bool {
 	if bunker == nil {
 		return l.hasAllFlushes() && l.flushBlocker() == "" && l.staysListed()
 	}
-	knowsItsBunker := !r.edited() && l.acked >= max(r.configEnd, r.epochEnd)
 	isNear := r.head.offset-l.acked <= bunker.condition.GetBunker().GetCapacity()/2
-	return knowsItsBunker && isNear && l.isCovered() && bunker.flushBlocker() == "" && bunker.staysListed()
+	return isNear && l.isCovered() && bunker.flushBlocker() == "" && bunker.staysListed()
 }
 
 func (r *replica) endingIsConfirmed() bool {

@@ -55,7 +55,7 @@ func (t *takeoverCheck) beginReplay() bool {
 	r, next := t.replica, t.nextTerm()
 	saved := r.save(func(h *replicapb.Header) {
 		claim(h, next)
-		h.Replay = &replicapb.Replay{Bunker: t.bunker.name, Forced: t.force}
+		h.Replay = &replicapb.Replay{Bunker: t.bunker.name, Forced: t.force, Primary: t.bunker.member.BunkerOf}
 	})
 	if saved {
 		r.replayStalled = false
@@ -92,12 +92,9 @@ func (r *replica) replayState() *replicapb.ReplayState {
 
 // replayObstacle says why the replay can't go on, or returns "".
 func (t *takeoverCheck) replayObstacle() string {
-	r, replay := t.replica, t.replica.header.Replay
-	if obstacle := t.bunkerObstacle(replay.Bunker); obstacle != "" {
+	replay := t.replica.header.Replay
+	if obstacle := t.sealObstacle(replay.Bunker); obstacle != "" && !t.primaryStandsIn() {
 		return obstacle
-	}
-	if !termOf(r.link(replay.Bunker).hello).is(r.term()) {
-		return fmt.Sprintf("bunker %s has not accepted this site's term", replay.Bunker)
 	}
 	source, _ := t.newerMembers()
 	if fitness := t.answer(source).Fitness; fitness.Verdict == impossible || fitness.Verdict != fit && !replay.Forced {
@@ -106,22 +103,40 @@ func (t *takeoverCheck) replayObstacle() string {
 	return ""
 }
 
+// sealObstacle says why this member can't get all that another one will ever have of the old term, or returns "".
+func (t *takeoverCheck) sealObstacle(name string) string {
+	if obstacle := t.bunkerObstacle(name); obstacle != "" {
+		return obstacle
+	}
+	if r := t.replica; !termOf(r.link(name).hello).is(r.term()) {
+		return fmt.Sprintf("bunker %s has not accepted this site's term", name)
+	}
+	return ""
+}
+
+// primaryStandsIn reports whether the old Primary has returned, and can give all flushes that it has answered.
+func (t *takeoverCheck) primaryStandsIn() bool {
+	return t.sealObstacle(t.replica.header.Replay.Primary) == ""
+}
+
 func (r *replica) mayReplay() bool {
 	return r.header.Replay != nil && r.replayHolds == 0 && !r.outranked()
 }
 
 func (r *replica) keepReplaying() {
 	t := &takeoverCheck{replica: r}
-	due := func() bool { return r.mayReplay() && r.session == nil && t.replayObstacle() == "" }
+	due := func() bool {
+		return r.mayReplay() && r.session == nil && (len(t.silent) > 0 || t.replayObstacle() == "")
+	}
 	for r.wait(func() bool { return !r.changing.Held() && due() }) {
 		unlock := r.Lock(&r.changing)
-		if due() {
+		if due() && t.replayObstacle() == "" {
 			t.replaySome()
 		}
 		unlock()
-		// Other members that send nothing are passed over. The bunker never is.
-		if bunker := r.link(r.header.Replay.GetBunker()); bunker == nil || slices.Contains(t.silent, bunker) {
-			r.replayStalled = bunker != nil
+		// Members that send nothing are passed over. If the replay can't do without them, it tries them again.
+		if r.header.Replay == nil || len(t.silent) > 0 && t.replayObstacle() != "" {
+			r.replayStalled = slices.Contains(t.silent, r.link(r.header.Replay.GetBunker()))
 			t.silent = nil
 			r.waitFor(tick, never)
 		}

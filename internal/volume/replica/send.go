@@ -184,6 +184,7 @@ func (s *sender) fetch(buffer []byte) []byte {
 	}
 	data := buffer[:min(r.unit, max(0, r.written-s.next))]
 	salt := r.ring().Salt
+	defer func() { r.noteRead(s.next, n) }()
 	if r.readChosen(s.next, data) != nil {
 		return nil
 	}

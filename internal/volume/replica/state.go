@@ -146,6 +146,7 @@ func (l *link) describeSecondary(s *replicapb.LinkState) {
 	if bunker := l.bunker(); bunker != nil {
 		s.ReliesOn, s.Uncovered = bunker.name, l.coverBlocker()
 	}
+	s.Required = l.isRequired()
 	s.Overflowed = !l.logged
 	s.LagBytes = r.head.offset - l.acked
 	s.LagWrites = r.head.writes - l.ackedWrites

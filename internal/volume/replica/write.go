@@ -236,10 +236,12 @@ func (r *replica) sealNote(n *pendingNote) {
 	b.data = r.Loop.Alloc(int(page + roundUpToPage(int64(len(text)))))
 	copy(b.data[page:], text)
 	r.requestFlush(r.head.offset + int64(len(b.data)))
+	before := r.head.config
 	r.seal(b, r.head.logContext.after(n.note), 0)
 	n.end, r.notes = r.head.position(), r.notes[1:]
 	if c := n.note.GetConfig(); c != nil { // nothing applies a write behind the note that ends its volume
 		r.configEnd = r.head.offset
+		r.noteBunkers(before)
 		r.resubmit(take(&r.queue, func(o *op) bool { return volumeIn(c, o.number) == nil }))
 	}
 }

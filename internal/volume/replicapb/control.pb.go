@@ -1658,8 +1658,10 @@ type LinkState struct {
 	ReliesOn  string `protobuf:"bytes,22,opt,name=relies_on,json=reliesOn,proto3" json:"relies_on,omitempty"`
 	Uncovered string `protobuf:"bytes,23,opt,name=uncovered,proto3" json:"uncovered,omitempty"`
 	// Of a bunker, as it said last.
-	Bunker        *BunkerLog `protobuf:"bytes,24,opt,name=bunker,proto3" json:"bunker,omitempty"`
-	Conflict      *Conflict  `protobuf:"bytes,25,opt,name=conflict,proto3" json:"conflict,omitempty"`
+	Bunker   *BunkerLog `protobuf:"bytes,24,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	Conflict *Conflict  `protobuf:"bytes,25,opt,name=conflict,proto3" json:"conflict,omitempty"`
+	// On the Primary: writes fail rather than go on without the member.
+	Required      bool `protobuf:"varint,26,opt,name=required,proto3" json:"required,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1867,6 +1869,13 @@ func (x *LinkState) GetConflict() *Conflict {
 		return x.Conflict
 	}
 	return nil
+}
+
+func (x *LinkState) GetRequired() bool {
+	if x != nil {
+		return x.Required
+	}
+	return false
 }
 
 // Traffic of a link since the data path started.
@@ -2268,7 +2277,7 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\x03bad\x18< \x03(\v2\x1a.holdfast.replica.v1.RangeR\x03bad\x12\x18\n" +
 	"\amending\x18= \x01(\bR\amending\x12\x1c\n" +
 	"\trescuable\x18> \x01(\bR\trescuable\x12\x1a\n" +
-	"\bdiverged\x18? \x01(\bR\bdiverged\"\xf2\x06\n" +
+	"\bdiverged\x18? \x01(\bR\bdiverged\"\x8e\a\n" +
 	"\tLinkState\x12\x16\n" +
 	"\x06member\x18\x01 \x01(\tR\x06member\x120\n" +
 	"\x05phase\x18\x02 \x01(\x0e2\x1a.holdfast.replica.v1.PhaseR\x05phase\x12\x1c\n" +
@@ -2300,7 +2309,8 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\trelies_on\x18\x16 \x01(\tR\breliesOn\x12\x1c\n" +
 	"\tuncovered\x18\x17 \x01(\tR\tuncovered\x126\n" +
 	"\x06bunker\x18\x18 \x01(\v2\x1e.holdfast.replica.v1.BunkerLogR\x06bunker\x129\n" +
-	"\bconflict\x18\x19 \x01(\v2\x1d.holdfast.replica.v1.ConflictR\bconflict\"\x9c\x03\n" +
+	"\bconflict\x18\x19 \x01(\v2\x1d.holdfast.replica.v1.ConflictR\bconflict\x12\x1a\n" +
+	"\brequired\x18\x1a \x01(\bR\brequired\"\x9c\x03\n" +
 	"\aTraffic\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12 \n" +
 	"\vconnections\x18\x02 \x01(\rR\vconnections\x12\x12\n" +

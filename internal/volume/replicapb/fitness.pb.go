@@ -408,7 +408,9 @@ type BunkerLog struct {
 	// It takes a Primary's log now.
 	Following bool `protobuf:"varint,3,opt,name=following,proto3" json:"following,omitempty"`
 	// Bytes at its end that a takeover has gone on without. It takes nothing while it keeps them.
-	Kept          int64 `protobuf:"varint,4,opt,name=kept,proto3" json:"kept,omitempty"`
+	Kept int64 `protobuf:"varint,4,opt,name=kept,proto3" json:"kept,omitempty"`
+	// As in Header, while the log has that offset.
+	Unreadable    int64 `protobuf:"varint,5,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -467,6 +469,13 @@ func (x *BunkerLog) GetFollowing() bool {
 func (x *BunkerLog) GetKept() int64 {
 	if x != nil {
 		return x.Kept
+	}
+	return 0
+}
+
+func (x *BunkerLog) GetUnreadable() int64 {
+	if x != nil {
+		return x.Unreadable
 	}
 	return 0
 }
@@ -698,12 +707,15 @@ const file_internal_volume_replicapb_fitness_proto_rawDesc = "" +
 	"\x06bunker\x18\x06 \x01(\v2\x1e.holdfast.replica.v1.BunkerLogR\x06bunker\x12?\n" +
 	"\n" +
 	"divergence\x18\a \x01(\v2\x1f.holdfast.replica.v1.DivergenceR\n" +
-	"divergence\"o\n" +
+	"divergence\"\x8f\x01\n" +
 	"\tBunkerLog\x12\x14\n" +
 	"\x05floor\x18\x01 \x01(\x03R\x05floor\x12\x1a\n" +
 	"\bcapacity\x18\x02 \x01(\x03R\bcapacity\x12\x1c\n" +
 	"\tfollowing\x18\x03 \x01(\bR\tfollowing\x12\x12\n" +
-	"\x04kept\x18\x04 \x01(\x03R\x04kept\"T\n" +
+	"\x04kept\x18\x04 \x01(\x03R\x04kept\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x05 \x01(\x03R\n" +
+	"unreadable\"T\n" +
 	"\n" +
 	"Divergence\x12\x18\n" +
 	"\awritten\x18\x01 \x01(\x03R\awritten\x12\x18\n" +

@@ -484,8 +484,10 @@ type Header struct {
 	// Of a Primary. A header with one has version 3.
 	Pledge *Pledge `protobuf:"bytes,18,opt,name=pledge,proto3" json:"pledge,omitempty"`
 	// The log is a bunker's. A header with one of these two, or with a bunker in its pledge, has version 4.
-	Bunker        bool    `protobuf:"varint,19,opt,name=bunker,proto3" json:"bunker,omitempty"`
-	Replay        *Replay `protobuf:"bytes,20,opt,name=replay,proto3" json:"replay,omitempty"`
+	Bunker bool    `protobuf:"varint,19,opt,name=bunker,proto3" json:"bunker,omitempty"`
+	Replay *Replay `protobuf:"bytes,20,opt,name=replay,proto3" json:"replay,omitempty"`
+	// Of a bunker: the offset of the last batch that it could not read for another member. 0: there is none.
+	Unreadable    int64 `protobuf:"varint,21,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -667,12 +669,21 @@ func (x *Header) GetReplay() *Replay {
 	return nil
 }
 
+func (x *Header) GetUnreadable() int64 {
+	if x != nil {
+		return x.Unreadable
+	}
+	return 0
+}
+
 // A Replay is a takeover that has its term, and becomes the Primary when it has all of a bunker's log.
 type Replay struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bunker string                 `protobuf:"bytes,1,opt,name=bunker,proto3" json:"bunker,omitempty"`
 	// A person has accepted a copy that is not fit.
-	Forced        bool `protobuf:"varint,2,opt,name=forced,proto3" json:"forced,omitempty"`
+	Forced bool `protobuf:"varint,2,opt,name=forced,proto3" json:"forced,omitempty"`
+	// The bunker's site. If that returns with its log, it stands in for the bunker.
+	Primary       string `protobuf:"bytes,3,opt,name=primary,proto3" json:"primary,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -719,6 +730,13 @@ func (x *Replay) GetForced() bool {
 		return x.Forced
 	}
 	return false
+}
+
+func (x *Replay) GetPrimary() string {
+	if x != nil {
+		return x.Primary
+	}
+	return ""
 }
 
 // A Pledge names the members without which the Primary answers no flush, because a ticket may list them.
@@ -1394,7 +1412,7 @@ const file_internal_volume_replicapb_log_proto_rawDesc = "" +
 	"\bsnapshot\x18\x06 \x01(\tR\bsnapshot\x12.\n" +
 	"\x13snapshot_on_primary\x18\a \x01(\bR\x11snapshotOnPrimary\x12\x12\n" +
 	"\x04from\x18\b \x01(\tR\x04from\x12\x16\n" +
-	"\x06offset\x18\t \x01(\x03R\x06offset\"\xe0\x06\n" +
+	"\x06offset\x18\t \x01(\x03R\x06offset\"\x80\a\n" +
 	"\x06Header\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x123\n" +
@@ -1418,10 +1436,14 @@ const file_internal_volume_replicapb_log_proto_rawDesc = "" +
 	"\x04lost\x18< \x03(\v2\x1b.holdfast.replica.v1.CursorR\x04lost\x123\n" +
 	"\x06pledge\x18\x12 \x01(\v2\x1b.holdfast.replica.v1.PledgeR\x06pledge\x12\x16\n" +
 	"\x06bunker\x18\x13 \x01(\bR\x06bunker\x123\n" +
-	"\x06replay\x18\x14 \x01(\v2\x1b.holdfast.replica.v1.ReplayR\x06replay\"8\n" +
+	"\x06replay\x18\x14 \x01(\v2\x1b.holdfast.replica.v1.ReplayR\x06replay\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x15 \x01(\x03R\n" +
+	"unreadable\"R\n" +
 	"\x06Replay\x12\x16\n" +
 	"\x06bunker\x18\x01 \x01(\tR\x06bunker\x12\x16\n" +
-	"\x06forced\x18\x02 \x01(\bR\x06forced\"\xca\x01\n" +
+	"\x06forced\x18\x02 \x01(\bR\x06forced\x12\x18\n" +
+	"\aprimary\x18\x03 \x01(\tR\aprimary\"\xca\x01\n" +
 	"\x06Pledge\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x18\n" +
 	"\amembers\x18\x02 \x03(\tR\amembers\x12\x16\n" +
