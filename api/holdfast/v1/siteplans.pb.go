@@ -335,7 +335,7 @@ func (x *PlanRun) GetRevision() uint64 {
 
 type PlanStep struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "stop", "move", "takeover" (a person takes the group over), "run" or "confirm".
+	// "stop", "move", "takeover" (a person takes the group over), "run", "confirm" or "check".
 	Kind  string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Group string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
 	// Where the group goes.

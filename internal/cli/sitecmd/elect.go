@@ -91,11 +91,10 @@ func (e *election) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(global.GetGroups(), func(g *v1.GlobalGroup) bool { return g.GetName() == e.group })
-	if i < 0 || len(global.GetSites()) == 0 {
+	g := globalGroup(global, e.group)
+	if g == nil || len(global.GetSites()) == 0 {
 		return refusal("holdfast replica elect chooses for a replica", "%s is no global group", e.group)
 	}
-	g := global.Groups[i]
 	e.here, e.holder = global.Sites[0].GetName(), g.GetHolder()
 	for _, at := range g.GetSites() {
 		switch {
@@ -134,7 +133,7 @@ func (e *election) lookAtReplica(ctx context.Context, replica string) error {
 	case len(replicacmd.Rivals(r)) > 0:
 		e.conflicts = append(e.conflicts, r)
 	case r.GetProvisional() || isAlone:
-		return refusal("holdfast replica status "+replica, "replica %s has not met the other Primary yet", replica)
+		return refusal("holdfast replica status "+replica, "replica %s does not reach the other site now", replica)
 	}
 	return nil
 }
@@ -170,11 +169,33 @@ func (e *election) carryOut(ctx context.Context) error {
 			return err
 		}
 	}
-	m, err := kit.Call(ctx, e.c, e.c.Groups.Online, &v1.OnlineGroupRequest{Group: e.group})
+	return e.serve(ctx)
+}
+
+// serve here, once this site has heard that the others have yielded.
+func (e *election) serve(ctx context.Context) error {
+	err := e.Wait(ctx, func(*kit.Progress) (done bool, _ error) {
+		global, err := kit.Call(ctx, e.c, e.c.Global.List, &v1.ListGlobalRequest{})
+		unheard := func(at *v1.GroupAtSite) bool {
+			return at.GetCurrent() && at.GetProvisional() && slices.Contains(e.losers, at.GetSite())
+		}
+		return !slices.ContainsFunc(globalGroup(global, e.group).GetSites(), unheard), err
+	})
 	if err != nil {
 		return err
 	}
-	return e.Finish(ctx, e.c, m.GetOperation(), &kit.Waiting{}, "")
+	fmt.Fprintf(e.Err, "Site %s is elected.\n", e.here)
+	return bringOnline(ctx, e.App, e.c, &v1.OnlineGroupRequest{Group: e.group}, &kit.Waiting{})
+}
+
+// globalGroup of a name; nil: there is none.
+func globalGroup(global *v1.ListGlobalResponse, name string) *v1.GlobalGroup {
+	for _, g := range global.GetGroups() {
+		if g.GetName() == name {
+			return g
+		}
+	}
+	return nil
 }
 
 func (e *election) dialSite(site string) (*kit.Client, error) {

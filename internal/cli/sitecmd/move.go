@@ -196,9 +196,31 @@ func (t *takeover) carryOut(ctx context.Context, waiting *kit.Waiting) error {
 			return err
 		}
 	}
-	m, err := kit.Call(ctx, t.c, t.c.Groups.Online, &v1.OnlineGroupRequest{Group: t.group, Node: t.node})
+	return bringOnline(ctx, t.App, t.c, &v1.OnlineGroupRequest{Group: t.group, Node: t.node}, waiting)
+}
+
+// bringOnline first lets the group's other operations end: the site may have begun to start it by itself.
+func bringOnline(ctx context.Context, a *kit.App, c *kit.Client, q *v1.OnlineGroupRequest, w *kit.Waiting) error {
+	under, err := kit.Call(ctx, c, c.Operations.List, &v1.ListOperationsRequest{})
 	if err != nil {
 		return err
 	}
-	return t.Finish(ctx, t.c, m.GetOperation(), waiting, "")
+	for _, op := range under.GetOperations() {
+		if op.GetGroup() != q.GetGroup() {
+			continue
+		}
+		if op.GetKind() == v1.OperationKind_OPERATION_KIND_GROUP_ONLINE {
+			return a.Finish(ctx, c, op, w, "")
+		}
+		p := &kit.Progress{A: a}
+		_, err := a.Follow(ctx, c, op, p, "")
+		if p.End(); err != nil {
+			return err
+		}
+	}
+	m, err := kit.Call(ctx, c, c.Groups.Online, q)
+	if err != nil {
+		return err
+	}
+	return a.Finish(ctx, c, m.GetOperation(), w, "")
 }

@@ -168,7 +168,7 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 			}
 			ready := "yes"
 			if at.GetUnready() != "" {
-				ready, allReady = "no: "+at.GetUnready(), false
+				ready, allReady = kit.Either(at.GetTakesOver(), "only after a loss, by itself: ", "no: ")+at.GetUnready(), false
 			} else if g.GetHolder() == "" {
 				ready, allReady = "no site has it: run holdfast group online "+g.GetName()+" there", false
 			} else if at.GetFailedDrill() != "" {

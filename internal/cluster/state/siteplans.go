@@ -53,7 +53,7 @@ func PlanRunOf(s *pb.State, number uint64) *v1.PlanRun {
 func MayRunPlan(s *pb.State, run *v1.PlanRun) *Refused {
 	groups, open := map[string]bool{}, 0
 	for _, step := range run.GetSteps() {
-		groups[step.GetGroup()] = true
+		groups[step.GetGroup()] = step.GetGroup() != ""
 	}
 	for _, other := range s.GetSites().GetPlans() {
 		if step, _ := PresentStep(other); step == nil {

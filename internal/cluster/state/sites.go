@@ -184,8 +184,7 @@ func (a *applier) setSiteAddresses(c *pb.SiteAddresses) *Refused {
 func (a *applier) doubtTickets() {
 	a.s.Sites.Doubts++
 	for _, t := range a.s.Sites.GetTickets() {
-		// The person who has ordered these knew nothing of what has happened since.
-		t.Force, t.Provisional = false, false
+		t.Force = false // the person who has ordered it knew nothing of what has happened since
 	}
 }
 
@@ -198,6 +197,7 @@ func (a *applier) forceTicket(group string) *Refused {
 		forced = &pb.Ticket{}
 	}
 	forced.Force = true
+	forced.Overruled = forced.Overruled || ProvisionalSite(a.s, group) != ""
 	a.setTicket(group, forced)
 	a.siteEvent(v1.Severity_SEVERITY_WARNING, "site.takeover", group,
 		"an administrator takes %s over without the other sites", group)

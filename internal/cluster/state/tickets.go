@@ -80,7 +80,7 @@ func PermitOf(s *pb.State, g *v1.Group) Permit {
 	switch move := MoveOf(s, group); {
 	case t.GetForce():
 		return Permit{Lacks: "this site is taking its ticket over", Awaited: true}
-	case t.GetProvisional() && !holds:
+	case servesProvisionally(s, t) && !holds:
 		return Permit{}
 	case holder == here && !holds:
 		return Permit{Lacks: "this site had its ticket before it was restored" + takeoverHint(group), Gone: true}
@@ -91,8 +91,7 @@ func PermitOf(s *pb.State, g *v1.Group) Permit {
 	case move != nil:
 		return Permit{Lacks: fmt.Sprintf("it is moving to site %s (operation %d)", move.GetSite(), move.GetId())}
 	case holds && ProvisionalSite(s, group) != "":
-		return Permit{Lacks: "site " + ProvisionalSite(s, group) + " has taken it over provisionally" + ElectHint(group),
-			Awaited: true}
+		return Permit{Lacks: whyRivalled(s, group, ProvisionalSite(s, group))}
 	case holds && activeElsewhere(s, group) != "":
 		return Permit{Lacks: "it has yet to stop at site " + activeElsewhere(s, group), Awaited: true}
 	case holds && NeedsDeadline(t.GetRecord().GetGrant()) && expiredEverywhere(s, g):
@@ -219,7 +218,8 @@ func MayForce(s *pb.State, group string) *Refused {
 		return refuse(CodeConflict, "group %s has no clusterList, so it needs no ticket", group)
 	case move != nil:
 		return refuseWhileMoving(move)
-	case IsProvisional(s, group) && holder.GetConnected(), ProvisionalSite(s, group) != "":
+	case IsProvisional(s, group) && holder.GetConnected(),
+		s.GetSites().GetPeers()[ProvisionalSite(s, group)].GetConnected():
 		return refuse(CodeConflict, "two sites may serve %s%s", group, ElectHint(group))
 	case holder.GetConnected() && holder.GetVoter() == TicketValue(s, group).GetBallot().GetVoter():
 		return refuse(CodeConflict, "the site that has the ticket answers: holdfast group switch %s --to-site %s",

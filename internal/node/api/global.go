@@ -161,6 +161,8 @@ func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
 		provisional = l.GetCluster().GetName()
 	}
 	switch permit := state.PermitOf(l.State, l.GetGroups()[name]); {
+	case provisional != "" && permit.Lacks != "" && !permit.Gone && len(active) < 2:
+		return []finding{{text: fmt.Sprintf("%s can't start or fail over at this site: %s", name, permit.Lacks)}}
 	case provisional != "":
 		return []finding{{failed: len(active) > 1, text: fmt.Sprintf("site %s has taken %s over provisionally, "+
 			"and site %s may serve it too%s", provisional, name, g.GetHolder(), state.ElectHint(name))}}

@@ -18,9 +18,6 @@ func (s *globalServer) RunPlan(
 	ctx context.Context, req *connect.Request[v1.RunPlanRequest],
 ) (*connect.Response[v1.RunPlanResponse], error) {
 	plan, to := req.Msg.GetPlan(), req.Msg.GetToSite()
-	if err := siteplan.Check(plan); err != nil {
-		return nil, fail(CodeBadRequest, "", "%s", inOneLine(err))
-	}
 	if err := s.requireLease(ctx); err != nil {
 		return nil, err
 	}
@@ -32,6 +29,9 @@ func (s *globalServer) RunPlan(
 	b, hasSites := s.b.(SiteBackend)
 	if !hasSites || l.GetSites() == nil || to != here && l.GetSites().GetPeers()[to] == nil {
 		return nil, fail(CodeNotFound, "holdfast site list shows all", "there is no site %q", printable(to))
+	}
+	if err := siteplan.Check(plan, append(state.SortedKeys(l.Sites.GetPeers()), here)); err != nil {
+		return nil, fail(CodeBadRequest, "", "%s", inOneLine(err))
 	}
 	run := &v1.PlanRun{Name: plan.GetName(), ToSite: to, User: callerOf(ctx).Who}
 	run.Steps, err = siteplan.Steps(ctx, b.PlanSites(here), plan, to)

@@ -49,7 +49,7 @@ func (n *node) workOnPlan(run *v1.PlanRun, change *statepb.PlanChange, here stri
 	n.sites.plans[run.GetNumber()] = planWork{begun: run.GetRevision() + 1, cancel: cancel}
 	b := &backend{n}
 	runner := siteplan.Runner{
-		Sites: b.PlanSites(here), Script: siteplan.Script, Sleep: retry.Sleep,
+		Sites: b.PlanSites(here), Script: siteplan.Script, Sleep: retry.Sleep, Now: time.Now,
 		Record: func(ctx context.Context, c *statepb.PlanChange) error {
 			_, err := b.Submit(ctx, siteplan.Command(c))
 			return err

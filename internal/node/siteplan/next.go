@@ -62,7 +62,7 @@ func interrupted(run *v1.PlanRun, step *v1.PlanStep, why string) *statepb.PlanCh
 	if step.GetKind() != Run {
 		return change(run, state.PlanPending, "")
 	}
-	return change(run, state.PlanFailed, why+", so the script may have done all, a part or nothing, or still run there")
+	return change(run, state.PlanFailed, why+", so the script may have done all, a part or nothing")
 }
 
 // Steer returns the change for a person's decision, or says why it does not fit.

@@ -25,6 +25,7 @@ type Runner struct {
 	// Script runs a step's command, and returns the end of its output.
 	Script func(context.Context, *v1.PlanRun, *v1.PlanStep) (string, error)
 	Sleep  func(context.Context, time.Duration) error
+	Now    func() time.Time
 }
 
 // Do records a change that [Next] has returned. If that begins a step, it carries the step out and records the result.
@@ -48,7 +49,12 @@ func (r Runner) Do(ctx context.Context, run *v1.PlanRun, c *statepb.PlanChange) 
 }
 
 func (r Runner) carryOut(ctx context.Context, run *v1.PlanRun, step *v1.PlanStep) (string, error) {
+	if err := r.persist(ctx, func() (bool, error) { return true, r.checkEarlier(ctx, run) }); err != nil {
+		return "", fmt.Errorf("it has not begun, because %w", err)
+	}
 	switch step.GetKind() {
+	case Verify:
+		return "", nil
 	case Run:
 		return r.Script(ctx, run, step)
 	case Stop:
@@ -61,16 +67,46 @@ func (r Runner) carryOut(ctx context.Context, run *v1.PlanRun, step *v1.PlanStep
 	return "", fmt.Errorf("this release does not know steps of the kind %q", step.GetKind())
 }
 
+// checkEarlier fails if a tier is no longer as the earlier steps have left it (O4). People and other plans may have
+// moved it while this one waited.
+func (r Runner) checkEarlier(ctx context.Context, run *v1.PlanRun) error {
+	_, number := state.PresentStep(run)
+	last := map[string]*v1.PlanStep{}
+	for _, step := range run.GetSteps()[:number] {
+		if step.GetKind() != Run && step.GetKind() != Confirm {
+			last[step.GetGroup()] = step
+		}
+	}
+	for _, group := range state.SortedKeys(last) {
+		step := last[group]
+		if step.GetState() != state.PlanDone {
+			continue
+		}
+		g, err := globalGroup(ctx, r.Sites, step.GetSite(), group)
+		switch holder := groupAt(g, g.GetHolder()); {
+		case err != nil:
+			return err
+		case step.GetKind() != Stop && !isOnline(g, step.GetSite()):
+			return fmt.Errorf("%s is no longer online at site %s", group, step.GetSite())
+		case step.GetKind() == Stop && holder.GetActive() && holder.GetCurrent() && holder.GetSite() != step.GetSite():
+			return fmt.Errorf("%s runs at site %s again", group, holder.GetSite())
+		}
+	}
+	return nil
+}
+
+func isOnline(g *v1.GlobalGroup, site string) bool { return len(groupAt(g, site).GetNodes()) > 0 }
+
 // persist repeats a try until it is done, or has failed for too long.
 func (r Runner) persist(ctx context.Context, try func() (done bool, _ error)) error {
-	for failing := time.Duration(0); ; failing += pollEvery {
+	for worked := r.Now(); ; {
 		done, err := try()
 		switch {
 		case err == nil && done:
 			return nil
 		case err == nil:
-			failing = 0
-		case failing >= patience:
+			worked = r.Now()
+		case r.Now().Sub(worked) >= patience:
 			return err
 		}
 		if err := r.Sleep(ctx, pollEvery); err != nil {
@@ -110,7 +146,13 @@ func (r Runner) operate(ctx context.Context, step *v1.PlanStep, give order) (str
 	var op *v1.Operation
 	err := r.persist(ctx, func() (bool, error) {
 		g, err := globalGroup(ctx, r.Sites, step.GetSite(), step.GetGroup())
-		if err == nil {
+		switch holder := g.GetHolder(); {
+		case err != nil:
+		case isOnline(g, step.GetSite()):
+			op = &v1.Operation{State: done, Message: "it is online at site " + step.GetSite()}
+		case holder != "" && !groupAt(g, holder).GetCurrent(): // O3
+			err = fmt.Errorf("site %s does not answer. If it is lost, cancel the run and run the plan again", holder)
+		default:
 			site, op, err = give(ctx, step, g)
 		}
 		return true, err
@@ -131,7 +173,11 @@ func (r Runner) operate(ctx context.Context, step *v1.PlanStep, give order) (str
 func (r Runner) awaitTakeover(ctx context.Context, step *v1.PlanStep) (string, error) {
 	err := r.persist(ctx, func() (bool, error) {
 		g, err := globalGroup(ctx, r.Sites, step.GetSite(), step.GetGroup())
-		return len(groupAt(g, step.GetSite()).GetNodes()) > 0, err
+		holder := g.GetHolder()
+		if holder != step.GetSite() && groupAt(g, holder).GetCurrent() && !isOnline(g, step.GetSite()) {
+			return false, fmt.Errorf("site %s answers again: cancel the run, and run the plan again", holder)
+		}
+		return isOnline(g, step.GetSite()), err
 	})
 	return fmt.Sprintf("%s is online at site %s", step.GetGroup(), step.GetSite()), err
 }

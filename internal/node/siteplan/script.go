@@ -32,13 +32,23 @@ func (t *tail) String() string {
 	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(string(t.bytes), "?"), separates), " ")
 }
 
+// watched runs a command beside a shell that kills both if descriptor 3 ends without a line, as it does with clusterd.
+const watched = `(read -r _ <&3 || kill -s KILL 0) >/dev/null 2>&1 & exec /bin/sh -c "$1" 3<&-`
+
 // Script runs a step's command. At its time-out, or when the run is cancelled, it kills the whole process group.
 func Script(ctx context.Context, run *v1.PlanRun, step *v1.PlanStep) (string, error) {
 	limit := step.GetTimeout().AsDuration()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	said := &tail{}
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", step.GetText())
+	watcher, alive, err := os.Pipe()
+	if err != nil {
+		return "", err
+	}
+	defer watcher.Close()
+	defer alive.Close()
+	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", watched, "sh", step.GetText())
+	cmd.ExtraFiles = []*os.File{watcher}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", said, said
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOLDFAST_PLAN=" + run.GetName(), "HOLDFAST_GROUP=" + step.GetGroup(),
@@ -47,7 +57,8 @@ func Script(ctx context.Context, run *v1.PlanRun, step *v1.PlanStep) (string, er
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	cmd.WaitDelay = time.Second // a process that it leaves behind may keep the output open
-	err := cmd.Run()
+	err = cmd.Run()
+	_, _ = alive.WriteString("\n") // else what the script has left behind ends, too
 	switch {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return said.String(), nil

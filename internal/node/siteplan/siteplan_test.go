@@ -26,6 +26,7 @@ type world struct {
 	holder map[string]string
 	online map[string]bool
 	silent string
+	now    time.Time
 	// did has all that has had an effect, in order.
 	did []string
 	// mishap may end the node's work, or fail a call.
@@ -68,7 +69,7 @@ func (w *world) Groups(ctx context.Context, _ string) (all []*v1.GlobalGroup, _ 
 		for _, site := range []string{"east", "west", "dmz"} {
 			at := &v1.GroupAtSite{Site: site, Current: site != w.silent}
 			if site == holder && w.online[group] {
-				at.Nodes = []string{"n1"}
+				at.Active, at.Nodes = true, []string{"n1"}
 			}
 			g.Sites = append(g.Sites, at)
 		}
@@ -133,8 +134,12 @@ func (w *world) begin() *v1.PlanRun {
 // work is one turn of a node that leads.
 func (w *world) work(ctx context.Context, run *v1.PlanRun, node string, sleep func()) {
 	r := Runner{
-		Sites: w, Record: w.record,
-		Sleep: func(ctx context.Context, _ time.Duration) error { sleep(); return ctx.Err() },
+		Sites: w, Record: w.record, Now: func() time.Time { return w.now },
+		Sleep: func(ctx context.Context, d time.Duration) error {
+			w.now = w.now.Add(d)
+			sleep()
+			return ctx.Err()
+		},
 		Script: func(ctx context.Context, _ *v1.PlanRun, step *v1.PlanStep) (string, error) {
 			w.did = append(w.did, step.GetText())
 			return "", w.mishap()
@@ -215,12 +220,31 @@ func TestAfterADisaster(t *testing.T) {
 	}
 }
 
+func TestChangesBehindThePlansBack(t *testing.T) {
+	for want, change := range map[string]func(*world){
+		"db is no longer online at site west": func(w *world) { w.holder["db"] = "east" },
+		"site east does not answer":           func(w *world) { w.silent = "east" },
+	} {
+		w := newWorld(t)
+		run := w.begin()
+		for run.GetState() != state.PlanWaiting {
+			w.work(t.Context(), run, "n1", func() {})
+		}
+		change(w)
+		w.steer(run, Continue)
+		w.work(t.Context(), run, "n1", func() {})
+		if step, _ := state.PresentStep(run); w.online["web"] || !strings.Contains(step.GetMessage(), want) {
+			t.Errorf("the run is at %v", step)
+		}
+	}
+}
+
 func TestFaultsOfAPlan(t *testing.T) {
 	err := Check(&v1.SitePlan{Name: "a b", Tiers: []*v1.PlanTier{
 		{Group: "db", BeforeStop: []*v1.PlanAction{{}, {Confirm: "x", Timeout: durationpb.New(time.Minute)}}},
-		{Group: "db"},
-	}})
-	if n := len(strings.Split(fmt.Sprint(err), "\n")); n != 4 || Check(shop) != nil {
+		{Group: "db", Sites: map[string]string{"esat": "east"}},
+	}}, nil)
+	if n := len(strings.Split(fmt.Sprint(err), "\n")); n != 5 || Check(shop, []string{"west"}) != nil {
 		t.Errorf("%d faults: %v", n, err)
 	}
 	if _, err := Steps(t.Context(), newWorld(t), shop, "north"); strings.Count(fmt.Sprint(err), "can't go") != 2 {

@@ -22,6 +22,8 @@ const (
 	Takeover = "takeover"
 	Run      = "run"
 	Confirm  = "confirm"
+	// Verify is the last step. It does nothing but the check with which each step begins.
+	Verify = "check"
 )
 
 // Limits of a plan.
@@ -35,8 +37,8 @@ const (
 
 var validName = regexp.MustCompile(`^\w[\w.-]{0,62}$`)
 
-// Check says what is wrong with a plan in itself, a line for each fault.
-func Check(plan *v1.SitePlan) error {
+// Check says what is wrong with a plan in itself, a line for each fault. sites are all that the cluster knows.
+func Check(plan *v1.SitePlan, sites []string) error {
 	var faults []error
 	if !validName.MatchString(plan.GetName()) {
 		faults = append(faults, errors.New("the plan needs a name of up to 63 letters, digits, dots and dashes"))
@@ -50,6 +52,11 @@ func Check(plan *v1.SitePlan) error {
 			faults = append(faults, fmt.Errorf("tier %d needs a group that no other tier has", i+1))
 		}
 		seen[tier.GetGroup()] = true
+		for _, to := range state.SortedKeys(tier.GetSites()) {
+			if !slices.Contains(sites, to) {
+				faults = append(faults, fmt.Errorf("tier %d: sites has %q, and this cluster knows no such site", i+1, to))
+			}
+		}
 		for _, action := range slices.Concat(tier.GetBeforeStop(), tier.GetBeforeStart(), tier.GetAfterStart()) {
 			if actions++; actions > mostActions {
 				return fmt.Errorf("a plan has at most %d scripts and confirmations", mostActions)
@@ -109,7 +116,7 @@ func Steps(ctx context.Context, sites Sites, plan *v1.SitePlan, to string) (step
 		}
 		steps = append(steps, j.actions(j.GetAfterStart())...)
 	}
-	return steps, errors.Join(faults...)
+	return append(steps, &v1.PlanStep{Kind: Verify, State: state.PlanPending}), errors.Join(faults...)
 }
 
 // check asks what the commands for this group alone would ask.
@@ -119,6 +126,9 @@ func (j *journey) check(ctx context.Context, sites Sites) error {
 		return err
 	}
 	holder := g.GetHolder()
+	if why := groupAt(g, j.to).GetUnready(); holder == "" && why != "" {
+		return errors.New(why)
+	}
 	if holder == "" || holder == j.to {
 		return nil
 	}
@@ -159,6 +169,8 @@ func Describe(step *v1.PlanStep) string {
 		return "stop " + step.GetGroup()
 	case Move:
 		return fmt.Sprintf("start %s at site %s", step.GetGroup(), step.GetSite())
+	case Verify:
+		return "check that the tiers are online"
 	case Takeover:
 		return fmt.Sprintf("a person takes %s over at site %s", step.GetGroup(), step.GetSite())
 	}

@@ -261,6 +261,10 @@ func RiskOfForce(s *statepb.State, group string) string {
 	if len(silent) == 0 {
 		return fmt.Sprintf("The sites can't agree on the ticket of %s. Make sure that it runs at no other site.", group)
 	}
+	if rival := state.ProvisionalSite(s, group); rival != "" {
+		return fmt.Sprintf("Site %s has taken %s over provisionally. It may still serve, and this site lacks all that "+
+			"it has written. When the two meet, you must elect one.", rival, group)
+	}
 	if state.HoldsTicket(s, group) {
 		return fmt.Sprintf("%s may have taken %s over while this site was down. If so, that site wins when the two "+
 			"meet: the group then stops here, and only snapshots keep what it has written.",

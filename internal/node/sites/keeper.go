@@ -123,6 +123,7 @@ func (k *keeper) tend() {
 		k.draft.Newer = ticketwire.ValueMessage(newest)
 	}
 	k.draft.Provisional = k.draft.Provisional && k.heldTerm() == 0
+	k.draft.Overruled = k.draft.Overruled && hasSilentRival(s, k.group)
 	k.keepList()
 	k.site.SetWish(k.wish())
 	if doubts := s.GetSites().GetDoubts(); k.draft.Doubts != doubts {
@@ -203,6 +204,16 @@ func (k *keeper) wantsTicket() bool {
 	})
 	startsByItself := g.GetClusterList()[0] == s.GetCluster().GetName() && len(g.GetAutoStartList()) > 0
 	return starts != nil || k.isOfferedHere() || value.GetTerm() == 0 && (k.c.globals[k.group].Active || startsByItself)
+}
+
+// hasSilentRival says whether a site that does not answer has last told of a provisional takeover.
+func hasSilentRival(s *statepb.State, group string) bool {
+	for _, peer := range s.GetSites().GetPeers() {
+		if !peer.GetConnected() && peer.GetNews().GetGroups()[group].GetProvisional() {
+			return true
+		}
+	}
+	return false
 }
 
 // isOfferedHere says whether a site that serves provisionally has won. Its online has nothing to wait for.

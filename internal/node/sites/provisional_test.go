@@ -62,10 +62,18 @@ func TestProvisionalTakeoverAndPowerCuts(t *testing.T) {
 	east.powerOff()
 	east.powerOn()
 	west.mustRun("east does not start beside it")
+	w.split(east, west, true)
+	west.mustRun("east remembers the takeover")
+	clear(w.cut)
 	west.powerOff()
 	west.powerOn()
+	w.run(2 * long)
+	w.expect("neither site knows what counts")
+	west.powerOff()
 	w.run(long)
-	east.mustRun("west does not know what has happened since")
+	east.takeOver()
+	w.run(long)
+	east.mustRun("a person has decided")
 }
 
 func (x *site) mustRun(what string) {

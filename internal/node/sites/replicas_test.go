@@ -103,7 +103,7 @@ func (m *member) start() {
 			}
 		},
 		Changed: func(replica.ID, *replicapb.Table) {},
-		Room: func(replica.ID, int64) bool { return true },
+		Room:    func(replica.ID, int64) bool { return true },
 	})
 	m.volumes = nil
 	for n, d := range m.disks {

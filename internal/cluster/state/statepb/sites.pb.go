@@ -734,8 +734,12 @@ type Ticket struct {
 	HearsArbiters bool `protobuf:"varint,10,opt,name=hears_arbiters,json=hearsArbiters,proto3" json:"hears_arbiters,omitempty"`
 	// The last term that this site has inherited, and begun to start the group for.
 	StartedTerm uint64 `protobuf:"varint,11,opt,name=started_term,json=startedTerm,proto3" json:"started_term,omitempty"`
-	// A person lets this site serve without the ticket, until an election.
-	Provisional   bool `protobuf:"varint,12,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	// A person has taken the group over provisionally here, and nobody has elected a site since.
+	Provisional bool `protobuf:"varint,12,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	// Sites.doubts at that time. After another doubt this site no longer serves.
+	ProvisionalDoubts uint64 `protobuf:"varint,13,opt,name=provisional_doubts,json=provisionalDoubts,proto3" json:"provisional_doubts,omitempty"`
+	// A person has forced the ticket here while a site with a provisional takeover was silent.
+	Overruled     bool `protobuf:"varint,14,opt,name=overruled,proto3" json:"overruled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -850,6 +854,20 @@ func (x *Ticket) GetStartedTerm() uint64 {
 func (x *Ticket) GetProvisional() bool {
 	if x != nil {
 		return x.Provisional
+	}
+	return false
+}
+
+func (x *Ticket) GetProvisionalDoubts() uint64 {
+	if x != nil {
+		return x.ProvisionalDoubts
+	}
+	return 0
+}
+
+func (x *Ticket) GetOverruled() bool {
+	if x != nil {
+		return x.Overruled
 	}
 	return false
 }
@@ -2331,7 +2349,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\thindrance\x18\x0f \x01(\tR\thindrance\x12\x1a\n" +
 	"\breplicas\x18\x10 \x03(\tR\breplicas\x12!\n" +
 	"\ffailed_drill\x18\x11 \x01(\tR\vfailedDrill\x12 \n" +
-	"\vprovisional\x18\x12 \x01(\bR\vprovisional\"\xc4\x04\n" +
+	"\vprovisional\x18\x12 \x01(\bR\vprovisional\"\x91\x05\n" +
 	"\x06Ticket\x127\n" +
 	"\x06record\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketRecordR\x06record\x12\x16\n" +
 	"\x06doubts\x18\x02 \x01(\x04R\x06doubts\x12\x14\n" +
@@ -2345,7 +2363,9 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x0ehears_arbiters\x18\n" +
 	" \x01(\bR\rhearsArbiters\x12!\n" +
 	"\fstarted_term\x18\v \x01(\x04R\vstartedTerm\x12 \n" +
-	"\vprovisional\x18\f \x01(\bR\vprovisional\x1a]\n" +
+	"\vprovisional\x18\f \x01(\bR\vprovisional\x12-\n" +
+	"\x12provisional_doubts\x18\r \x01(\x04R\x11provisionalDoubts\x12\x1c\n" +
+	"\toverruled\x18\x0e \x01(\bR\toverruled\x1a]\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
 	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\xb5\x01\n" +
