@@ -104,14 +104,18 @@ func (d *volatileDisk) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.Att
 	return fs.ToErrno(err)
 }
 
-func (d *volatileDisk) Setattr(ctx context.Context, f fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
+func (d *volatileDisk) Setattr(
+	ctx context.Context, f fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut,
+) syscall.Errno {
 	if size, ok := in.GetSize(); ok && d.file.Truncate(int64(size)) != nil {
 		return syscall.EIO
 	}
 	return d.Getattr(ctx, f, out)
 }
 
-func (d *volatileDisk) Read(_ context.Context, _ fs.FileHandle, to []byte, offset int64) (fuse.ReadResult, syscall.Errno) {
+func (d *volatileDisk) Read(
+	_ context.Context, _ fs.FileHandle, to []byte, offset int64,
+) (fuse.ReadResult, syscall.Errno) {
 	n, err := d.file.ReadAt(to, offset)
 	if err != nil && err != io.EOF {
 		return nil, syscall.EIO

@@ -28,7 +28,8 @@ var (
 	nodes     = []string{"n1", "n2"}
 )
 
-// world has clusters with the real state, planner, connector and replica. Their logs, agents and the network are models.
+// world has clusters with the real state, planner, connector and replica. Their logs, agents and the network are
+// models.
 type world struct {
 	*rand.Rand
 	t     *testing.T
