@@ -167,6 +167,10 @@ func (r replica) losses(
 			"written since. Other snapshots here break if their cache has no room for that.", when)
 	case !before.Usable:
 		say("The volumes do not match any state that the Primary ever had.")
+	case loss == replicapb.Fitness_LOSS_UNFLUSHED && provisional:
+		// The old Primary may still acknowledge flushes, through a bunker for example.
+		say("This site has the writes up to %s. If site %s still runs, it may acknowledge more, and those writes do "+
+			"not come here.", when, old)
 	case loss == replicapb.Fitness_LOSS_UNFLUSHED:
 		say("The link was synchronous when it ended, so this site has every flush that site %s had answered. Its last "+
 			"write is of %s. If somebody there has stopped the link, changed its setting or deleted the replica "+

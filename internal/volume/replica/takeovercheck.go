@@ -161,6 +161,10 @@ func (t *takeoverCheck) refuseToPassOver(l *link) error {
 			"holdfast replica repair %s there and follow its advice, or give the writes up with --force",
 			l.name, t.replica.ref())
 	}
+	if l.isBunker() {
+		return fmt.Errorf("bunker %s has writes that this site lacks and can't fetch: give them up with --accept-loss",
+			l.name)
+	}
 	return fmt.Errorf("%s has writes that this site lacks and can't fetch: take over there, or give them up "+
 		"with --force", l.name)
 }
