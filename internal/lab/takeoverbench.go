@@ -123,7 +123,8 @@ func benchTakeovers(ctx context.Context, w io.Writer, o Options, d DatabaseOptio
 	b := newTakeoverBench(l, seed)
 	commits, err := b.run(ctx, faults, d.Runs, o.Progress)
 	if err != nil {
-		return fmt.Errorf("%w; the lab is left as it is: holdfast lab logs n1 --name %s, holdfast lab down --name %[2]s",
+		return fmt.Errorf("%w; the lab is left as it is: holdfast lab logs n1 --name %s, "+
+			"holdfast lab down --name %[2]s",
 			err, l.lab.Name())
 	}
 	return errors.Join(b.report(w, commits), l.lab.Down())

@@ -235,7 +235,8 @@ func replicaSet(a *kit.App) *cobra.Command {
   holdfast replica set data/db --site west --bandwidth 200Mbit --window 08:00-18:00=50Mbit
   holdfast replica set data/db --latency-protection override --high-lag 30s`
 	q.Settings = settingsFlags(c)
-	siteFlag(a, c, &q.Site, "site", "only the link to this site (default: all but bunkers, also after a change of roles)")
+	siteFlag(a, c, &q.Site, "site",
+		"only the link to this site (default: all but bunkers, also after a change of roles)")
 	return c
 }
 

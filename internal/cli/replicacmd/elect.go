@@ -15,7 +15,8 @@ import (
 
 func replicaElect(a *kit.App) *cobra.Command {
 	q := &v1.TakeoverReplicaRequest{}
-	c := onReplica(a, "elect REPLICA [--conflict ID]", "Show what two Primaries have written, and choose this one", 0, 0,
+	c := onReplica(a, "elect REPLICA [--conflict ID]",
+		"Show what two Primaries have written, and choose this one", 0, 0,
 		func(ctx context.Context, v *kit.VolumeClient, ref volumecmd.ReplicaRef, _ []string) error {
 			if q.Conflict == "" {
 				return showConflict(ctx, a, v, ref)

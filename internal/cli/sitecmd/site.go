@@ -168,7 +168,8 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 			}
 			ready := "yes"
 			if at.GetUnready() != "" {
-				ready, allReady = kit.Either(at.GetTakesOver(), "only after a loss, by itself: ", "no: ")+at.GetUnready(), false
+				ready = kit.Either(at.GetTakesOver(), "only after a loss, by itself: ", "no: ") + at.GetUnready()
+				allReady = false
 			} else if g.GetHolder() == "" {
 				ready, allReady = "no site has it: run holdfast group online "+g.GetName()+" there", false
 			} else if at.GetFailedDrill() != "" {

@@ -49,7 +49,8 @@ func testWith(t *testing.T, file, text, run string) []byte {
 			t.Fatal(err)
 		}
 	}
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-vet=off", "-failfast", "-run", run, ".")
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-overlay", overlay, "-vet=off", "-failfast", "-run", run,
+		".")
 	out, _ := cmd.CombinedOutput() // it should fail
 	return out
 }

@@ -54,7 +54,8 @@ func Check(plan *v1.SitePlan, sites []string) error {
 		seen[tier.GetGroup()] = true
 		for _, to := range state.SortedKeys(tier.GetSites()) {
 			if !slices.Contains(sites, to) {
-				faults = append(faults, fmt.Errorf("tier %d: sites has %q, and this cluster knows no such site", i+1, to))
+				faults = append(faults, fmt.Errorf("tier %d: sites has %q, and this cluster knows no such site", i+1,
+					to))
 			}
 		}
 		for _, action := range slices.Concat(tier.GetBeforeStop(), tier.GetBeforeStart(), tier.GetAfterStart()) {
@@ -136,7 +137,8 @@ func (j *journey) check(ctx context.Context, sites Sites) error {
 		return sites.CheckTakeover(ctx, j.to, j.GetGroup())
 	}
 	j.stops = true
-	if _, err := sites.Switch(ctx, holder, &v1.SwitchSiteRequest{Group: j.Group, Site: j.to, DryRun: true}); err != nil {
+	dryRun := &v1.SwitchSiteRequest{Group: j.Group, Site: j.to, DryRun: true}
+	if _, err := sites.Switch(ctx, holder, dryRun); err != nil {
 		return err
 	}
 	// A switch of a group that is offline does not ask this.

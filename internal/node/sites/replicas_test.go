@@ -203,7 +203,8 @@ func (x *site) serve() {
 		number := binary.LittleEndian.Uint64(q.Data)
 		switch m.busy = false; {
 		case q.Err != nil:
-		case !reads && state.HolderOf(state.TicketValue(x.s, group)) == "": // its site knows that nobody hears the answer
+		case !reads && state.HolderOf(state.TicketValue(x.s, group)) == "":
+			// its site knows that nobody hears the answer
 		case reads && number < w.flushed && !w.twiceAllowed:
 			w.t.Errorf("G5: at %v, %s serves with flush %d, and %d was answered", w.now, m.name, number, w.flushed)
 		case reads:
@@ -264,7 +265,8 @@ func (m *member) pledge(q *v1.PledgeReplicaRequest, reply func(*v1.PledgeReplica
 				reply(answer, err)
 			})
 	case q.TakeOver:
-		m.volumes[0].Order(&replicapb.Order{Kind: &replicapb.Order_Takeover{Takeover: &replicapb.Takeover{ByTicket: true}}},
+		m.volumes[0].Order(&replicapb.Order{Kind: &replicapb.Order_Takeover{
+			Takeover: &replicapb.Takeover{ByTicket: true}}},
 			func(_ *replicapb.Answer, err error) {
 				if m.state().Role == primary {
 					m.pledge(q, reply)

@@ -61,7 +61,8 @@ func (s replicaService) Set(ctx context.Context, q *v1.SetReplicaRequest) (*v1.S
 		switch {
 		case q.Site == r.site():
 			members = []*replicapb.Member{layout.MemberNamed(r.config(), q.Site)}
-		case q.Site != "" && len(members) == 2 && !layout.IsBunker(r.config(), q.Site): // both directions of the only link
+		case q.Site != "" && len(members) == 2 && !layout.IsBunker(r.config(), q.Site):
+			// both directions of the only link
 			_, err = r.other(q.Site)
 		case q.Site != "":
 			members, err = r.secondaries(q.Site)

@@ -102,7 +102,9 @@ func (r replica) awaitReach(ctx context.Context, to *replicapb.Member) error {
 		return ""
 	}
 	if bunker := r.strictBunker(to.Name); bunker != nil {
-		reaches := func(s *replicapb.State) bool { return !slices.Contains(linkTo(s, to.Name).GetUnreached(), bunker.Name) }
+		reaches := func(s *replicapb.State) bool {
+			return !slices.Contains(linkTo(s, to.Name).GetUnreached(), bunker.Name)
+		}
 		if _, ok := r.await(ctx, defaultTimeout, reaches); !ok {
 			return refused("%s", r.unreachedBunkerText(to.Name, bunker.Name))
 		}

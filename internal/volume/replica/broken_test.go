@@ -9,7 +9,8 @@ import (
 var variants = []testkit.Variant{
 	{"B1 the bunker overwrites what a pledged site lacks", "send.go", " && s.next+r.unit <= s.sendLimit()", ""},
 	{"B1 the bunker begins anew under a pledge", "bunker.go", " && !r.pledgeNeeds(s.name)", ""},
-	{"B1 flushes go on without a pledged bunker", "pledge.go", "if bunker == member {", "if bunker == member && false {"},
+	{"B1 flushes go on without a pledged bunker", "pledge.go", "if bunker == member {",
+		"if bunker == member && false {"},
 	{"B1 a site counts as covered below the bunker's floor", "bunker.go", "case l.acked < log.Floor:", "case false:"},
 	{"B1 a site that no longer knows of its bunker stays pledged", "pledge.go",
 		"	case l.bunker() == nil || l.bunker().name != bunker:",

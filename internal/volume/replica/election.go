@@ -52,7 +52,8 @@ func (l *link) divergence() *replicapb.Divergence {
 	r := l.replica
 	common, _ := history{r.head.epochs, r.head.offset}.common(historyOf(l.hello))
 	return &replicapb.Divergence{
-		Written: r.head.offset - max(common, 0), Changed: r.changes.bytesSince(r.head.config, common), Time: r.head.time,
+		Written: r.head.offset - max(common, 0), Changed: r.changes.bytesSince(r.head.config, common),
+		Time: r.head.time,
 	}
 }
 
@@ -63,7 +64,8 @@ func (l *link) conflict() *replicapb.Conflict {
 	}
 	ours, theirs := l.replica.head.epochs, l.hello.Epochs
 	id := firstSeparate(ours, theirs) ^ firstSeparate(theirs, ours)
-	return &replicapb.Conflict{Id: fmt.Sprintf("%08x", id>>32), Ours: l.divergence(), Theirs: l.condition.GetDivergence()}
+	return &replicapb.Conflict{Id: fmt.Sprintf("%08x", id>>32), Ours: l.divergence(),
+		Theirs: l.condition.GetDivergence()}
 }
 
 // firstSeparate is the identity of the first epoch after those that two histories share, or 0 if there is none.
