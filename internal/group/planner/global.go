@@ -18,6 +18,17 @@ func (w *work) refuseWithoutTicket() string {
 	return w.permit.Lacks
 }
 
+// wantForSite makes an online that another site has caused outlast its operation. No person may be there to repeat one
+// that fails, so the planner then looks for a node as after a fault.
+func (w *work) wantForSite(op *v1.Operation) {
+	if op.GetCause() == "" || w.permit.Gone || w.home() != nil {
+		return
+	}
+	b := w.book
+	b.IntentOnline, b.AutoStarted, b.HeldOffline = true, true, false
+	b.Tried, b.WaitsForNode, b.Cause = nil, "", op.GetCause()
+}
+
 // rejectExpired says that a node can't renew the group's ticket, although others can; empty: it is not so.
 func (w *work) rejectExpired(sp *spot) string {
 	// Under a pin, the node's report is of an earlier time.

@@ -77,6 +77,7 @@ func (gr *group) takeOperation(op *v1.Operation) {
 	var ready, refused []*work
 	var whys []string
 	for _, w := range concerned {
+		w.wantForSite(op)
 		if why := w.refuse(op); why != "" {
 			refused, whys = append(refused, w), append(whys, why)
 		} else {

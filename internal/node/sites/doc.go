@@ -9,6 +9,7 @@
 //	G3  a site releases a ticket while one of its nodes may run the group
 //	G4  a move neither ends nor says what it waits for
 //	G5  a site takes a group over by itself, and lacks a flush that was answered
+//	G6  a site has the ticket of a group that no person has stopped, could run the group, and does not
 //
 // A [Renewer] runs on each node. It renews the tickets that another site could take, and gives guard their deadlines.
 package sites

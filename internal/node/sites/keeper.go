@@ -216,9 +216,11 @@ func hasSilentRival(s *statepb.State, group string) bool {
 	return false
 }
 
-// isOfferedHere says whether a site that serves provisionally has won. Its online has nothing to wait for.
+// isOfferedHere says whether this site has accepted a move whose online has ended without the ticket. Either the group
+// serves provisionally, or it waits for a node.
 func (k *keeper) isOfferedHere() bool {
-	return k.draft.Provisional && k.draft.AcceptedTerm == state.ValueOf(k.draft).GetTerm()
+	isAccepted := k.draft.AcceptedTerm != 0 && k.draft.AcceptedTerm == state.ValueOf(k.draft).GetTerm()
+	return isAccepted && (k.draft.Provisional || k.c.globals[k.group].Wanted)
 }
 
 // Now implements ticket.SiteMachine.

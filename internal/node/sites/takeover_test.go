@@ -37,9 +37,10 @@ func automaticWorldWith(t *testing.T, seed uint64, count int, bunkers bool) *wor
 		g.Resources[0].Attributes = map[string]string{"BlockDevice": "/dev/holdfast/data/db"}
 		g.Resources = append(g.Resources,
 			&v1.Resource{Name: "role", Type: "ReplicaPrimary", Attributes: map[string]string{"DiskGroup": "data"}})
+		x.addBase()
 		x.elect()
 	}
-	w.run(long)
+	w.run(long + baseStart)
 	w.expect("at the start", "east")
 	w.sites[1].mustStandBy()
 	return w
@@ -104,6 +105,30 @@ func TestAutomaticTakeover(t *testing.T) {
 		west.powerOff()
 		w.run(takeoverLimit)
 		w.expect("after the second loss", "east")
+	}
+}
+
+// The site's own failover begins at each moment of the takeover in turn.
+func TestTakeoverDuringAFailover(t *testing.T) {
+	for delay := takeoverLimit / 2; delay < takeoverLimit; delay += 2 * step {
+		w := automaticWorld(t, 1, 2)
+		w.sites[0].powerOff()
+		w.run(delay)
+		w.sites[1].failBase()
+		w.run(takeoverLimit)
+		w.expect(fmt.Sprint("a failure after ", delay), "west")
+	}
+}
+
+func TestMoveDuringAFailover(t *testing.T) {
+	for delay := time.Duration(0); delay < time.Second; delay += 2 * step {
+		w := automaticWorld(t, 1, 2)
+		w.sites[0].move(w.sites[1])
+		w.run(delay)
+		w.sites[1].failBase()
+		if w.run(takeoverLimit); len(w.serving()) == 0 {
+			w.expect(fmt.Sprint("a failure after ", delay), "either site")
+		}
 	}
 }
 
@@ -274,7 +299,10 @@ func (w *world) strikeAutomatic() {
 	case x.off:
 	case what < 14:
 		x.powerOff()
-		w.run(time.Duration(w.IntN(2)) * takeoverLimit)
+		w.run(time.Duration(w.IntN(2)) * takeoverLimit * time.Duration(w.IntN(60)+60) / 100)
+		if !other.off && w.IntN(2) == 0 {
+			other.failBase()
+		}
 	case what == 14:
 		x.elect()
 	case what == 15:
@@ -298,11 +326,24 @@ func (w *world) repair() {
 	}
 	for _, x := range w.sites {
 		x.powerOn()
+		x.clearBase()
 		for _, g := range x.guards {
 			if g.renewer == nil {
 				g.renewer = sites.NewRenewer()
 			}
 		}
+	}
+}
+
+// mustRecover: once all is repaired, the service runs without a person (G6).
+func (w *world) mustRecover() {
+	w.stormy = false
+	w.run(3 * long)
+	if len(w.serving()) == 0 {
+		for _, x := range w.sites {
+			w.t.Logf("%s: %v\n%v", x.name, x.s.GetOperations(), x.s.GetGroupStatus()[group].GetInstances())
+		}
+		w.expect("G6: after the repair", "some site")
 	}
 }
 
@@ -316,6 +357,7 @@ func TestAutomaticStorms(t *testing.T) {
 				w.run(time.Duration(1<<w.IntN(8)) * step)
 			}
 			w.repair()
+			w.mustRecover()
 			w.calmDown()
 			w.sites[len(w.sites)-1].mustGoOn("after the storm")
 			w.sites[0].mustStandBy()

@@ -73,8 +73,9 @@ type site struct {
 	// broken: the service does not start.
 	broken bool
 	guards map[string]*guard
-	// replica is nil if the group has none.
+	// replica and base are nil if the group has none.
 	replica *member
+	base    *base
 }
 
 func newWorld(t *testing.T, seed uint64, count int) *world {
@@ -224,6 +225,7 @@ func (x *site) work() {
 	for _, node := range nodes {
 		x.watchDeadline(node)
 		x.obey(node)
+		x.runBase(node)
 	}
 	x.serve()
 	if x.planned != x.s.GetPlanRevision() {
@@ -272,12 +274,17 @@ func (x *site) report(node string) {
 	} else if x.faulted[node] {
 		status.State = v1.ResourceState_RESOURCE_STATE_FAULTED
 	}
-	report := &statepb.GroupReport{
-		Group: group, Intent: x.s.GetGroupStatus()[group].GetNodes()[node].GetIntent(),
-		Resources: map[string]*v1.ResourceStatus{"server": status},
-	}
+	resources := map[string]*v1.ResourceStatus{"server": status}
 	if x.replica != nil {
-		report.Resources["role"] = proto.CloneOf(status)
+		resources["role"] = proto.CloneOf(status)
+	}
+	x.tell(node, group, resources)
+}
+
+// tell is an agent's report.
+func (x *site) tell(node, group string, resources map[string]*v1.ResourceStatus) {
+	report := &statepb.GroupReport{
+		Group: group, Intent: x.s.GetGroupStatus()[group].GetNodes()[node].GetIntent(), Resources: resources,
 	}
 	request := x.s.GetNodeStatus()[node].GetLastReport() + 1
 	x.apply(&statepb.Command{Request: request, Change: &statepb.Command_Report{Report: &statepb.Report{
