@@ -63,7 +63,7 @@ func testDrills(t *testing.T, l *siteLab) {
 		t.Fatal("UNSAFE: the drill has written a file of the node")
 	}
 
-	// A drill that hangs ends with its clusterd, and the next clusterd tidies up.
+	// A person cancels a drill that hangs.
 	must(os.WriteFile(script, []byte("#!/bin/sh\nexec sleep 1001\n"), 0o755))
 	node, err := west.serving(ctx, replicationGroup)
 	must(err)
@@ -77,12 +77,22 @@ func testDrills(t *testing.T, l *siteLab) {
 			must(retry.Sleep(ctx, statusPoll))
 		}
 	}
+	mustBeGone := func() {
+		t.Helper()
+		if out := say(west, "snapshot", "list"); hangs() || strings.Contains(out, "drill-") {
+			t.Fatalf("UNSAFE: something of the drill is left:\n%s", out)
+		}
+	}
+	beginHanging()
+	must(east.run("site", "drill", databaseGroup, "--cancel")(ctx))
+	mustBeGone()
+	await(east, "no drill of "+databaseGroup+" is running at site west", "site", "drill", databaseGroup, "--cancel")
+
+	// It ends with its clusterd too, and the next clusterd tidies up.
 	beginHanging()
 	must(l.lab.killOn(node, "clusterd"))
 	await(east, "its last drill has failed: clusterd on "+node+" has restarted", "site", "ready")
-	if out := say(west, "snapshot", "list"); hangs() || strings.Contains(out, "drill-") {
-		t.Fatalf("something of the drill is left:\n%s", out)
-	}
+	mustBeGone()
 
 	// After the loss of its node, the cluster tidies up where the disk group arrives.
 	beginHanging()
@@ -100,7 +110,7 @@ func testDrills(t *testing.T, l *siteLab) {
 	beginHanging()
 	must(west.run("apply", "-f", plain)(ctx))
 	must(steps(ctx, l.ready, l.moveTo(west, east)))
-	await(east, "cancelled", "site", "drills", databaseGroup)
+	await(east, "the group itself has come", "site", "drills", databaseGroup)
 	if _, err := west.lab.Output(ctx, node, "test", "!", "-e", databaseMount+"/leak"); err != nil || hangs() {
 		t.Fatalf("UNSAFE: the drill goes on, or has written the live volume: %v", err)
 	}

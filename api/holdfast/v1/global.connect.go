@@ -52,6 +52,9 @@ const (
 	GlobalServiceYieldProcedure = "/holdfast.v1.GlobalService/Yield"
 	// GlobalServiceDrillProcedure is the fully-qualified name of the GlobalService's Drill RPC.
 	GlobalServiceDrillProcedure = "/holdfast.v1.GlobalService/Drill"
+	// GlobalServiceCancelDrillProcedure is the fully-qualified name of the GlobalService's CancelDrill
+	// RPC.
+	GlobalServiceCancelDrillProcedure = "/holdfast.v1.GlobalService/CancelDrill"
 	// GlobalServiceListDrillsProcedure is the fully-qualified name of the GlobalService's ListDrills
 	// RPC.
 	GlobalServiceListDrillsProcedure = "/holdfast.v1.GlobalService/ListDrills"
@@ -80,6 +83,8 @@ type GlobalServiceClient interface {
 	Yield(context.Context, *connect.Request[YieldGroupRequest]) (*connect.Response[YieldGroupResponse], error)
 	// Drill begins to try an isolated copy of a group at this site, on snapshots. ListDrills shows how it ends.
 	Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error)
+	// CancelDrill asks the running drill of a group at this site to end. It then removes what it has made.
+	CancelDrill(context.Context, *connect.Request[CancelDrillRequest]) (*connect.Response[CancelDrillResponse], error)
 	ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error)
 	// RunPlan checks all tiers of a plan, and begins to move them. This cluster carries the steps out.
 	RunPlan(context.Context, *connect.Request[RunPlanRequest]) (*connect.Response[RunPlanResponse], error)
@@ -154,6 +159,12 @@ func NewGlobalServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(globalServiceMethods.ByName("Drill")),
 			connect.WithClientOptions(opts...),
 		),
+		cancelDrill: connect.NewClient[CancelDrillRequest, CancelDrillResponse](
+			httpClient,
+			baseURL+GlobalServiceCancelDrillProcedure,
+			connect.WithSchema(globalServiceMethods.ByName("CancelDrill")),
+			connect.WithClientOptions(opts...),
+		),
 		listDrills: connect.NewClient[ListDrillsRequest, ListDrillsResponse](
 			httpClient,
 			baseURL+GlobalServiceListDrillsProcedure,
@@ -194,6 +205,7 @@ type globalServiceClient struct {
 	takeover     *connect.Client[TakeoverGroupRequest, TakeoverGroupResponse]
 	yield        *connect.Client[YieldGroupRequest, YieldGroupResponse]
 	drill        *connect.Client[DrillSiteRequest, DrillSiteResponse]
+	cancelDrill  *connect.Client[CancelDrillRequest, CancelDrillResponse]
 	listDrills   *connect.Client[ListDrillsRequest, ListDrillsResponse]
 	runPlan      *connect.Client[RunPlanRequest, RunPlanResponse]
 	steerPlan    *connect.Client[SteerPlanRequest, SteerPlanResponse]
@@ -245,6 +257,11 @@ func (c *globalServiceClient) Drill(ctx context.Context, req *connect.Request[Dr
 	return c.drill.CallUnary(ctx, req)
 }
 
+// CancelDrill calls holdfast.v1.GlobalService.CancelDrill.
+func (c *globalServiceClient) CancelDrill(ctx context.Context, req *connect.Request[CancelDrillRequest]) (*connect.Response[CancelDrillResponse], error) {
+	return c.cancelDrill.CallUnary(ctx, req)
+}
+
 // ListDrills calls holdfast.v1.GlobalService.ListDrills.
 func (c *globalServiceClient) ListDrills(ctx context.Context, req *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error) {
 	return c.listDrills.CallUnary(ctx, req)
@@ -282,6 +299,8 @@ type GlobalServiceHandler interface {
 	Yield(context.Context, *connect.Request[YieldGroupRequest]) (*connect.Response[YieldGroupResponse], error)
 	// Drill begins to try an isolated copy of a group at this site, on snapshots. ListDrills shows how it ends.
 	Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error)
+	// CancelDrill asks the running drill of a group at this site to end. It then removes what it has made.
+	CancelDrill(context.Context, *connect.Request[CancelDrillRequest]) (*connect.Response[CancelDrillResponse], error)
 	ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error)
 	// RunPlan checks all tiers of a plan, and begins to move them. This cluster carries the steps out.
 	RunPlan(context.Context, *connect.Request[RunPlanRequest]) (*connect.Response[RunPlanResponse], error)
@@ -352,6 +371,12 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(globalServiceMethods.ByName("Drill")),
 		connect.WithHandlerOptions(opts...),
 	)
+	globalServiceCancelDrillHandler := connect.NewUnaryHandler(
+		GlobalServiceCancelDrillProcedure,
+		svc.CancelDrill,
+		connect.WithSchema(globalServiceMethods.ByName("CancelDrill")),
+		connect.WithHandlerOptions(opts...),
+	)
 	globalServiceListDrillsHandler := connect.NewUnaryHandler(
 		GlobalServiceListDrillsProcedure,
 		svc.ListDrills,
@@ -398,6 +423,8 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 			globalServiceYieldHandler.ServeHTTP(w, r)
 		case GlobalServiceDrillProcedure:
 			globalServiceDrillHandler.ServeHTTP(w, r)
+		case GlobalServiceCancelDrillProcedure:
+			globalServiceCancelDrillHandler.ServeHTTP(w, r)
 		case GlobalServiceListDrillsProcedure:
 			globalServiceListDrillsHandler.ServeHTTP(w, r)
 		case GlobalServiceRunPlanProcedure:
@@ -449,6 +476,10 @@ func (UnimplementedGlobalServiceHandler) Yield(context.Context, *connect.Request
 
 func (UnimplementedGlobalServiceHandler) Drill(context.Context, *connect.Request[DrillSiteRequest]) (*connect.Response[DrillSiteResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.Drill is not implemented"))
+}
+
+func (UnimplementedGlobalServiceHandler) CancelDrill(context.Context, *connect.Request[CancelDrillRequest]) (*connect.Response[CancelDrillResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.CancelDrill is not implemented"))
 }
 
 func (UnimplementedGlobalServiceHandler) ListDrills(context.Context, *connect.Request[ListDrillsRequest]) (*connect.Response[ListDrillsResponse], error) {

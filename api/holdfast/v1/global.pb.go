@@ -412,6 +412,94 @@ func (x *DrillSiteResponse) GetDrill() *SiteDrill {
 	return nil
 }
 
+type CancelDrillRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelDrillRequest) Reset() {
+	*x = CancelDrillRequest{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelDrillRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelDrillRequest) ProtoMessage() {}
+
+func (x *CancelDrillRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelDrillRequest.ProtoReflect.Descriptor instead.
+func (*CancelDrillRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *CancelDrillRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type CancelDrillResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Drill         *SiteDrill             `protobuf:"bytes,1,opt,name=drill,proto3" json:"drill,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelDrillResponse) Reset() {
+	*x = CancelDrillResponse{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelDrillResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelDrillResponse) ProtoMessage() {}
+
+func (x *CancelDrillResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelDrillResponse.ProtoReflect.Descriptor instead.
+func (*CancelDrillResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *CancelDrillResponse) GetDrill() *SiteDrill {
+	if x != nil {
+		return x.Drill
+	}
+	return nil
+}
+
 type ListDrillsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Empty: all.
@@ -422,7 +510,7 @@ type ListDrillsRequest struct {
 
 func (x *ListDrillsRequest) Reset() {
 	*x = ListDrillsRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -434,7 +522,7 @@ func (x *ListDrillsRequest) String() string {
 func (*ListDrillsRequest) ProtoMessage() {}
 
 func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -447,7 +535,7 @@ func (x *ListDrillsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsRequest.ProtoReflect.Descriptor instead.
 func (*ListDrillsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ListDrillsRequest) GetGroup() string {
@@ -467,7 +555,7 @@ type ListDrillsResponse struct {
 
 func (x *ListDrillsResponse) Reset() {
 	*x = ListDrillsResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -479,7 +567,7 @@ func (x *ListDrillsResponse) String() string {
 func (*ListDrillsResponse) ProtoMessage() {}
 
 func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -492,7 +580,7 @@ func (x *ListDrillsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDrillsResponse.ProtoReflect.Descriptor instead.
 func (*ListDrillsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ListDrillsResponse) GetDrills() []*SiteDrill {
@@ -524,7 +612,7 @@ type GlobalSite struct {
 
 func (x *GlobalSite) Reset() {
 	*x = GlobalSite{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -536,7 +624,7 @@ func (x *GlobalSite) String() string {
 func (*GlobalSite) ProtoMessage() {}
 
 func (x *GlobalSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -549,7 +637,7 @@ func (x *GlobalSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GlobalSite.ProtoReflect.Descriptor instead.
 func (*GlobalSite) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *GlobalSite) GetName() string {
@@ -624,7 +712,7 @@ type GlobalGroup struct {
 
 func (x *GlobalGroup) Reset() {
 	*x = GlobalGroup{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +724,7 @@ func (x *GlobalGroup) String() string {
 func (*GlobalGroup) ProtoMessage() {}
 
 func (x *GlobalGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +737,7 @@ func (x *GlobalGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GlobalGroup.ProtoReflect.Descriptor instead.
 func (*GlobalGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GlobalGroup) GetName() string {
@@ -706,7 +794,7 @@ type GroupAtSite struct {
 
 func (x *GroupAtSite) Reset() {
 	*x = GroupAtSite{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +806,7 @@ func (x *GroupAtSite) String() string {
 func (*GroupAtSite) ProtoMessage() {}
 
 func (x *GroupAtSite) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +819,7 @@ func (x *GroupAtSite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAtSite.ProtoReflect.Descriptor instead.
 func (*GroupAtSite) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *GroupAtSite) GetSite() string {
@@ -805,7 +893,7 @@ type ListGlobalRequest struct {
 
 func (x *ListGlobalRequest) Reset() {
 	*x = ListGlobalRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -817,7 +905,7 @@ func (x *ListGlobalRequest) String() string {
 func (*ListGlobalRequest) ProtoMessage() {}
 
 func (x *ListGlobalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -830,7 +918,7 @@ func (x *ListGlobalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGlobalRequest.ProtoReflect.Descriptor instead.
 func (*ListGlobalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{15}
 }
 
 type ListGlobalResponse struct {
@@ -843,7 +931,7 @@ type ListGlobalResponse struct {
 
 func (x *ListGlobalResponse) Reset() {
 	*x = ListGlobalResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -855,7 +943,7 @@ func (x *ListGlobalResponse) String() string {
 func (*ListGlobalResponse) ProtoMessage() {}
 
 func (x *ListGlobalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +956,7 @@ func (x *ListGlobalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGlobalResponse.ProtoReflect.Descriptor instead.
 func (*ListGlobalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListGlobalResponse) GetSites() []*GlobalSite {
@@ -897,7 +985,7 @@ type InviteClusterRequest struct {
 
 func (x *InviteClusterRequest) Reset() {
 	*x = InviteClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +997,7 @@ func (x *InviteClusterRequest) String() string {
 func (*InviteClusterRequest) ProtoMessage() {}
 
 func (x *InviteClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +1010,7 @@ func (x *InviteClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteClusterRequest.ProtoReflect.Descriptor instead.
 func (*InviteClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *InviteClusterRequest) GetAddresses() []string {
@@ -950,7 +1038,7 @@ type InviteClusterResponse struct {
 
 func (x *InviteClusterResponse) Reset() {
 	*x = InviteClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -962,7 +1050,7 @@ func (x *InviteClusterResponse) String() string {
 func (*InviteClusterResponse) ProtoMessage() {}
 
 func (x *InviteClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -975,7 +1063,7 @@ func (x *InviteClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteClusterResponse.ProtoReflect.Descriptor instead.
 func (*InviteClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *InviteClusterResponse) GetToken() string {
@@ -1010,7 +1098,7 @@ type JoinClusterRequest struct {
 
 func (x *JoinClusterRequest) Reset() {
 	*x = JoinClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1022,7 +1110,7 @@ func (x *JoinClusterRequest) String() string {
 func (*JoinClusterRequest) ProtoMessage() {}
 
 func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1035,7 +1123,7 @@ func (x *JoinClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterRequest.ProtoReflect.Descriptor instead.
 func (*JoinClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *JoinClusterRequest) GetToken() string {
@@ -1062,7 +1150,7 @@ type JoinClusterResponse struct {
 
 func (x *JoinClusterResponse) Reset() {
 	*x = JoinClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1074,7 +1162,7 @@ func (x *JoinClusterResponse) String() string {
 func (*JoinClusterResponse) ProtoMessage() {}
 
 func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1087,7 +1175,7 @@ func (x *JoinClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinClusterResponse.ProtoReflect.Descriptor instead.
 func (*JoinClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *JoinClusterResponse) GetLocal() *GlobalSite {
@@ -1113,7 +1201,7 @@ type RemoveClusterRequest struct {
 
 func (x *RemoveClusterRequest) Reset() {
 	*x = RemoveClusterRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1125,7 +1213,7 @@ func (x *RemoveClusterRequest) String() string {
 func (*RemoveClusterRequest) ProtoMessage() {}
 
 func (x *RemoveClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1138,7 +1226,7 @@ func (x *RemoveClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveClusterRequest.ProtoReflect.Descriptor instead.
 func (*RemoveClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemoveClusterRequest) GetName() string {
@@ -1156,7 +1244,7 @@ type RemoveClusterResponse struct {
 
 func (x *RemoveClusterResponse) Reset() {
 	*x = RemoveClusterResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1168,7 +1256,7 @@ func (x *RemoveClusterResponse) String() string {
 func (*RemoveClusterResponse) ProtoMessage() {}
 
 func (x *RemoveClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1181,7 +1269,7 @@ func (x *RemoveClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveClusterResponse.ProtoReflect.Descriptor instead.
 func (*RemoveClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{22}
 }
 
 type SetClusterAddressesRequest struct {
@@ -1196,7 +1284,7 @@ type SetClusterAddressesRequest struct {
 
 func (x *SetClusterAddressesRequest) Reset() {
 	*x = SetClusterAddressesRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1208,7 +1296,7 @@ func (x *SetClusterAddressesRequest) String() string {
 func (*SetClusterAddressesRequest) ProtoMessage() {}
 
 func (x *SetClusterAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1221,7 +1309,7 @@ func (x *SetClusterAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterAddressesRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *SetClusterAddressesRequest) GetName() string {
@@ -1246,7 +1334,7 @@ type SetClusterAddressesResponse struct {
 
 func (x *SetClusterAddressesResponse) Reset() {
 	*x = SetClusterAddressesResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1346,7 @@ func (x *SetClusterAddressesResponse) String() string {
 func (*SetClusterAddressesResponse) ProtoMessage() {}
 
 func (x *SetClusterAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1359,7 @@ func (x *SetClusterAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterAddressesResponse.ProtoReflect.Descriptor instead.
 func (*SetClusterAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{24}
 }
 
 type SwitchSiteRequest struct {
@@ -1288,7 +1376,7 @@ type SwitchSiteRequest struct {
 
 func (x *SwitchSiteRequest) Reset() {
 	*x = SwitchSiteRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1300,7 +1388,7 @@ func (x *SwitchSiteRequest) String() string {
 func (*SwitchSiteRequest) ProtoMessage() {}
 
 func (x *SwitchSiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1313,7 +1401,7 @@ func (x *SwitchSiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchSiteRequest.ProtoReflect.Descriptor instead.
 func (*SwitchSiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SwitchSiteRequest) GetGroup() string {
@@ -1354,7 +1442,7 @@ type SwitchSiteResponse struct {
 
 func (x *SwitchSiteResponse) Reset() {
 	*x = SwitchSiteResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1454,7 @@ func (x *SwitchSiteResponse) String() string {
 func (*SwitchSiteResponse) ProtoMessage() {}
 
 func (x *SwitchSiteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1467,7 @@ func (x *SwitchSiteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchSiteResponse.ProtoReflect.Descriptor instead.
 func (*SwitchSiteResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{24}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SwitchSiteResponse) GetOperation() *Operation {
@@ -1404,7 +1492,7 @@ type TakeoverGroupRequest struct {
 
 func (x *TakeoverGroupRequest) Reset() {
 	*x = TakeoverGroupRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1416,7 +1504,7 @@ func (x *TakeoverGroupRequest) String() string {
 func (*TakeoverGroupRequest) ProtoMessage() {}
 
 func (x *TakeoverGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1429,7 +1517,7 @@ func (x *TakeoverGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverGroupRequest.ProtoReflect.Descriptor instead.
 func (*TakeoverGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{25}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TakeoverGroupRequest) GetGroup() string {
@@ -1469,7 +1557,7 @@ type YieldGroupRequest struct {
 
 func (x *YieldGroupRequest) Reset() {
 	*x = YieldGroupRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1569,7 @@ func (x *YieldGroupRequest) String() string {
 func (*YieldGroupRequest) ProtoMessage() {}
 
 func (x *YieldGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1582,7 @@ func (x *YieldGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use YieldGroupRequest.ProtoReflect.Descriptor instead.
 func (*YieldGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{26}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *YieldGroupRequest) GetGroup() string {
@@ -1512,7 +1600,7 @@ type YieldGroupResponse struct {
 
 func (x *YieldGroupResponse) Reset() {
 	*x = YieldGroupResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1524,7 +1612,7 @@ func (x *YieldGroupResponse) String() string {
 func (*YieldGroupResponse) ProtoMessage() {}
 
 func (x *YieldGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1537,7 +1625,7 @@ func (x *YieldGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use YieldGroupResponse.ProtoReflect.Descriptor instead.
 func (*YieldGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{27}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{29}
 }
 
 type TakeoverGroupResponse struct {
@@ -1550,7 +1638,7 @@ type TakeoverGroupResponse struct {
 
 func (x *TakeoverGroupResponse) Reset() {
 	*x = TakeoverGroupResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1650,7 @@ func (x *TakeoverGroupResponse) String() string {
 func (*TakeoverGroupResponse) ProtoMessage() {}
 
 func (x *TakeoverGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1663,7 @@ func (x *TakeoverGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverGroupResponse.ProtoReflect.Descriptor instead.
 func (*TakeoverGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{28}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *TakeoverGroupResponse) GetRisk() string {
@@ -1609,6 +1697,10 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"A\n" +
 	"\x11DrillSiteResponse\x12,\n" +
+	"\x05drill\x18\x01 \x01(\v2\x16.holdfast.v1.SiteDrillR\x05drill\"*\n" +
+	"\x12CancelDrillRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"C\n" +
+	"\x13CancelDrillResponse\x12,\n" +
 	"\x05drill\x18\x01 \x01(\v2\x16.holdfast.v1.SiteDrillR\x05drill\")\n" +
 	"\x11ListDrillsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"D\n" +
@@ -1686,7 +1778,7 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x14\n" +
 	"\x12YieldGroupResponse\"+\n" +
 	"\x15TakeoverGroupResponse\x12\x12\n" +
-	"\x04risk\x18\x01 \x01(\tR\x04risk2\x94\b\n" +
+	"\x04risk\x18\x01 \x01(\tR\x04risk2\xe6\b\n" +
 	"\rGlobalService\x12L\n" +
 	"\x04List\x12\x1e.holdfast.v1.ListGlobalRequest\x1a\x1f.holdfast.v1.ListGlobalResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\x06Invite\x12!.holdfast.v1.InviteClusterRequest\x1a\".holdfast.v1.InviteClusterResponse\x12I\n" +
@@ -1696,7 +1788,8 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x06Switch\x12\x1e.holdfast.v1.SwitchSiteRequest\x1a\x1f.holdfast.v1.SwitchSiteResponse\x12Q\n" +
 	"\bTakeover\x12!.holdfast.v1.TakeoverGroupRequest\x1a\".holdfast.v1.TakeoverGroupResponse\x12H\n" +
 	"\x05Yield\x12\x1e.holdfast.v1.YieldGroupRequest\x1a\x1f.holdfast.v1.YieldGroupResponse\x12F\n" +
-	"\x05Drill\x12\x1d.holdfast.v1.DrillSiteRequest\x1a\x1e.holdfast.v1.DrillSiteResponse\x12R\n" +
+	"\x05Drill\x12\x1d.holdfast.v1.DrillSiteRequest\x1a\x1e.holdfast.v1.DrillSiteResponse\x12P\n" +
+	"\vCancelDrill\x12\x1f.holdfast.v1.CancelDrillRequest\x1a .holdfast.v1.CancelDrillResponse\x12R\n" +
 	"\n" +
 	"ListDrills\x12\x1e.holdfast.v1.ListDrillsRequest\x1a\x1f.holdfast.v1.ListDrillsResponse\"\x03\x90\x02\x01\x12D\n" +
 	"\aRunPlan\x12\x1b.holdfast.v1.RunPlanRequest\x1a\x1c.holdfast.v1.RunPlanResponse\x12J\n" +
@@ -1715,7 +1808,7 @@ func file_api_holdfast_v1_global_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_global_proto_rawDescData
 }
 
-var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_api_holdfast_v1_global_proto_goTypes = []any{
 	(*RunPlanRequest)(nil),              // 0: holdfast.v1.RunPlanRequest
 	(*RunPlanResponse)(nil),             // 1: holdfast.v1.RunPlanResponse
@@ -1725,79 +1818,84 @@ var file_api_holdfast_v1_global_proto_goTypes = []any{
 	(*ListPlansResponse)(nil),           // 5: holdfast.v1.ListPlansResponse
 	(*DrillSiteRequest)(nil),            // 6: holdfast.v1.DrillSiteRequest
 	(*DrillSiteResponse)(nil),           // 7: holdfast.v1.DrillSiteResponse
-	(*ListDrillsRequest)(nil),           // 8: holdfast.v1.ListDrillsRequest
-	(*ListDrillsResponse)(nil),          // 9: holdfast.v1.ListDrillsResponse
-	(*GlobalSite)(nil),                  // 10: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 11: holdfast.v1.GlobalGroup
-	(*GroupAtSite)(nil),                 // 12: holdfast.v1.GroupAtSite
-	(*ListGlobalRequest)(nil),           // 13: holdfast.v1.ListGlobalRequest
-	(*ListGlobalResponse)(nil),          // 14: holdfast.v1.ListGlobalResponse
-	(*InviteClusterRequest)(nil),        // 15: holdfast.v1.InviteClusterRequest
-	(*InviteClusterResponse)(nil),       // 16: holdfast.v1.InviteClusterResponse
-	(*JoinClusterRequest)(nil),          // 17: holdfast.v1.JoinClusterRequest
-	(*JoinClusterResponse)(nil),         // 18: holdfast.v1.JoinClusterResponse
-	(*RemoveClusterRequest)(nil),        // 19: holdfast.v1.RemoveClusterRequest
-	(*RemoveClusterResponse)(nil),       // 20: holdfast.v1.RemoveClusterResponse
-	(*SetClusterAddressesRequest)(nil),  // 21: holdfast.v1.SetClusterAddressesRequest
-	(*SetClusterAddressesResponse)(nil), // 22: holdfast.v1.SetClusterAddressesResponse
-	(*SwitchSiteRequest)(nil),           // 23: holdfast.v1.SwitchSiteRequest
-	(*SwitchSiteResponse)(nil),          // 24: holdfast.v1.SwitchSiteResponse
-	(*TakeoverGroupRequest)(nil),        // 25: holdfast.v1.TakeoverGroupRequest
-	(*YieldGroupRequest)(nil),           // 26: holdfast.v1.YieldGroupRequest
-	(*YieldGroupResponse)(nil),          // 27: holdfast.v1.YieldGroupResponse
-	(*TakeoverGroupResponse)(nil),       // 28: holdfast.v1.TakeoverGroupResponse
-	nil,                                 // 29: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	(*SitePlan)(nil),                    // 30: holdfast.v1.SitePlan
-	(*PlanRun)(nil),                     // 31: holdfast.v1.PlanRun
-	(*SiteDrill)(nil),                   // 32: holdfast.v1.SiteDrill
-	(*Operation)(nil),                   // 33: holdfast.v1.Operation
+	(*CancelDrillRequest)(nil),          // 8: holdfast.v1.CancelDrillRequest
+	(*CancelDrillResponse)(nil),         // 9: holdfast.v1.CancelDrillResponse
+	(*ListDrillsRequest)(nil),           // 10: holdfast.v1.ListDrillsRequest
+	(*ListDrillsResponse)(nil),          // 11: holdfast.v1.ListDrillsResponse
+	(*GlobalSite)(nil),                  // 12: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 13: holdfast.v1.GlobalGroup
+	(*GroupAtSite)(nil),                 // 14: holdfast.v1.GroupAtSite
+	(*ListGlobalRequest)(nil),           // 15: holdfast.v1.ListGlobalRequest
+	(*ListGlobalResponse)(nil),          // 16: holdfast.v1.ListGlobalResponse
+	(*InviteClusterRequest)(nil),        // 17: holdfast.v1.InviteClusterRequest
+	(*InviteClusterResponse)(nil),       // 18: holdfast.v1.InviteClusterResponse
+	(*JoinClusterRequest)(nil),          // 19: holdfast.v1.JoinClusterRequest
+	(*JoinClusterResponse)(nil),         // 20: holdfast.v1.JoinClusterResponse
+	(*RemoveClusterRequest)(nil),        // 21: holdfast.v1.RemoveClusterRequest
+	(*RemoveClusterResponse)(nil),       // 22: holdfast.v1.RemoveClusterResponse
+	(*SetClusterAddressesRequest)(nil),  // 23: holdfast.v1.SetClusterAddressesRequest
+	(*SetClusterAddressesResponse)(nil), // 24: holdfast.v1.SetClusterAddressesResponse
+	(*SwitchSiteRequest)(nil),           // 25: holdfast.v1.SwitchSiteRequest
+	(*SwitchSiteResponse)(nil),          // 26: holdfast.v1.SwitchSiteResponse
+	(*TakeoverGroupRequest)(nil),        // 27: holdfast.v1.TakeoverGroupRequest
+	(*YieldGroupRequest)(nil),           // 28: holdfast.v1.YieldGroupRequest
+	(*YieldGroupResponse)(nil),          // 29: holdfast.v1.YieldGroupResponse
+	(*TakeoverGroupResponse)(nil),       // 30: holdfast.v1.TakeoverGroupResponse
+	nil,                                 // 31: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	(*SitePlan)(nil),                    // 32: holdfast.v1.SitePlan
+	(*PlanRun)(nil),                     // 33: holdfast.v1.PlanRun
+	(*SiteDrill)(nil),                   // 34: holdfast.v1.SiteDrill
+	(*Operation)(nil),                   // 35: holdfast.v1.Operation
 }
 var file_api_holdfast_v1_global_proto_depIdxs = []int32{
-	30, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
-	31, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
-	31, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
-	31, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
-	32, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
-	32, // 5: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
-	12, // 6: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
-	10, // 7: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
-	11, // 8: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
-	29, // 9: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	10, // 10: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
-	10, // 11: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
-	10, // 12: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
-	33, // 13: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
-	13, // 14: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
-	15, // 15: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
-	17, // 16: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
-	19, // 17: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
-	21, // 18: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
-	23, // 19: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
-	25, // 20: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
-	26, // 21: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
-	6,  // 22: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
-	8,  // 23: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
-	0,  // 24: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
-	2,  // 25: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
-	4,  // 26: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
-	14, // 27: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
-	16, // 28: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
-	18, // 29: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
-	20, // 30: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
-	22, // 31: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
-	24, // 32: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
-	28, // 33: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
-	27, // 34: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
-	7,  // 35: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
-	9,  // 36: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
-	1,  // 37: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
-	3,  // 38: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
-	5,  // 39: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
-	27, // [27:40] is the sub-list for method output_type
-	14, // [14:27] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	32, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
+	33, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	33, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	33, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
+	34, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
+	34, // 5: holdfast.v1.CancelDrillResponse.drill:type_name -> holdfast.v1.SiteDrill
+	34, // 6: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
+	14, // 7: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
+	12, // 8: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
+	13, // 9: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
+	31, // 10: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	12, // 11: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
+	12, // 12: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
+	12, // 13: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
+	35, // 14: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
+	15, // 15: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
+	17, // 16: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
+	19, // 17: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
+	21, // 18: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
+	23, // 19: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
+	25, // 20: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
+	27, // 21: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
+	28, // 22: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
+	6,  // 23: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
+	8,  // 24: holdfast.v1.GlobalService.CancelDrill:input_type -> holdfast.v1.CancelDrillRequest
+	10, // 25: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
+	0,  // 26: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
+	2,  // 27: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
+	4,  // 28: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
+	16, // 29: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
+	18, // 30: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
+	20, // 31: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
+	22, // 32: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
+	24, // 33: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
+	26, // 34: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
+	30, // 35: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
+	29, // 36: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
+	7,  // 37: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
+	9,  // 38: holdfast.v1.GlobalService.CancelDrill:output_type -> holdfast.v1.CancelDrillResponse
+	11, // 39: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
+	1,  // 40: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
+	3,  // 41: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
+	5,  // 42: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
+	29, // [29:43] is the sub-list for method output_type
+	15, // [15:29] is the sub-list for method input_type
+	15, // [15:15] is the sub-list for extension type_name
+	15, // [15:15] is the sub-list for extension extendee
+	0,  // [0:15] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_global_proto_init() }
@@ -1814,7 +1912,7 @@ func file_api_holdfast_v1_global_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_global_proto_rawDesc), len(file_api_holdfast_v1_global_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

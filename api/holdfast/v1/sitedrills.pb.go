@@ -33,7 +33,7 @@ type SiteDrill struct {
 	Node   string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	// The group's siteDrillAt has begun it.
 	Scheduled bool `protobuf:"varint,5,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
-	// "running", "passed", "failed", or "cancelled" because the group itself came to the site.
+	// "running", "passed", "failed", or "cancelled" by a person or because the group itself came to the site.
 	State string `protobuf:"bytes,6,opt,name=state,proto3" json:"state,omitempty"`
 	// One sentence, once it has ended.
 	Message   string            `protobuf:"bytes,7,opt,name=message,proto3" json:"message,omitempty"`
@@ -41,7 +41,9 @@ type SiteDrill struct {
 	EndedMs   int64             `protobuf:"varint,9,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
 	Replicas  []*DrilledReplica `protobuf:"bytes,10,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// In the order in which they ended.
-	Steps         []*DrillStep `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty"`
+	Steps []*DrillStep `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty"`
+	// A person has asked it to end.
+	CancelAsked   bool `protobuf:"varint,12,opt,name=cancel_asked,json=cancelAsked,proto3" json:"cancel_asked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -151,6 +153,13 @@ func (x *SiteDrill) GetSteps() []*DrillStep {
 		return x.Steps
 	}
 	return nil
+}
+
+func (x *SiteDrill) GetCancelAsked() bool {
+	if x != nil {
+		return x.CancelAsked
+	}
+	return false
 }
 
 // DrilledReplica is the data that a drill has run on.
@@ -319,7 +328,7 @@ var File_api_holdfast_v1_sitedrills_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_sitedrills_proto_rawDesc = "" +
 	"\n" +
-	" api/holdfast/v1/sitedrills.proto\x12\vholdfast.v1\"\xd0\x02\n" +
+	" api/holdfast/v1/sitedrills.proto\x12\vholdfast.v1\"\xf3\x02\n" +
 	"\tSiteDrill\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -333,7 +342,8 @@ const file_api_holdfast_v1_sitedrills_proto_rawDesc = "" +
 	"\bended_ms\x18\t \x01(\x03R\aendedMs\x127\n" +
 	"\breplicas\x18\n" +
 	" \x03(\v2\x1b.holdfast.v1.DrilledReplicaR\breplicas\x12,\n" +
-	"\x05steps\x18\v \x03(\v2\x16.holdfast.v1.DrillStepR\x05steps\"x\n" +
+	"\x05steps\x18\v \x03(\v2\x16.holdfast.v1.DrillStepR\x05steps\x12!\n" +
+	"\fcancel_asked\x18\f \x01(\bR\vcancelAsked\"x\n" +
 	"\x0eDrilledReplica\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\x03R\bposition\x12\"\n" +

@@ -20,7 +20,7 @@ import (
 const drillPoll = 250 * time.Millisecond
 
 func drillCommand(a *kit.App) *cobra.Command {
-	q, site, page := &v1.DrillSiteRequest{}, "", ""
+	q, site, page, cancel := &v1.DrillSiteRequest{}, "", "", false
 	c := a.WithOutput(&cobra.Command{
 		Use: "drill GROUP", Short: "Start an isolated copy of a global group at a site that stands by",
 		Args: kit.Args(1, 1), ValidArgsFunction: a.Complete(kit.GroupNames),
@@ -33,6 +33,9 @@ replication go on. The exit status is 1 unless the drill passes.`,
 			q.Group = args[0]
 			if c, err = dialStandby(ctx, a, c, q.Group, site); err != nil {
 				return err
+			}
+			if cancel {
+				return cancelDrill(ctx, a, c, q.Group)
 			}
 			begun, err := kit.Call(ctx, c, c.Global.Drill, q)
 			if err != nil {
@@ -55,7 +58,27 @@ replication go on. The exit status is 1 unless the drill passes.`,
 	c.Flags().StringVar(&site, "site", "", "drill there (default: this site, or another if this one has the ticket)")
 	a.NodeFlag(c, &q.Node, "node", "drill on this node of that site")
 	c.Flags().StringVar(&page, "html", "", "also write the report to this file")
+	c.Flags().BoolVar(&cancel, "cancel", false, "end the group's running drill, and begin none")
+	c.MarkFlagsMutuallyExclusive("cancel", "html")
+	c.MarkFlagsMutuallyExclusive("cancel", "node")
 	return c
+}
+
+// cancelDrill waits until the drill has removed what it has made.
+func cancelDrill(ctx context.Context, a *kit.App, c *kit.Client, group string) error {
+	m, err := kit.Call(ctx, c, c.Global.CancelDrill, &v1.CancelDrillRequest{Group: group})
+	if err != nil {
+		return err
+	}
+	d, err := awaitDrill(ctx, c, m.GetDrill())
+	if err != nil {
+		return err
+	}
+	if d.GetState() == state.DrillFailed {
+		return &kit.Failure{Code: errcode.Failed, Next: "holdfast site drills " + group,
+			Message: fmt.Sprintf("drill %d has failed: %s", d.GetNumber(), d.GetMessage())}
+	}
+	return a.Did(group, fmt.Sprintf("drill %d has ended: %s", d.GetNumber(), d.GetMessage()))
 }
 
 // dialStandby connects to the named site, or else to one without the group's ticket.

@@ -64,8 +64,8 @@ func MayDrill(s *pb.State, group, node string) *Refused {
 	}
 	for _, d := range s.GetSites().GetDrills() {
 		if d.GetState() == DrillRunning && (d.GetGroup() == group || d.GetNode() == node) {
-			return refuse(CodeConflict, "drill %d of %s is running on %s: wait for its end", d.GetNumber(),
-				d.GetGroup(), d.GetNode())
+			return refuse(CodeConflict, "drill %d of %s is running on %s: wait, or run holdfast site drill %[2]s "+
+				"--cancel", d.GetNumber(), d.GetGroup(), d.GetNode())
 		}
 	}
 	return nil
@@ -98,6 +98,17 @@ func newestDrills(all []*v1.SiteDrill) (kept []*v1.SiteDrill) {
 	}
 	slices.Reverse(kept)
 	return kept
+}
+
+// cancelDrill leaves the drill running: its node has yet to remove it.
+func (a *applier) cancelDrill(group string) *Refused {
+	d := LastDrill(a.s, group, DrillRunning)
+	if d == nil {
+		return refuse(CodeConflict, "no drill of %s is running at site %s: see holdfast site drills", group,
+			a.s.GetCluster().GetName())
+	}
+	d.CancelAsked = true
+	return nil
 }
 
 func (a *applier) endDrill(c *v1.SiteDrill) *Refused {

@@ -76,6 +76,8 @@ func (a *applier) changeSites(c *pb.ChangeSites) *Refused {
 		return a.beginDrill(what.BeginDrill)
 	case *pb.ChangeSites_EndDrill:
 		return a.endDrill(what.EndDrill)
+	case *pb.ChangeSites_CancelDrill:
+		return a.cancelDrill(what.CancelDrill)
 	case *pb.ChangeSites_BeginPlan:
 		return a.beginPlan(what.BeginPlan)
 	case *pb.ChangeSites_ChangePlan:

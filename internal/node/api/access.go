@@ -130,6 +130,7 @@ var permissions = map[string]permission{
 	"GlobalService/SetAddresses": {administrator, cluster},
 	"GlobalService/Switch":       {operator, group},
 	"GlobalService/Drill":        {operator, group},
+	"GlobalService/CancelDrill":  {operator, group},
 	"GlobalService/ListDrills":   {guest, someone},
 	"GlobalService/RunPlan":      {administrator, cluster},
 	"GlobalService/SteerPlan":    {administrator, cluster},

@@ -38,6 +38,23 @@ func (s *globalServer) Drill(
 	return connect.NewResponse(&v1.DrillSiteResponse{Drill: sitedrill.Newest(l.State, group)}), nil
 }
 
+func (s *globalServer) CancelDrill(
+	ctx context.Context, req *connect.Request[v1.CancelDrillRequest],
+) (*connect.Response[v1.CancelDrillResponse], error) {
+	group := req.Msg.GetGroup()
+	if _, err := s.lookAtGroup(ctx, group); err != nil {
+		return nil, err
+	}
+	if err := s.submit(ctx, sitedrill.Cancel(group)); err != nil {
+		return nil, err
+	}
+	l, err := s.look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&v1.CancelDrillResponse{Drill: sitedrill.Newest(l.State, group)}), nil
+}
+
 func (s *globalServer) ListDrills(
 	ctx context.Context, req *connect.Request[v1.ListDrillsRequest],
 ) (*connect.Response[v1.ListDrillsResponse], error) {

@@ -43,8 +43,8 @@ func (n *node) drillsOn(tick bool) {
 		case d.GetState() != state.DrillRunning && cancel != nil:
 			cancel(errors.New("another node has ended it"))
 		case d.GetState() != state.DrillRunning:
-		case cancel != nil && state.HoldsTicket(s, d.GetGroup()):
-			cancel(sitedrill.ErrCancelled)
+		case cancel != nil && sitedrill.WhyCancelled(s, d) != nil:
+			cancel(sitedrill.WhyCancelled(s, d))
 		case cancel != nil || !mayAct:
 		case d.GetNode() == n.id.Node:
 			n.startDrill(s, d)
@@ -62,8 +62,8 @@ func (n *node) startDrill(s *statepb.State, d *v1.SiteDrill) {
 	switch {
 	case d.GetNumber() <= *n.sites.drills.inherited: // the drill itself may be what has ended the last one
 		n.abandonDrill(s, d, fmt.Errorf("clusterd on %s has restarted during the drill", n.id.Node))
-	case state.HoldsTicket(s, d.GetGroup()):
-		n.abandonDrill(s, d, sitedrill.ErrCancelled)
+	case sitedrill.WhyCancelled(s, d) != nil:
+		n.abandonDrill(s, d, sitedrill.WhyCancelled(s, d))
 	case err != nil:
 		n.abandonDrill(s, d, err)
 	default:

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 const (
@@ -41,8 +42,19 @@ const (
 	stepNotReached = "not reached"
 )
 
-// ErrCancelled is the cause with which the caller ends a drill whose group has come to this site (D4).
-var ErrCancelled = errors.New("the group itself has come to this site")
+// A cancellation ends a drill without a verdict.
+type cancellation struct{ error }
+
+// WhyCancelled returns the cause with which the caller must end a running drill, or nil.
+func WhyCancelled(s *statepb.State, d *v1.SiteDrill) error {
+	switch {
+	case state.HoldsTicket(s, d.GetGroup()): // D4
+		return cancellation{errors.New("the group itself has come to this site")}
+	case d.GetCancelAsked():
+		return cancellation{errors.New("an administrator has cancelled it")}
+	}
+	return nil
+}
 
 // Run carries a drill out on this node, and returns its result. It removes the snapshots even after the end of ctx.
 func Run(ctx context.Context, v Vold, begun *v1.SiteDrill, p *Plan) *v1.SiteDrill {
@@ -73,8 +85,8 @@ func Conclude(ctx context.Context, v Vold, d *v1.SiteDrill, replicas []string, f
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storageLimit)
 	defer cancel()
 	removal := step(d, "remove the snapshots", func() error { return v.sweepAtLast(ctx, d.GetGroup(), replicas) })
-	switch {
-	case errors.Is(failure, ErrCancelled) && removal == nil:
+	switch _, isCancelled := errors.AsType[cancellation](failure); {
+	case isCancelled && removal == nil:
 		d.State, d.Message = state.DrillCancelled, failure.Error()
 	case failure != nil || removal != nil:
 		d.State, d.Message = state.DrillFailed, audit.Line(cmp.Or(failure, removal).Error())

@@ -18,6 +18,11 @@ func Begin(d *v1.SiteDrill) *statepb.Command {
 	return command(&statepb.ChangeSites{What: &statepb.ChangeSites_BeginDrill{BeginDrill: d}})
 }
 
+// Cancel is the command that asks a group's running drill to end.
+func Cancel(group string) *statepb.Command {
+	return command(&statepb.ChangeSites{What: &statepb.ChangeSites_CancelDrill{CancelDrill: group}})
+}
+
 // End is the command that records a drill's result.
 func End(d *v1.SiteDrill) *statepb.Command {
 	return command(&statepb.ChangeSites{What: &statepb.ChangeSites_EndDrill{EndDrill: d}})

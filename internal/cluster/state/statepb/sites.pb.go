@@ -1646,6 +1646,7 @@ type ChangeSites struct {
 	//	*ChangeSites_EndProvisional
 	//	*ChangeSites_BeginPlan
 	//	*ChangeSites_ChangePlan
+	//	*ChangeSites_CancelDrill
 	What          isChangeSites_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1823,6 +1824,15 @@ func (x *ChangeSites) GetChangePlan() *PlanChange {
 	return nil
 }
 
+func (x *ChangeSites) GetCancelDrill() string {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_CancelDrill); ok {
+			return x.CancelDrill
+		}
+	}
+	return ""
+}
+
 type isChangeSites_What interface {
 	isChangeSites_What()
 }
@@ -1895,6 +1905,11 @@ type ChangeSites_ChangePlan struct {
 	ChangePlan *PlanChange `protobuf:"bytes,15,opt,name=change_plan,json=changePlan,proto3,oneof"`
 }
 
+type ChangeSites_CancelDrill struct {
+	// The group whose running drill is to end.
+	CancelDrill string `protobuf:"bytes,16,opt,name=cancel_drill,json=cancelDrill,proto3,oneof"`
+}
+
 func (*ChangeSites_Seed) isChangeSites_What() {}
 
 func (*ChangeSites_Invite) isChangeSites_What() {}
@@ -1924,6 +1939,8 @@ func (*ChangeSites_EndProvisional) isChangeSites_What() {}
 func (*ChangeSites_BeginPlan) isChangeSites_What() {}
 
 func (*ChangeSites_ChangePlan) isChangeSites_What() {}
+
+func (*ChangeSites_CancelDrill) isChangeSites_What() {}
 
 // PlanChange gives the present step of a run another state.
 type PlanChange struct {
@@ -2451,7 +2468,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"BASIS_NONE\x10\x00\x12\x12\n" +
 	"\x0eBASIS_DEADLINE\x10\x01\x12\r\n" +
 	"\tBASIS_PIN\x10\x02\x12\x13\n" +
-	"\x0fBASIS_UNPINNING\x10\x03\"\xee\x05\n" +
+	"\x0fBASIS_UNPINNING\x10\x03\"\x93\x06\n" +
 	"\vChangeSites\x12\x19\n" +
 	"\x04seed\x18\x01 \x01(\fB\x03\x80\x01\x01H\x00R\x04seed\x12;\n" +
 	"\x06invite\x18\x02 \x01(\v2!.holdfast.state.v1.SiteInvitationH\x00R\x06invite\x121\n" +
@@ -2471,7 +2488,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\n" +
 	"begin_plan\x18\x0e \x01(\v2\x14.holdfast.v1.PlanRunH\x00R\tbeginPlan\x12@\n" +
 	"\vchange_plan\x18\x0f \x01(\v2\x1d.holdfast.state.v1.PlanChangeH\x00R\n" +
-	"changePlanB\x06\n" +
+	"changePlan\x12#\n" +
+	"\fcancel_drill\x18\x10 \x01(\tH\x00R\vcancelDrillB\x06\n" +
 	"\x04what\"\x8d\x01\n" +
 	"\n" +
 	"PlanChange\x12\x16\n" +
@@ -2646,6 +2664,7 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 		(*ChangeSites_EndProvisional)(nil),
 		(*ChangeSites_BeginPlan)(nil),
 		(*ChangeSites_ChangePlan)(nil),
+		(*ChangeSites_CancelDrill)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
