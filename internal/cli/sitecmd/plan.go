@@ -1,9 +1,11 @@
 package sitecmd
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"strconv"
 	"time"
 
@@ -54,6 +56,9 @@ and goes on without this command. The exit status is 0 only when the plan is don
 	return c
 }
 
+// negatedScript would run without its "!", which is a tag to YAML. The parser leaves no trace of it.
+var negatedScript = regexp.MustCompile(`(?m)^[^#\n]*\brun:[ \t]+![ \t]`)
+
 func readPlan(file string) (*v1.SitePlan, error) {
 	text, err := kit.ReadFile(file)
 	if err != nil {
@@ -65,6 +70,10 @@ func readPlan(file string) (*v1.SitePlan, error) {
 		d.Decode(documents[0], plan, protoyaml.Path{})
 	} else if len(d.Faults()) == 0 {
 		d.Add(protoyaml.Fault{File: file, Problem: "must have exactly one plan", Fix: "give it a name and tiers"})
+	}
+	for _, at := range negatedScript.FindAllIndex(text, -1) {
+		d.Add(protoyaml.Fault{File: file, Line: bytes.Count(text[:at[0]], []byte("\n")) + 1, Column: 1,
+			Problem: "YAML drops the ! at the start of this script", Fix: "put the script in quotes"})
 	}
 	if len(d.Faults()) > 0 {
 		return nil, kit.BadConfig(d.Faults())

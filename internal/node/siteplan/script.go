@@ -32,36 +32,36 @@ func (t *tail) String() string {
 	return strings.Join(strings.FieldsFunc(strings.ToValidUTF8(string(t.bytes), "?"), separates), " ")
 }
 
-// watched runs a command beside a shell that kills both if descriptor 3 ends without a line, as it does with clusterd.
-const watched = `(read -r _ <&3 || kill -s KILL 0) >/dev/null 2>&1 & exec /bin/sh -c "$1" 3<&-`
+// killPatience is for a script's processes to end, and for those that it leaves behind to close its output.
+const killPatience = 5 * time.Second
 
-// Script runs a step's command. At its time-out, or when the run is cancelled, it kills the whole process group.
+// Script runs a step's command below [Supervise]. At its time-out, when the run is cancelled, or when clusterd ends,
+// that kills all its processes.
 func Script(ctx context.Context, run *v1.PlanRun, step *v1.PlanStep) (string, error) {
 	limit := step.GetTimeout().AsDuration()
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	said := &tail{}
-	watcher, alive, err := os.Pipe()
+	watched, lifeline, err := os.Pipe()
 	if err != nil {
 		return "", err
 	}
-	defer watcher.Close()
-	defer alive.Close()
-	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", watched, "sh", step.GetText())
-	cmd.ExtraFiles = []*os.File{watcher}
+	defer watched.Close()
+	defer lifeline.Close()
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", SuperviseCommand, step.GetText())
+	cmd.ExtraFiles = []*os.File{watched}
 	cmd.Dir, cmd.Stdout, cmd.Stderr = "/", said, said
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "HOLDFAST_PLAN=" + run.GetName(), "HOLDFAST_GROUP=" + step.GetGroup(),
 		"HOLDFAST_TO_SITE=" + step.GetSite(),
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = time.Second // a process that it leaves behind may keep the output open
-	err = cmd.Run()
-	_, _ = alive.WriteString("\n") // else what the script has left behind ends, too
-	switch {
+	cmd.Cancel, cmd.WaitDelay = lifeline.Close, killPatience
+	switch err = cmd.Run(); {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
 		return said.String(), nil
+	case cmd.ProcessState != nil && !cmd.ProcessState.Exited():
+		err = errors.New("it has not finished, and some of its processes may still run")
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		err = fmt.Errorf("it was killed after %v", limit)
 	}

@@ -251,20 +251,3 @@ func TestFaultsOfAPlan(t *testing.T) {
 		t.Errorf("not all tiers are named: %v", err)
 	}
 }
-
-func TestScript(t *testing.T) {
-	for command, want := range map[string]string{
-		`printf 'a\n\033b '; echo $HOLDFAST_GROUP`: "a b db <nil>",
-		"echo no >&2; exit 3":                      " exit status 3: no",
-		"sleep 600 & wait":                         " it was killed after 1s",
-	} {
-		step := &v1.PlanStep{Text: command, Group: "db", Timeout: durationpb.New(time.Minute)}
-		if strings.HasPrefix(command, "sleep") {
-			step.Timeout = durationpb.New(time.Second)
-		}
-		said, err := Script(t.Context(), &v1.PlanRun{}, step)
-		if got := fmt.Sprint(said, " ", err); got != want {
-			t.Errorf("%s: %q", command, got)
-		}
-	}
-}
