@@ -207,9 +207,22 @@ func (t *takeoverCheck) bunkerObstacle(name string) string {
 		return fmt.Sprintf("bunker %s can't read a part of its log", name)
 	case slices.Contains(t.silent, l):
 		return fmt.Sprintf("bunker %s sends nothing, so its log may be damaged", name)
+	case t.keepsBranch(l):
+		return fmt.Sprintf("bunker %s keeps the writes of an earlier Primary, and has none of the last one", name)
 	}
 	if _, passedOver := t.newerMembers(); slices.Contains(passedOver, name) {
 		return fmt.Sprintf("the log of bunker %s does not reach back to the last write of this copy", name)
 	}
 	return ""
+}
+
+// keepsBranch reports whether a bunker takes no log, because it keeps writes that an earlier takeover has given up.
+func (t *takeoverCheck) keepsBranch(l *link) bool {
+	if t.byTicket || t.replica.header.Replay != nil {
+		return false // the ticket's list proves that it follows, and a replay has checked that before it began
+	}
+	// A bunker that has restarted since the Primary's loss can't tell. Its hello can, but only after a probe.
+	_, isProbed := t.before[l]
+	_, diverged := t.replica.commonOffset(l.hello)
+	return l.condition.GetBunker().GetKept() > 0 || isProbed && diverged && t.abandoned(l)
 }

@@ -159,6 +159,13 @@ func TestOnlyAPersonGivesABunkerUp(t *testing.T) {
 	if w.runFor(5 * time.Second); k.state().End.Offset != end || a.linkTo(k).Bunker.GetKept() == 0 || a.covers(b) {
 		t.Errorf("UNSAFE: the bunker has given its rest up: %v", k.state().Bunker)
 	}
+	a.crash(true)
+	w.runFor(time.Second)
+	b.refuses(takeover(false), "has none of the last one")
+	k.crash(true)
+	k.start()
+	w.runFor(5 * time.Second)
+	b.refuses(takeover(false), "has none of the last one")
 }
 
 // B1.

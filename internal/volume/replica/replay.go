@@ -44,7 +44,7 @@ func (t *takeoverCheck) checkBunker() error {
 	}
 	if t.bunker.condition.GetBunker().GetFollowing() && !t.force && !t.byTicket {
 		return fmt.Errorf("the Primary %s is still connected to its bunker %s: make sure that it has stopped, and "+
-			"repeat this, or use --force", t.bunker.hello.Primary, name)
+			"repeat this, or first run holdfast replica takeover %s --force", t.bunker.hello.Primary, name, r.ref())
 	}
 	t.heardLoss = t.bunker.hello.Loss
 	return nil
