@@ -211,9 +211,7 @@ func (c *commandLine) down() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			say := progress(cmd.ErrOrStderr())
-			if err := Sweep(say); err != nil {
-				return err
-			}
+			swept := Sweep(say) // another lab that is stuck must not keep this one
 			l, err := c.open()
 			if errors.Is(err, errNoLab) {
 				if c.dir == "" {
@@ -224,7 +222,7 @@ func (c *commandLine) down() *cobra.Command {
 				if err == nil {
 					say("there is no lab " + c.name)
 				}
-				return err
+				return errors.Join(swept, err)
 			}
 			if err != nil {
 				return err
@@ -233,7 +231,7 @@ func (c *commandLine) down() *cobra.Command {
 				return err
 			}
 			say("removed lab " + l.Name())
-			return nil
+			return swept
 		},
 	}
 }
