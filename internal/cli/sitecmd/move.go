@@ -62,6 +62,8 @@ type takeover struct {
 	provisional, acceptLoss bool
 	// replicas are those of the group whose Primary is another site.
 	replicas []*v1.TakeoverReplicaRequest
+	// roles counts all of its replicas.
+	roles int
 }
 
 func takeoverCommand(a *kit.App) *cobra.Command {
@@ -76,7 +78,7 @@ and brings the group online. You can repeat it after a failure.
 A site that is only cut off goes on serving until it hears of the takeover. With
 --provisional it goes on even then, and holdfast site elect chooses between the two.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
-			t.c, t.group, t.replicas = c, args[0], nil
+			t.c, t.group, t.replicas, t.roles = c, args[0], nil, 0
 			risky, err := t.showRisks(ctx)
 			if err != nil {
 				return err
@@ -131,6 +133,7 @@ func (t *takeover) showRisks(ctx context.Context) (risky bool, _ error) {
 		if r.GetType() != "ReplicaPrimary" {
 			continue
 		}
+		t.roles++
 		if err := t.showLoss(ctx, r.GetAttributes()["DiskGroup"], r.GetAttributes()["Replica"]); err != nil {
 			return false, err
 		}
@@ -187,16 +190,29 @@ func (t *takeover) carryOut(ctx context.Context, waiting *kit.Waiting) error {
 	if _, err := kit.Call(ctx, t.c, t.c.Global.Takeover, take); err != nil {
 		return err
 	}
-	for _, q := range t.replicas {
+	for i, q := range t.replicas {
 		v, err := t.DialVolumes()
 		if err != nil {
 			return err
 		}
 		if _, err := replicacmd.TakeOver(ctx, t.App, v, q); err != nil {
+			t.withdraw(ctx, i)
+			fmt.Fprintf(t.Err, "%s has not started. Repeat this command when the replica allows it.\n", t.group)
 			return err
 		}
 	}
 	return bringOnline(ctx, t.App, t.c, &v1.OnlineGroupRequest{Group: t.group, Node: t.node}, waiting)
+}
+
+// withdraw ends a provisional takeover whose first replica has refused. The group has not run here, and its mark would
+// keep the other site from starting it.
+func (t *takeover) withdraw(ctx context.Context, taken int) {
+	if !t.provisional || taken > 0 || len(t.replicas) < t.roles {
+		return
+	}
+	if _, err := kit.Call(ctx, t.c, t.c.Global.Yield, &v1.YieldGroupRequest{Group: t.group}); err != nil {
+		fmt.Fprintf(t.Err, "warning: %s stays marked as taken over: %s\n", t.group, kit.OneLine(err.Error()))
+	}
 }
 
 // bringOnline first lets the group's other operations end: the site may have begun to start it by itself.

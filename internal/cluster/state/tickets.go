@@ -116,6 +116,33 @@ func isGranted(s *pb.State, t *pb.Ticket) bool {
 	return hasBasis && t.GetDoubts() == s.GetSites().GetDoubts()
 }
 
+// WhyNoRole says that this site has a group's ticket, but has failed to get a replica's role while another site is
+// silent. That happens when the source of a move is lost. Empty: it is not so.
+func WhyNoRole(s *pb.State, group string) string {
+	g := s.GetGroups()[group]
+	silent := slices.IndexFunc(g.GetClusterList(), func(site string) bool {
+		return site != s.GetCluster().GetName() && !s.GetSites().GetPeers()[site].GetConnected()
+	})
+	if silent < 0 || !HoldsTicket(s, group) {
+		return ""
+	}
+	hasFaulted := false
+	for _, on := range s.GetGroupStatus()[group].GetNodes() {
+		if on.GetWant() == v1.Want_WANT_ONLINE {
+			return ""
+		}
+		hasFaulted = hasFaulted || slices.ContainsFunc(g.GetResources(), func(r *v1.Resource) bool {
+			status := on.GetResources()[r.GetName()]
+			return r.GetType() == "ReplicaPrimary" && status.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED
+		})
+	}
+	if !hasFaulted {
+		return ""
+	}
+	return "it lacks the role of a replica, and site " + g.ClusterList[silent] + " does not answer" +
+		takeoverHint(group)
+}
+
 func takeoverHint(group string) string {
 	return "; if it runs at no other site: holdfast site takeover " + group
 }

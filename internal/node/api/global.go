@@ -81,8 +81,9 @@ func (s *globalServer) Takeover(
 	if refused := may(l.State, group); refused != nil {
 		return nil, fail(refused.Code, "", "%v", refused)
 	}
-	// The old site would stop it for nothing.
-	if why := sites.RefuseStart(l.State, group, req.Msg.GetNode()); why != "" {
+	// The old site would stop it for nothing. But the faults of a missing role are what a takeover repairs.
+	lacksRole := state.WhyNoRole(l.State, group) != ""
+	if why := sites.RefuseStart(l.State, group, req.Msg.GetNode()); why != "" && !lacksRole {
 		return nil, fail(CodeConflict, "", "%s could not start here: %s", group, why)
 	}
 	resp := &v1.TakeoverGroupResponse{Risk: sites.RiskOfForce(l.State, group)}
@@ -92,6 +93,12 @@ func (s *globalServer) Takeover(
 		resp.Risk = fmt.Sprintf("If site %s is only cut off, both sites then serve %s. An election later keeps the "+
 			"writes of one, and only snapshots keep those of the other.",
 			state.HolderOf(state.TicketValue(l.State, group)), group)
+	}
+	if lacksRole && !req.Msg.GetDryRun() {
+		faults := &statepb.Command_Clear{Clear: &statepb.Clear{Group: group}}
+		if err := s.submit(ctx, &statepb.Command{Change: faults}); err != nil {
+			return nil, err
+		}
 	}
 	if req.Msg.GetDryRun() || resp.Risk == "" {
 		return connect.NewResponse(resp), nil
@@ -170,6 +177,8 @@ func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
 		return []finding{{failed: true, text: name + " runs at the sites " + strings.Join(active, " and ")}}
 	case state.MoveOf(l.State, name) != nil:
 		return []finding{{text: name + " is moving to site " + state.MoveOf(l.State, name).GetSite()}}
+	case state.WhyNoRole(l.State, name) != "":
+		return []finding{{failed: true, text: name + " can't start at this site: " + state.WhyNoRole(l.State, name)}}
 	case permit.Awaited && g.GetHolder() == "":
 		return []finding{{text: fmt.Sprintf("%s is at no site: holdfast group online %[1]s starts it here", name)}}
 	case permit.Lacks != "" && !permit.Gone:

@@ -132,6 +132,23 @@ func TestMoveDuringAFailover(t *testing.T) {
 	}
 }
 
+func TestSourceOfAMoveIsLost(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	east, west := w.sites[0], w.sites[1]
+	west.broken = true // as its role is without the Primary
+	west.s.Groups[group].ClusterFailOverPolicy = nil
+	east.move(west)
+	w.run(long)
+	if why := state.WhyNoRole(west.s, group); why != "" {
+		t.Fatalf("while east answers: %s", why)
+	}
+	east.powerOff()
+	w.run(long)
+	if why := state.WhyNoRole(west.s, group); !strings.HasSuffix(why, "holdfast site takeover "+group) {
+		t.Fatalf("west does not name the way out: %q", why)
+	}
+}
+
 func TestTakeoverThroughABunker(t *testing.T) {
 	w := automaticWorldWith(t, 1, 2, true)
 	east, west, bunker := w.sites[0], w.sites[1], w.members[1]
