@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
@@ -268,52 +267,17 @@ func (b *takeoverBench) whole(ctx context.Context) (err error) {
 	if err := steps(ctx, b.commits, b.active.online(replicationGroup), b.standby.online(replicationGroup)); err != nil {
 		return err
 	}
-	for len(b.serving()) != 1 {
+	servers := b.servers()
+	for ; len(servers) != 1; servers = b.servers() {
 		if err := retry.Sleep(ctx, statusPoll); err != nil {
-			return fmt.Errorf("the database runs at %v: %w", b.serving(), err)
+			return fmt.Errorf("the database runs at %v: %w", servers, err)
 		}
 	}
 	b.asleep.Store(false)
-	if b.serving()[0] != b.active.name() {
+	if servers[b.active.name()] == "" {
 		b.active, b.standby = b.standby, b.active
 	}
 	return steps(ctx, b.active.settled, b.standby.settled, b.synchronous, b.standby.dropBranches, b.standsBy, b.commits)
-}
-
-// serving names the sites that have a process of the database's server.
-func (b *takeoverBench) serving() (sites []string) {
-	isServer := func(pid int) bool {
-		dir, _ := os.Readlink(fmt.Sprintf("/proc/%d/cwd", pid)) // it may have ended
-		return strings.HasPrefix(dir, databaseMount) && !isKilled(pid)
-	}
-	for site, cgroups := range b.cgroups {
-		if slices.ContainsFunc(cgroups, func(c cgroup) bool { return slices.ContainsFunc(c.processes(), isServer) }) {
-			sites = append(sites, site)
-		}
-	}
-	return sites
-}
-
-// isKilled says whether a process has been sent SIGKILL. It may still wait in the kernel, but runs no more of its code.
-func isKilled(pid int) bool {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	for _, line := range []string{"SigPnd:", "ShdPnd:"} {
-		_, pending, _ := strings.Cut(string(status), line)
-		var signals uint64
-		_, _ = fmt.Sscanf(pending, "%x", &signals) // without the line, none is pending
-		if signals&(1<<(unix.SIGKILL-1)) != 0 {
-			return true
-		}
-	}
-	return err != nil
-}
-
-func (b *takeoverBench) watchServers(ctx context.Context, fail context.CancelCauseFunc) {
-	for retry.Sleep(ctx, 100*time.Millisecond) == nil {
-		if !b.asleep.Load() && len(b.serving()) > 1 {
-			fail(errors.New("both sites run the database"))
-		}
-	}
 }
 
 func (b *takeoverBench) report(w io.Writer, commits int) error {
