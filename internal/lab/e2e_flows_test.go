@@ -90,6 +90,19 @@ func (x *flow) heal(how string) {
 	}
 }
 
+// hanging waits until a verb hangs, and returns its process. A group is starting before its first program runs.
+func (x *flow) hanging(verb string) (pid string) {
+	x.t.Helper()
+	for {
+		if b, _ := os.ReadFile(filepath.Join(x.dir, x.name+"-"+verb+".hanging")); len(b) > 0 {
+			return strings.TrimSpace(string(b))
+		}
+		if err := retry.Sleep(x.ctx, statusPoll); err != nil {
+			x.t.Fatalf("%s does not hang: %v", verb, err)
+		}
+	}
+}
+
 // die takes the resource away on a node behind everybody's back; rise puts it there.
 func (x *flow) die(node, r string)  { x.run(node, "rm", "/run/flow-"+x.name+"-"+r) }
 func (x *flow) rise(node, r string) { x.run(node, "touch", "/run/flow-"+x.name+"-"+r) }
@@ -340,9 +353,10 @@ func flowFlush(t *testing.T, f *flows) {
 	x.behave("r.start.hang")
 	x.do("group", "online", "flush", "--no-wait")
 	x.state(v1.GroupState_GROUP_STATE_STARTING)
+	pid := x.hanging("r.start")
 	x.do("group", "flush", "flush")
 	x.heal("r.start.hang")
-	x.run("n1", "pkill", "-f", "flow.sh start flush-r|sleep 1000")
+	x.run("n1", "sh", "-c", "kill $0 || ! test -d /proc/$0", pid)
 	x.is("let go of", func(g *v1.GroupInfo) bool { return g.GetState() != v1.GroupState_GROUP_STATE_STARTING })
 	x.do("group", "online", "flush", "--node", "n2")
 	x.online("n2")

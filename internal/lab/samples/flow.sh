@@ -5,7 +5,7 @@
 verb=$1 name=$2 dir=$3 node=$(hostname)
 for f in "$dir/$name.$verb" ; do
 	for at in "" ".$node"; do
-		[ -e "$f.hang$at" ] && exec sleep 1000
+		[ -e "$f.hang$at" ] && echo $$ >"$f.hanging" && exec sleep 1000
 		[ -e "$f.fail$at" ] && exit 2
 		[ -e "$f.lie$at" ] && [ "$verb" != monitor ] && exit 0
 	done
