@@ -1655,7 +1655,9 @@ type Resource struct {
 	// Triggers of this resource that are run: resfault, resnotoff, resrestart, resstatechange, resadminwait. Those of the group come on top.
 	TriggersEnabled []string `protobuf:"bytes,13,rep,name=triggers_enabled,json=triggersEnabled,proto3" json:"triggers_enabled,omitempty"`
 	// Asked after each monitor that finds it online. If one fails, the resource has failed.
-	Checks        []*Check `protobuf:"bytes,15,rep,name=checks,proto3" json:"checks,omitempty"`
+	Checks []*Check `protobuf:"bytes,15,rep,name=checks,proto3" json:"checks,omitempty"`
+	// What a site drill does with it: run its OCF or script agent, or replace it by a stub. Unset: as its type says.
+	InSiteDrill   *string `protobuf:"bytes,16,opt,name=in_site_drill,json=inSiteDrill,proto3,oneof" json:"in_site_drill,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1786,6 +1788,13 @@ func (x *Resource) GetChecks() []*Check {
 		return x.Checks
 	}
 	return nil
+}
+
+func (x *Resource) GetInSiteDrill() string {
+	if x != nil && x.InSiteDrill != nil {
+		return *x.InSiteDrill
+	}
+	return ""
 }
 
 // Check asks a service as its clients do. It has one of http, tcp and sql.
@@ -3285,7 +3294,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x02of\x18\x01 \x03(\tB\x0e\xa2\xbb\x18\n" +
 	":\bresourceR\x02of\x12*\n" +
 	"\x05count\x18\x02 \x01(\rB\x14\xa2\xbb\x18\x10\n" +
-	"\x04-min\x12\x038.2 \x01(\xe8\aR\x05count\"\x88\t\n" +
+	"\x04-min\x12\x038.2 \x01(\xe8\aR\x05count\"\xd4\t\n" +
 	"\bResource\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1e\n" +
 	"\x04type\x18\x02 \x01(\tB\n" +
@@ -3315,7 +3324,8 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x10triggers_enabled\x18\r \x03(\tBZ\xa2\xbb\x18V\n" +
 	"\x0fTriggersEnabled\x12\x0412.32\bresfault2\tresnotoff2\n" +
 	"resrestart2\x0eresstatechange2\fresadminwaitR\x0ftriggersEnabled\x122\n" +
-	"\x06checks\x18\x0f \x03(\v2\x12.holdfast.v1.CheckB\x06\xa2\xbb\x18\x02X\bR\x06checks\x1a=\n" +
+	"\x06checks\x18\x0f \x03(\v2\x12.holdfast.v1.CheckB\x06\xa2\xbb\x18\x02X\bR\x06checks\x128\n" +
+	"\rin_site_drill\x18\x10 \x01(\tB\x0f\xa2\xbb\x18\v2\x03run2\x04stubH\x03R\vinSiteDrill\x88\x01\x01\x1a=\n" +
 	"\x0fAttributesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1aV\n" +
@@ -3325,7 +3335,8 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\t_criticalB\n" +
 	"\n" +
 	"\b_enabledB\r\n" +
-	"\v_auto_start\"\xe2\x01\n" +
+	"\v_auto_startB\x10\n" +
+	"\x0e_in_site_drill\"\xe2\x01\n" +
 	"\x05Check\x12\x12\n" +
 	"\x04http\x18\x01 \x01(\tR\x04http\x12\x10\n" +
 	"\x03tcp\x18\x02 \x01(\tR\x03tcp\x12\x10\n" +

@@ -788,7 +788,9 @@ type PledgeReplicaRequest struct {
 	// A pledge whose sites the ticket has for certain, and no others.
 	Confirmed uint64 `protobuf:"fixed64,4,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
 	// This site has taken a ticket that lists it, and is to become the Primary.
-	TakeOver      bool `protobuf:"varint,5,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
+	TakeOver bool `protobuf:"varint,5,opt,name=take_over,json=takeOver,proto3" json:"take_over,omitempty"`
+	// The global group whose ticket it is.
+	Ticket        string `protobuf:"bytes,6,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -856,6 +858,13 @@ func (x *PledgeReplicaRequest) GetTakeOver() bool {
 		return x.TakeOver
 	}
 	return false
+}
+
+func (x *PledgeReplicaRequest) GetTicket() string {
+	if x != nil {
+		return x.Ticket
+	}
+	return ""
 }
 
 type PledgeReplicaResponse struct {
@@ -6498,13 +6507,14 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\a_listen\"R\n" +
 	"\x0fSetSiteResponse\x12)\n" +
 	"\x04site\x18\x01 \x01(\v2\x15.holdfast.v1.SiteInfoR\x04site\x12\x14\n" +
-	"\x05notes\x18\x02 \x03(\tR\x05notes\"\x99\x01\n" +
+	"\x05notes\x18\x02 \x03(\tR\x05notes\"\xb1\x01\n" +
 	"\x14PledgeReplicaRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x18\n" +
 	"\areplica\x18\x02 \x01(\tR\areplica\x12\x16\n" +
 	"\x06wanted\x18\x03 \x01(\bR\x06wanted\x12\x1c\n" +
 	"\tconfirmed\x18\x04 \x01(\x06R\tconfirmed\x12\x1b\n" +
-	"\ttake_over\x18\x05 \x01(\bR\btakeOver\"\xbf\x01\n" +
+	"\ttake_over\x18\x05 \x01(\bR\btakeOver\x12\x16\n" +
+	"\x06ticket\x18\x06 \x01(\tR\x06ticket\"\xbf\x01\n" +
 	"\x15PledgeReplicaResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04site\x18\x02 \x01(\tR\x04site\x12\x18\n" +

@@ -486,7 +486,9 @@ type PledgeOrder struct {
 	// Pledge the listed members. Otherwise all pledges are to end.
 	Wanted bool `protobuf:"varint,1,opt,name=wanted,proto3" json:"wanted,omitempty"`
 	// The id of a pledge whose members the ticket has for certain, and no others.
-	Confirmed     uint64 `protobuf:"fixed64,2,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	Confirmed uint64 `protobuf:"fixed64,2,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	// The global group whose ticket it is.
+	Ticket        string `protobuf:"bytes,3,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -533,6 +535,13 @@ func (x *PledgeOrder) GetConfirmed() uint64 {
 		return x.Confirmed
 	}
 	return 0
+}
+
+func (x *PledgeOrder) GetTicket() string {
+	if x != nil {
+		return x.Ticket
+	}
+	return ""
 }
 
 // Survey is what only the volume manager knows of the copy. It replaces the last one.
@@ -2173,10 +2182,11 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\x06rescue\x18> \x01(\bH\x00R\x06rescue\x12\x18\n" +
 	"\x06accept\x18? \x01(\aH\x00R\x06accept\x12:\n" +
 	"\x06pledge\x18\r \x01(\v2 .holdfast.replica.v1.PledgeOrderH\x00R\x06pledgeB\x06\n" +
-	"\x04kind\"C\n" +
+	"\x04kind\"[\n" +
 	"\vPledgeOrder\x12\x16\n" +
 	"\x06wanted\x18\x01 \x01(\bR\x06wanted\x12\x1c\n" +
-	"\tconfirmed\x18\x02 \x01(\x06R\tconfirmed\"Q\n" +
+	"\tconfirmed\x18\x02 \x01(\x06R\tconfirmed\x12\x16\n" +
+	"\x06ticket\x18\x03 \x01(\tR\x06ticket\"Q\n" +
 	"\x06Survey\x12/\n" +
 	"\x05flaws\x18\x01 \x03(\v2\x19.holdfast.replica.v1.FlawR\x05flaws\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"\x9c\x01\n" +
