@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -122,7 +124,11 @@ const (
 
 // runDatabase serves numbers that it keeps in a directory.
 func runDatabase(dir string) error {
-	db, err := bbolt.Open(filepath.Join(dir, "ledger.db"), 0o600, nil)
+	signal.Reset()                        // each answer is on disk, so a signal may end it at once
+	if err := os.Chdir(dir); err != nil { // the benches know a server by its directory
+		return err
+	}
+	db, err := bbolt.Open("ledger.db", 0o600, nil)
 	if err != nil {
 		return err
 	}
