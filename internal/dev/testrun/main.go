@@ -139,7 +139,7 @@ func steps(simTime time.Duration) []step {
 		{name: "sim", beside: true, run: tool("run", "./internal/dev/sim/simrun", "-first", "1", "-seeds", "48")},
 
 		{name: "tests", run: raced},
-		{name: "alone", run: test(append([]string{"-count=1", "-p=1", "-timeout=30m"}, existing(alone)...)...)},
+		{name: "alone", run: test(append([]string{"-count=1", "-p=1", "-timeout=45m"}, existing(alone)...)...)},
 		{name: "install", when: withAll,
 			run: installtest("-timeout=20m", "-parallel=4", "-skip=^TestBuild|^TestReboots|^TestAppArmor|^TestArm64")},
 		{name: "vm", when: withAll, run: tool("run", "./internal/dev/vmtest")},

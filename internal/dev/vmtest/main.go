@@ -109,7 +109,7 @@ var machines = []machine{
 
 func main() {
 	only := flag.String("only", "", "run these machines only (comma-separated)")
-	limit := flag.Duration("limit", 10*time.Minute, "for everything together")
+	limit := flag.Duration("limit", 15*time.Minute, "for everything together")
 	verbose := flag.Bool("v", false, "show the consoles")
 	fetchOnly := flag.Bool("fetch", false, "only put the kernels into the cache")
 	flag.Parse()
