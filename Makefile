@@ -165,7 +165,7 @@ sim-sites: ## SEEDS=N storms over two and three clusters with a global group
 
 sim-tickets: ## SEEDS=N seeds of tickets from SEED on, or from a fresh one; then a broken variant of each rule
 	$(GO) test ./internal/cluster/ticket -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
-	$(GO) test ./internal/cluster/ticket -run BrokenVariants -timeout 0 -v -broken
+	$(GO) test ./internal/cluster/ticket ./internal/cluster/guard -run BrokenVariants -timeout 0 -v -broken
 
 sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh one; then broken variants
 	$(GO) test ./internal/volume/replica -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)

@@ -27,7 +27,12 @@ var topics = []topic{
 		lab + "database --runs 1 --faults pause", // it makes auto rise, and so all later failovers longer
 	}},
 	{"patroni", []string{lab + "patroni --runs 3"}},
-	{"sites", []string{lab + "replica --rounds 14", lab + "sites --rounds 36"}},
+	{"sites", []string{lab + "replica --rounds 14"}},
+	{"takeover", []string{
+		lab + "sites --rounds 18",
+		goBench + "Tickets ./internal/cluster/arbiter/arbiterd",
+		goBench + "Deadline ./internal/node/guardd",
+	}},
 	{"guests", []string{lab + "migrate --moves 6"}},
 	{"idle", []string{lab + "failover --tests idle", lab + "ocf"}},
 	{"scale", []string{

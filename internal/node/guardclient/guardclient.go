@@ -11,6 +11,7 @@ package guardclient
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -152,6 +153,8 @@ func LeaseUntil(runDir string) (time.Duration, error) {
 // is safe for concurrent use.
 type Lease struct {
 	RunDir string
+	// name of the file; empty: LeaseName.
+	name string
 
 	mu  sync.Mutex
 	mem []byte
@@ -189,7 +192,7 @@ func (l *Lease) read() (until time.Duration, over bool, err error) {
 }
 
 func (l *Lease) open() error {
-	f, err := os.Open(filepath.Join(l.RunDir, LeaseName))
+	f, err := os.Open(filepath.Join(l.RunDir, cmp.Or(l.name, LeaseName)))
 	if err != nil {
 		return err
 	}

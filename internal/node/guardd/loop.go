@@ -40,6 +40,7 @@ type loop struct {
 	log        *slog.Logger
 	core       *guard.Core
 	page       *leasePage
+	deadlines  *deadlinePages
 	epoll      int
 	epollFile  *os.File // owns epoll once the loop runs
 	timer      int
@@ -85,7 +86,7 @@ func newLoop(o Options, cfg guard.Config, page *leasePage, conditions []*guardpb
 		o: o, log: o.Log, page: page, epoll: -1, timer: -1, event: -1,
 		peers: map[string]*destination{}, standing: conditions, leaveProgress: make(chan string, 1),
 		packet: make([]byte, guard.ReceiveBuffer), sealed: make([]byte, 0, guard.ReceiveBuffer),
-		feeder: f,
+		feeder: f, deadlines: newDeadlinePages(o.RunDir),
 	}
 	if err := l.open(); err != nil {
 		l.close()
@@ -160,6 +161,7 @@ func (l *loop) close() {
 		unix.Close(l.epoll)
 	}
 	l.page.close()
+	l.deadlines.close()
 	if l.stopper != nil {
 		l.stopper.close()
 	}
@@ -358,7 +360,7 @@ func (l *loop) restart(stopped bool) {
 }
 
 func (l *loop) save(s *guard.Saved) {
-	err := errors.Join(l.saveDetached(s), saveState(l.o.RunDir, s))
+	err := errors.Join(l.deadlines.publish(s.GetDeadlines()), l.saveDetached(s), saveState(l.o.RunDir, s))
 	text := ""
 	if err != nil {
 		// Going on is right: what is lost is a quick restart of guard, not safety.

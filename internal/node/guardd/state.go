@@ -158,12 +158,17 @@ type leasePage struct {
 
 // openLeasePage maps the file; keep its value only if it is of this boot.
 func openLeasePage(dir string, sameBoot bool) (*leasePage, error) {
-	f, err := os.OpenFile(filepath.Join(dir, guardclient.LeaseName), os.O_RDWR|os.O_CREATE, 0o600)
+	return openPage(filepath.Join(dir, guardclient.LeaseName), sameBoot)
+}
+
+func openPage(path string, keepValue bool) (*leasePage, error) {
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("guardd: %w", err)
 	}
 	defer f.Close()
-	if err := f.Truncate(guardclient.LeaseSize); err != nil {
+	// In a full file system, the first store into a hole would kill guard. So this allocates the block.
+	if _, err := f.WriteAt([]byte{0}, guardclient.LeaseSize-1); err != nil {
 		return nil, fmt.Errorf("guardd: %w", err)
 	}
 	mem, err := unix.Mmap(int(f.Fd()), 0, guardclient.LeaseSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
@@ -171,7 +176,7 @@ func openLeasePage(dir string, sameBoot bool) (*leasePage, error) {
 		return nil, fmt.Errorf("guardd: map %s: %w", f.Name(), err)
 	}
 	p := &leasePage{mem: mem}
-	if !sameBoot || string(mem[:len(guardclient.LeaseMagic)]) != guardclient.LeaseMagic {
+	if !keepValue || string(mem[:len(guardclient.LeaseMagic)]) != guardclient.LeaseMagic {
 		p.set(0, false)
 	}
 	copy(mem, guardclient.LeaseMagic)

@@ -39,6 +39,8 @@ type daemon struct {
 	keeping *keeper.Client
 	// lease of this node. Not of the loop.
 	lease guardclient.Lease
+	// deadlines of the tickets of global groups. Only the loop reads them.
+	deadlines guardclient.Deadlines
 	// lapsed: something has ended with the lease, and there is no other one yet.
 	lapsed bool
 	// left by a former iod, and nobody serves them yet.
@@ -105,7 +107,7 @@ func newDaemon(loop *ring.Loop, devices *attach.Manager, memory budget, log *slo
 			return target.Config{Sums: d.sums, Epoch: time.Duration(time.Now().UnixNano()) - loop.Now(),
 				Event: func(e target.Event) { d.tell(datapath.EventOf(id, e)) }}
 		},
-		Memory: memory.requests, Random: rand.Uint64, Date: time.Now,
+		Memory: memory.requests, Random: rand.Uint64, Date: time.Now, Expired: d.deadlines.Expired,
 		Begun: func(v *datapath.Volume) { d.volumes[v] = &volume{Volume: v, presenting: newTurn()} },
 		Ended: func(v *datapath.Volume) { delete(d.volumes, v) },
 	})

@@ -97,6 +97,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	d := newDaemon(loop, devices, memory, o.Log)
 	d.keeping, d.left, d.lease.RunDir = keeping, left, o.RunDir
+	d.deadlines.RunDir = o.RunDir
 	defer time.AfterFunc(movedPatience, d.forgo).Stop()
 	server, err := listen(context.WithoutCancel(ctx), filepath.Join(o.RunDir, Socket), d)
 	if err != nil {

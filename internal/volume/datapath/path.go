@@ -36,6 +36,8 @@ type Config struct {
 	// Random and Date serve replicas. nil: numbers from a fixed seed, and 1970 as the loop's start.
 	Random func() uint64
 	Date   func() time.Time
+	// Expired is that of [replica.Config].
+	Expired func(ticket string) bool
 	// ReplicaChanged gets each new table of a replica, and nil when that has ended here; nil: nobody.
 	ReplicaChanged func(log replica.ID, t *replicapb.Table)
 	// Note is for the log: what people should look at.

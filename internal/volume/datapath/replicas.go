@@ -15,7 +15,7 @@ import (
 )
 
 func (p *Path) newReplicas() *replica.Host {
-	c := replica.Config{Loop: p.Loop, Random: p.Random, Date: p.Date, Room: p.room}
+	c := replica.Config{Loop: p.Loop, Random: p.Random, Date: p.Date, Room: p.room, Expired: p.Expired}
 	if c.Random == nil {
 		c.Random = rand.New(rand.NewPCG(1, uint64(p.Loop.Now()))).Uint64
 	}

@@ -39,7 +39,7 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 		m.Unfit = cmp.Or(m.Unfit, live.BunkerObstacle) // B2
 		return m, nil
 	}
-	order := &replicapb.PledgeOrder{Wanted: q.Wanted, Confirmed: q.Confirmed}
+	order := &replicapb.PledgeOrder{Wanted: q.Wanted, Confirmed: q.Confirmed, Ticket: q.Ticket}
 	answer, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Pledge{Pledge: order}})
 	if err != nil {
 		return nil, err

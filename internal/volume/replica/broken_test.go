@@ -26,6 +26,11 @@ var variants = []testkit.Variant{
 	{"B4 the bunker gives up what only it has", "follow.go", " && r.keptFrom(l.hello) == 0", ""},
 	{"E1 a provisional takeover deposes", "election.go", "= present.number - 1", "= present.number"},
 	{"E2 an election decides any conflict", "election.go", "l.conflict().GetId() == t.conflict", "l.conflict() != nil"},
+	{"T6 reads pass the deadline", "volume.go", "reads && r.byDeadline().fails", "false"},
+	{"T6 writes pass the deadline", "pledge.go", "t := r.byDeadline(); t.fails", "t := r.byDeadline(); false"},
+	{"T15 an older release opens a log with a pledge", "format.go", "b[12:], pledgeVersion", "b[12:], formatVersion"},
 }
 
-func TestBrokenVariants(t *testing.T) { testkit.BrokenVariants(t, variants, "Bunker|Elect", "UNSAFE") }
+func TestBrokenVariants(t *testing.T) {
+	testkit.BrokenVariants(t, variants, "Bunker|Elect|Deadline|Pledge", "UNSAFE")
+}

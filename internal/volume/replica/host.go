@@ -34,6 +34,8 @@ type Config struct {
 	Changed func(log ID, t *replicapb.Table)
 	// Room reports whether the snapshots of a volume survive so many more overwritten bytes.
 	Room func(volume ID, bytes int64) bool
+	// Expired reports whether this node's deadline for a global group's ticket has passed. It may be nil.
+	Expired func(ticket string) bool
 }
 
 // A Host is the volumes of one loop. Requests of users run as callbacks; all that has many steps runs in fibers.

@@ -170,8 +170,20 @@ func (r *replica) lacksPledgedMember() bool {
 	return slices.ContainsFunc(p.Members, isGone) || slices.ContainsFunc(p.Ending, isGone)
 }
 
-// byTicket fails the writes that have waited too long for the ticket to drop a member.
+// byDeadline fails all requests once a pledged member may have taken over: T6. The pledge itself protects only flushes.
+func (r *replica) byDeadline() throttle {
+	ticket := r.pledger.order.GetTicket()
+	if r.header.Pledge == nil || ticket == "" || r.Expired == nil || !r.Expired(ticket) {
+		return throttle{}
+	}
+	return throttle{byDeadline, ticket, true}
+}
+
+// byTicket fails writes after the deadline, and those that have waited too long for the ticket to drop a member.
 func (r *replica) byTicket() throttle {
+	if t := r.byDeadline(); t.fails {
+		return t
+	}
 	for _, member := range r.header.Pledge.GetEnding() {
 		l := r.guarantor(member)
 		takesFlushes := l != nil && l.awaited && l.flushBlocker() == ""

@@ -11,7 +11,7 @@ import (
 )
 
 func (s *site) pledge(wanted bool, confirmed uint64) *replicapb.Pledge {
-	order := &replicapb.PledgeOrder{Wanted: wanted, Confirmed: confirmed}
+	order := &replicapb.PledgeOrder{Wanted: wanted, Confirmed: confirmed, Ticket: "db"}
 	return s.must(&replicapb.Order{Kind: &replicapb.Order_Pledge{Pledge: order}}).GetPledge()
 }
 
@@ -90,6 +90,39 @@ func TestFlushFailsWithoutTheTicket(t *testing.T) {
 	outcome = a.writeDurably()
 	if w.await("the flush", func() bool { return *outcome != errWaits }); *outcome != nil {
 		t.Fatalf("force does not end the pledge: %v", *outcome)
+	}
+}
+
+// T6.
+func TestRequestsFailAfterTheDeadline(t *testing.T) {
+	w, a, _, _ := pledged(t)
+	expired := false
+	a.host.Expired = func(ticket string) bool { return expired && ticket == "db" }
+	try := func(op block.Op) error {
+		return a.outcome(func(done func(error)) { a.submit(1, request(op, 0, 0, make([]byte, page)), done) })
+	}
+	w.wires[0].cutOff()
+	flush := a.writeDurably()
+	w.runFor(time.Second)
+	expired = true
+	if w.runFor(2 * tick); *flush == errWaits || *flush == nil || try(block.Read) == nil || try(block.Write) == nil {
+		t.Fatalf("UNSAFE: after the deadline: flush %v, read %v, write %v", *flush, try(block.Read), try(block.Write))
+	}
+	if expired = false; try(block.Read) != nil || try(block.Write) != nil {
+		t.Fatalf("after a renewal: read %v, write %v", try(block.Read), try(block.Write))
+	}
+	expired = true
+	if a.must(takeover(true)); try(block.Read) != nil {
+		t.Fatalf("without a pledge: %v", try(block.Read))
+	}
+}
+
+// T15: a program that knows no pledges would answer flushes without the member.
+func TestOlderReleaseRefusesAPledge(t *testing.T) {
+	_, a, _, _ := pledged(t)
+	encoded, err := encodeHeader(ID{1}, a.core().header)
+	if err != nil || le.Uint32(encoded[12:]) <= lostVersion {
+		t.Fatalf("UNSAFE: an older release opens this log: %v", err)
 	}
 }
 

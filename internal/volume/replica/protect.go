@@ -18,7 +18,7 @@ const (
 // A throttle is why writes wait, or fail. The zero value lets them pass.
 type throttle struct {
 	cause cause
-	// subject is the name of the member, or the trouble of a volume.
+	// subject is the name of the member or the ticket, or the trouble of a volume.
 	subject string
 	fails   bool
 }
@@ -31,6 +31,7 @@ const (
 	byLog
 	byVolume
 	byTicket
+	byDeadline
 )
 
 func (t throttle) String() string {
@@ -49,6 +50,9 @@ func (t throttle) String() string {
 		return fmt.Sprintf("%s: the log is full, and %s", does, t.subject)
 	case byTicket:
 		return fmt.Sprintf("%s: %s is not accepting them, and may take the global group over; see holdfast status",
+			does, t.subject)
+	case byDeadline:
+		return fmt.Sprintf("reads and %s: the ticket of %s has expired on this node; see holdfast status",
 			does, t.subject)
 	}
 	return ""

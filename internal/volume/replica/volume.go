@@ -270,9 +270,11 @@ func (v *Volume) take(q *block.Request) {
 		loop.Complete(q, fmt.Errorf("%w: the volume lacks the rest of its replica's log: %s",
 			block.ErrIO, r.applyFault()))
 	case r.primary() && r.starting:
-		loop.Complete(q, r.unstartable())
+		loop.Complete(q, cmp.Or(r.unstartable(), errExpired)) // guard may have renewed it since admits
 	case reads && (!r.usable() || r.lacksContent(v.number())):
 		loop.Complete(q, fmt.Errorf("%w: this copy is not complete yet", block.ErrIO))
+	case reads && r.byDeadline().fails:
+		loop.Complete(q, errExpired)
 	case reads:
 		r.read(v, q)
 	case !r.primary():
@@ -283,7 +285,10 @@ func (v *Volume) take(q *block.Request) {
 	}
 }
 
-var errSecondary = fmt.Errorf("%w: this site is a Secondary", block.ErrReadOnly)
+var (
+	errSecondary = fmt.Errorf("%w: this site is a Secondary", block.ErrReadOnly)
+	errExpired   = fmt.Errorf("%w: the ticket of its global group has expired on this node", block.ErrIO)
+)
 
 // Stop holds new requests, and makes durable what was acknowledged. The log keeps what the volumes lack.
 func (v *Volume) Stop(done func(error)) {
