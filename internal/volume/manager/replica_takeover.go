@@ -133,6 +133,11 @@ func (r replica) losses(
 			} else if l.Phase == phaseConflict && l.Role == rolePrimary {
 				say("The other Primary becomes a Secondary, and keeps what only it has in snapshots.")
 			}
+			bunkerOf := layout.MemberNamed(r.config(), l.Member).GetBunkerOf()
+			if before.Provisional && bunkerOf != "" && bunkerOf != r.site() {
+				say("FLUSHED WRITES MAY BE LOST: this site lacks all that site %s has written to bunker %s since the "+
+					"provisional takeover, and fetches nothing more.", bunkerOf, l.Member)
+			}
 		}
 		return notes
 	}
