@@ -7,6 +7,7 @@ import (
 	"io"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -233,6 +234,18 @@ func runSummary(run *v1.PlanRun) string {
 			kit.OneLine(step.GetText()), which)
 	case run.GetState() == state.PlanWaiting:
 		return fmt.Sprintf("%s waits at step %d: %s.", name, number, step.GetMessage())
+	case run.GetState() == state.PlanDone && skippedSteps(run) != "":
+		return name + " has ended without these steps: " + skippedSteps(run) + "."
 	}
 	return name + " is " + run.GetState() + "."
+}
+
+func skippedSteps(run *v1.PlanRun) string {
+	var skipped []string
+	for _, step := range run.GetSteps() {
+		if step.GetState() == state.PlanSkipped {
+			skipped = append(skipped, planText(siteplan.Describe(step)))
+		}
+	}
+	return strings.Join(skipped, "; ")
 }

@@ -3,7 +3,12 @@ package sitecmd
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/node/siteplan"
 )
 
 func TestNegatedScriptNeedsQuotes(t *testing.T) {
@@ -16,5 +21,13 @@ func TestNegatedScriptNeedsQuotes(t *testing.T) {
 		if _, err := readPlan(file); (err == nil) != isRead {
 			t.Errorf("%s: %v", script, err)
 		}
+	}
+}
+
+func TestSummaryNamesASkippedStart(t *testing.T) {
+	start := &v1.PlanStep{Kind: siteplan.Move, Group: "web", Site: "west", State: state.PlanSkipped}
+	summary := runSummary(&v1.PlanRun{Number: 1, State: state.PlanDone, Steps: []*v1.PlanStep{start}})
+	if !strings.HasSuffix(summary, "without these steps: start web at site west.") {
+		t.Error(summary)
 	}
 }
