@@ -8,9 +8,13 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
+// A replicaRole is a ReplicaPrimary of a global group. With two tickets, each would end the other's pledges.
+type replicaRole struct{ replica, group string }
+
 // globalGroups checks the cluster lists. Whether those clusters have joined is for status to say.
 func (c *checker) globalGroups() {
 	own, count := c.cfg.GetCluster().GetName(), 0
+	var roles []replicaRole
 	for i, g := range c.cfg.GetGroups() {
 		list, at := g.GetClusterList(), groupPath(c.cfg.Groups, i).Field("clusterList")
 		if _, err := time.Parse(state.DrillTimeLayout, g.GetSiteDrillAt()); g.SiteDrillAt != nil && err != nil {
@@ -39,6 +43,14 @@ func (c *checker) globalGroups() {
 		}
 		for j, name := range list {
 			c.word(at.Index(j), name)
+		}
+		for _, replica := range state.ReplicasOf(g) {
+			same := func(r replicaRole) bool { return state.SameReplica(r.replica, replica) }
+			if j := slices.IndexFunc(roles, same); j >= 0 {
+				c.fault(at, fmt.Sprintf("gives replica %s a second ticket, beside that of %s", replica, roles[j].group),
+					"keep one ReplicaPrimary for each replica, with all that uses it in the same group")
+			}
+			roles = append(roles, replicaRole{replica, g.GetName()})
 		}
 	}
 }

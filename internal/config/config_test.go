@@ -52,7 +52,7 @@ func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/scripts", func(t *testing.T, path string) {
 		base := &v1.Configuration{}
 		types, judges, together := someTypes(), []Judge(nil), []Judge(nil)
-		if name := filepath.Base(path); name == "packages" || name == "together" {
+		if name := filepath.Base(path); name == "packages" || name == "together" || name == "global" {
 			// Packages are made of what is bundled.
 			types, judges, together = catalog.Types(), []Judge{catalog.Check}, []Judge{storage.Together}
 		}

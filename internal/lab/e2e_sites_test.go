@@ -67,6 +67,7 @@ func TestSitesDemo(t *testing.T) {
 		return err
 	})
 	says(east, "site.expired", "events", "-o", "json")
+	says(east, "reads and writes fail: the ticket of database has expired", "events", "-o", "json")
 	try("a move back", l.moveTo(east, east))
 	says(west, "|ONLINE|", "hagrp", "-state", databaseGroup, "-clus", "east")
 

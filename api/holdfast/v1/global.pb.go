@@ -705,7 +705,9 @@ type GlobalGroup struct {
 	// Rises whenever a site gets the ticket.
 	Term uint64 `protobuf:"varint,3,opt,name=term,proto3" json:"term,omitempty"`
 	// In the order of its cluster list.
-	Sites         []*GroupAtSite `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`
+	Sites []*GroupAtSite `protobuf:"bytes,4,rep,name=sites,proto3" json:"sites,omitempty"`
+	// Those whose role goes with its ticket. Each is DISKGROUP, for that one's only replica, or DISKGROUP/REPLICA.
+	Replicas      []string `protobuf:"bytes,5,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -764,6 +766,13 @@ func (x *GlobalGroup) GetTerm() uint64 {
 func (x *GlobalGroup) GetSites() []*GroupAtSite {
 	if x != nil {
 		return x.Sites
+	}
+	return nil
+}
+
+func (x *GlobalGroup) GetReplicas() []string {
+	if x != nil {
+		return x.Replicas
 	}
 	return nil
 }
@@ -1369,7 +1378,9 @@ type SwitchSiteRequest struct {
 	// Only check.
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// A node of that site. Empty: the site chooses.
-	Node          string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	Node string `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
+	// That site has won the election of the group's replicas, and only the ticket has yet to follow.
+	Elected       bool `protobuf:"varint,5,opt,name=elected,proto3" json:"elected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1430,6 +1441,13 @@ func (x *SwitchSiteRequest) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *SwitchSiteRequest) GetElected() bool {
+	if x != nil {
+		return x.Elected
+	}
+	return false
 }
 
 type SwitchSiteResponse struct {
@@ -1716,12 +1734,13 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x05fault\x18\x05 \x01(\tR\x05fault\x12\x1c\n" +
 	"\taddresses\x18\x06 \x03(\tR\taddresses\x12 \n" +
 	"\vfingerprint\x18\a \x01(\tR\vfingerprint\x12\x18\n" +
-	"\aversion\x18\b \x01(\tR\aversion\"}\n" +
+	"\aversion\x18\b \x01(\tR\aversion\"\x99\x01\n" +
 	"\vGlobalGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12.\n" +
-	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\"\x88\x02\n" +
+	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\x12\x1a\n" +
+	"\breplicas\x18\x05 \x03(\tR\breplicas\"\x88\x02\n" +
 	"\vGroupAtSite\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\bR\acurrent\x12\x16\n" +
@@ -1761,12 +1780,13 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x1aSetClusterAddressesRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x1d\n" +
-	"\x1bSetClusterAddressesResponse\"j\n" +
+	"\x1bSetClusterAddressesResponse\"\x84\x01\n" +
 	"\x11SwitchSiteRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04site\x18\x02 \x01(\tR\x04site\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x12\n" +
-	"\x04node\x18\x04 \x01(\tR\x04node\"J\n" +
+	"\x04node\x18\x04 \x01(\tR\x04node\x12\x18\n" +
+	"\aelected\x18\x05 \x01(\bR\aelected\"J\n" +
 	"\x12SwitchSiteResponse\x124\n" +
 	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"{\n" +
 	"\x14TakeoverGroupRequest\x12\x14\n" +

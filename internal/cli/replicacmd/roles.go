@@ -42,6 +42,9 @@ func replicaTakeover(a *kit.App) *cobra.Command {
 	c := onReplica(a, "takeover REPLICA", "Make this Secondary the Primary, without the old one", 0, 0,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, _ []string) error {
 			q.Group, q.Replica = r.Group, r.Name
+			if err := requireTicket(ctx, a, r, q.Force); err != nil {
+				return err
+			}
 			m, err := TakeOver(ctx, a, v, q)
 			if err != nil {
 				return err

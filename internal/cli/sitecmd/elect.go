@@ -158,7 +158,7 @@ func (e *election) carryOut(ctx context.Context) error {
 			replicacmd.Rivals(r)[0].GetSite(), volumecmd.RefOf(r))
 	}
 	if e.holder != e.here && e.holder != "" {
-		return Switch(ctx, e.App, &v1.SwitchSiteRequest{Group: e.group, Site: e.here}, &kit.Waiting{})
+		return Switch(ctx, e.App, &v1.SwitchSiteRequest{Group: e.group, Site: e.here, Elected: true}, &kit.Waiting{})
 	}
 	for _, loser := range e.losers {
 		there, err := e.dialSite(loser)

@@ -2,7 +2,10 @@ package sitecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"path"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -159,6 +162,10 @@ func (t *takeover) showLoss(ctx context.Context, diskGroup, replica string) erro
 		DryRun: true,
 	}
 	m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Takeover, q)
+	if refusal, ok := errors.AsType[*kit.Failure](err); ok && strings.Contains(refusal.Message, "with --force") {
+		refusal.Next = "that means holdfast replica takeover " + path.Join(diskGroup, replica) +
+			" --force; then repeat this command"
+	}
 	if err != nil {
 		return err
 	}

@@ -41,6 +41,9 @@ func ReplicasOf(g *v1.Group) (replicas []string) {
 	return slices.Compact(replicas)
 }
 
+// SameReplica says whether two names of [ReplicasOf] may mean one replica.
+func SameReplica(a, b string) bool { return a == b || a == path.Dir(b) || b == path.Dir(a) }
+
 // NeedsDeadline says whether a node may need more than its own lease to serve under a grant.
 func NeedsDeadline(g *pb.TicketGrant) bool {
 	return g.GetBasis() == pb.TicketGrant_BASIS_DEADLINE || g.GetBasis() == pb.TicketGrant_BASIS_UNPINNING

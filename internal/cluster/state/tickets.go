@@ -72,7 +72,7 @@ type Permit struct {
 // PermitOf a group.
 func PermitOf(s *pb.State, g *v1.Group) Permit {
 	if !IsGlobal(g) {
-		return Permit{}
+		return permitWithoutList(s, g.GetName())
 	}
 	group, here := g.GetName(), s.GetCluster().GetName()
 	t := s.GetSites().GetTickets()[group]
@@ -111,6 +111,19 @@ func PermitOf(s *pb.State, g *v1.Group) Permit {
 	return Permit{Lacks: "no site has its ticket yet; bringing it online takes that", Awaited: true}
 }
 
+// permitWithoutList stops a group that has lost its clusterList while this site was cut off, and another one took over.
+func permitWithoutList(s *pb.State, group string) Permit {
+	if s.GetSites().GetTickets()[group] == nil {
+		return Permit{}
+	}
+	holder := HolderOf(TicketValue(s, group))
+	news := s.Sites.GetPeers()[holder].GetNews().GetGroups()[group]
+	if !slices.Contains(news.GetClusterList(), s.GetCluster().GetName()) {
+		return Permit{}
+	}
+	return Permit{Lacks: "site " + holder + " has its ticket: give it the clusterList that it has there", Gone: true}
+}
+
 func isGranted(s *pb.State, t *pb.Ticket) bool {
 	hasBasis := t.GetRecord().GetGrant().GetBasis() != pb.TicketGrant_BASIS_NONE
 	return hasBasis && t.GetDoubts() == s.GetSites().GetDoubts()
@@ -141,6 +154,17 @@ func WhyNoRole(s *pb.State, group string) string {
 	}
 	return "it lacks the role of a replica, and site " + g.ClusterList[silent] + " does not answer" +
 		takeoverHint(group)
+}
+
+// AwaitsStart says whether this site has a group's ticket, and nobody has since asked for the group to be online or
+// offline. An interrupted takeover leaves that behind.
+func AwaitsStart(s *pb.State, group string) bool {
+	for _, instance := range s.GetGroupStatus()[group].GetInstances() {
+		if instance.GetIntentOnline() || instance.GetHeldOffline() {
+			return false
+		}
+	}
+	return HoldsTicket(s, group)
 }
 
 func takeoverHint(group string) string {
@@ -268,6 +292,12 @@ func staysGlobal(s *pb.State, old, now *v1.Group) *Refused {
 	}
 	if IsProvisional(s, group) || ProvisionalSite(s, group) != "" {
 		return refuse(CodeConflict, "group %s needs its clusterList until an election%s", group, ElectHint(group))
+	}
+	t := s.GetSites().GetTickets()[group]
+	isPinned := isGranted(s, t) && !NeedsDeadline(t.GetRecord().GetGrant())
+	if now != nil && HoldsTicket(s, group) && !isPinned {
+		return refuse(CodeConflict, "group %s needs its clusterList while another site may take it over, or may "+
+			"have done so: first set its clusterFailOverPolicy to manual, and see holdfast status", group)
 	}
 	holder := HolderOf(TicketValue(s, group))
 	if now != nil && s.GetSites().GetPeers()[holder].GetNews().GetGroups()[group] != nil {

@@ -39,7 +39,11 @@ func (s *globalServer) Switch(
 	if err != nil {
 		return nil, err
 	}
-	if why := cmp.Or(sites.RefuseMove(l.State, group, site), sites.RefuseNode(l.State, group, site, node)); why != "" {
+	refuse := sites.RefuseMove
+	if req.Msg.GetElected() {
+		refuse = sites.RefuseElected
+	}
+	if why := cmp.Or(refuse(l.State, group, site), sites.RefuseNode(l.State, group, site, node)); why != "" {
 		return nil, fail(CodeConflict, "", "%s does not move: %s", group, why)
 	}
 	resp := &v1.SwitchSiteResponse{}
@@ -82,8 +86,8 @@ func (s *globalServer) Takeover(
 		return nil, fail(refused.Code, "", "%v", refused)
 	}
 	// The old site would stop it for nothing. But the faults of a missing role are what a takeover repairs.
-	lacksRole := state.WhyNoRole(l.State, group) != ""
-	if why := sites.RefuseStart(l.State, group, req.Msg.GetNode()); why != "" && !lacksRole {
+	clears, cleared := sites.ClearRoleFaults(l.State, group)
+	if why := sites.RefuseStart(cleared, group, req.Msg.GetNode()); why != "" {
 		return nil, fail(CodeConflict, "", "%s could not start here: %s", group, why)
 	}
 	resp := &v1.TakeoverGroupResponse{Risk: sites.RiskOfForce(l.State, group)}
@@ -94,13 +98,18 @@ func (s *globalServer) Takeover(
 			"writes of one, and only snapshots keep those of the other.",
 			state.HolderOf(state.TicketValue(l.State, group)), group)
 	}
-	if lacksRole && !req.Msg.GetDryRun() {
-		faults := &statepb.Command_Clear{Clear: &statepb.Clear{Group: group}}
-		if err := s.submit(ctx, &statepb.Command{Change: faults}); err != nil {
+	if why := sites.VolumeLeftBehind(l.State, group); why != "" && resp.Risk != "" {
+		resp.Risk += " It would start with OLD DATA, because " + why + "."
+	}
+	if req.Msg.GetDryRun() {
+		return connect.NewResponse(resp), nil
+	}
+	for _, command := range clears {
+		if err := s.submit(ctx, command); err != nil {
 			return nil, err
 		}
 	}
-	if req.Msg.GetDryRun() || resp.Risk == "" {
+	if resp.Risk == "" {
 		return connect.NewResponse(resp), nil
 	}
 	if l.GetSites() == nil { // a cluster that was restored has no key
@@ -183,6 +192,9 @@ func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
 		return []finding{{text: fmt.Sprintf("%s is at no site: holdfast group online %[1]s starts it here", name)}}
 	case permit.Lacks != "" && !permit.Gone:
 		return []finding{{text: fmt.Sprintf("%s can't start or fail over at this site: %s", name, permit.Lacks)}}
+	case len(active) == 0 && state.AwaitsStart(l.State, name):
+		found = append(found, finding{text: fmt.Sprintf("%s runs at no site, and this one has its ticket: "+
+			"holdfast site takeover %[1]s --dry-run says how to start it", name)})
 	}
 	for _, at := range g.GetSites() {
 		silent := !at.GetCurrent() && !l.GetSites().GetPeers()[at.GetSite()].GetConnected() // which is told once

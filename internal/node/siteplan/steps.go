@@ -141,7 +141,7 @@ func (j *journey) check(ctx context.Context, sites Sites) error {
 	if _, err := sites.Switch(ctx, holder, dryRun); err != nil {
 		return err
 	}
-	// A switch of a group that is offline does not ask this.
+	// A switch of a group that can't run at its site does not ask this.
 	if why := groupAt(g, j.to).GetUnready(); why != "" {
 		return errors.New(why)
 	}

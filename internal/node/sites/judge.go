@@ -42,7 +42,7 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		Stays:       g.CannotStop,
 		FailedDrill: state.FailedDrill(s, group),
 		Provisional: t.GetProvisional(),
-		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group])),
+		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group]), VolumeLeftBehind(s, group)),
 	}
 	if state.IsAutomatic(s.GetGroups()[group]) {
 		news.Automatic, news.Hindrance, news.Replicas = true, t.GetHindrance(), replicaIdentities(t, s.Groups[group])
@@ -106,6 +106,10 @@ func whyUnreachable(s *statepb.State, group, site string) string {
 		return fmt.Sprintf("site %s has no vote on the ticket; if that lasts, run holdfast site takeover %s at the "+
 			"site that has the ticket", site, group)
 	}
+	return whyNoVotes(s, group)
+}
+
+func whyNoVotes(s *statepb.State, group string) string {
 	if absent := state.AbsentVoters(s, group); absent != "" {
 		return "the ticket needs the vote of " + absent
 	}
@@ -114,6 +118,28 @@ func whyUnreachable(s *statepb.State, group, site string) string {
 
 // RefuseMove says why this site would not move a group to another; empty: it would.
 func RefuseMove(s *statepb.State, group, site string) string {
+	if why := refuseRelease(s, group, site); why != "" {
+		return why
+	}
+	return refuseMove(s, group, site, globalsOf(s)[group])
+}
+
+// RefuseElected is RefuseMove for the last step of an election. The winner has the data, and may serve already.
+func RefuseElected(s *statepb.State, group, winner string) string {
+	here := globalsOf(s)[group]
+	why := cmp.Or(refuseRelease(s, group, winner), whyUnreachable(s, group, winner), here.CannotStop)
+	if rival := state.ProvisionalSite(s, group); why == "" && rival != "" && (here.Active || rival != winner) {
+		return awaitsElection(group, rival)
+	}
+	return why
+}
+
+func awaitsElection(group, rival string) string {
+	return "site " + rival + " has taken it over provisionally" + state.ElectHint(group)
+}
+
+// refuseRelease says why this site has no ticket to give to another.
+func refuseRelease(s *statepb.State, group, site string) string {
 	g, holder := s.GetGroups()[group], state.HolderOf(state.TicketValue(s, group))
 	switch {
 	case !state.IsGlobal(g):
@@ -127,7 +153,7 @@ func RefuseMove(s *statepb.State, group, site string) string {
 	case holder == site:
 		return fmt.Sprintf("site %s has the ticket of %s already", site, group)
 	}
-	return refuseMove(s, group, site, globalsOf(s)[group])
+	return ""
 }
 
 // RefuseNode says why a move could not name a node of the other site; empty: it could, or it names none.
@@ -148,12 +174,12 @@ func refuseMove(s *statepb.State, group, site string, here planner.Global) strin
 	if why := cmp.Or(whyUnreachable(s, group, site), here.CannotStop); why != "" {
 		return why
 	}
-	// An election stops the group here, and then moves it to the winner.
-	if rival := state.ProvisionalSite(s, group); rival != "" && (here.Active || rival != site) {
-		return "site " + rival + " has taken it over provisionally" + state.ElectHint(group)
+	if rival := state.ProvisionalSite(s, group); rival != "" {
+		return awaitsElection(group, rival)
 	}
-	// A group that runs nowhere loses nothing. It must be able to go back to its data after a failed move.
-	if why := s.GetSites().GetPeers()[site].GetNews().GetGroups()[group].GetUnready(); why != "" && here.Active {
+	// A group that can't run here loses nothing. It must be able to go back to its data after a failed move.
+	isStranded := !here.Active && here.CannotStart != ""
+	if why := s.GetSites().GetPeers()[site].GetNews().GetGroups()[group].GetUnready(); why != "" && !isStranded {
 		return fmt.Sprintf("site %s is not ready: %s", site, why)
 	}
 	return ""
@@ -185,6 +211,7 @@ func Groups(s *statepb.State) (all []*v1.GlobalGroup) {
 	for _, group := range state.SortedKeys(globals) {
 		value := state.TicketValue(s, group)
 		g := &v1.GlobalGroup{Name: group, Holder: state.HolderOf(value), Term: value.GetTerm()}
+		g.Replicas = state.ReplicasOf(s.Groups[group])
 		for _, site := range s.Groups[group].GetClusterList() {
 			g.Sites = append(g.Sites, groupAtSite(s, group, site, globals[group]))
 		}
@@ -207,7 +234,7 @@ func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.
 	case holder == "":
 		at.Unready = cmp.Or(state.WhyNoTicket(s, s.GetGroups()[group]), news.GetUnready())
 	case isHere:
-		at.Unready = cmp.Or(whyHolderKeeps(s, group, here), state.AbsentVoters(s, group), news.GetUnready())
+		at.Unready = cmp.Or(whyHolderKeeps(s, group, here), whyNoVotes(s, group), news.GetUnready())
 	default:
 		at.Unready = cmp.Or(whyUnreachable(s, group, site), whyHolderKeeps(s, group, here), news.GetUnready())
 	}
@@ -243,6 +270,23 @@ func RefuseStart(s *statepb.State, group, node string) string {
 		return here.Refusal
 	}
 	return node + " is not ready for it: name another node, or none"
+}
+
+// ClearRoleFaults returns the commands that clear the faults which a takeover repairs, and the state after them.
+func ClearRoleFaults(s *statepb.State, group string) (commands []*statepb.Command, after *statepb.State) {
+	if state.WhyNoRole(s, group) == "" {
+		return nil, s
+	}
+	after = state.Clone(s)
+	for _, r := range s.Groups[group].GetResources() {
+		if r.GetType() == "ReplicaPrimary" {
+			faults := &statepb.Clear{Group: group, Resource: r.GetName()}
+			command := &statepb.Command{Change: &statepb.Command_Clear{Clear: faults}}
+			state.Apply(after, command)
+			commands = append(commands, command)
+		}
+	}
+	return commands, after
 }
 
 // RiskOfForce says what a person must make sure of before this site takes a ticket over; empty: it needs no force.

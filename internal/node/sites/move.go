@@ -113,7 +113,8 @@ func (k *keeper) awaitTarget(target string) (v1.OperationState, string) {
 	case accepted && news.GetStart() == done:
 		return done, fmt.Sprintf("%s at site %s", news.GetStartMessage(), target)
 	case accepted && news.GetStart() == failed:
-		return failed, fmt.Sprintf("it is offline here, and site %s says: %s", target, news.GetStartMessage())
+		return failed, fmt.Sprintf("it is offline here. Site %s starts it when a node can run it, and says: %s",
+			target, news.GetStartMessage())
 	case !peer.GetConnected():
 		return failed, fmt.Sprintf("it is offline here, and site %s no longer answers, so it may run there", target)
 	case news == nil:

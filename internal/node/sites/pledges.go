@@ -3,6 +3,7 @@ package sites
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -21,8 +22,9 @@ import (
 const (
 	// listName is that of the ticket's one list. It has the sites that all the group's replicas have pledged.
 	listName = "data"
-	// idleCallEvery is for a replica that has no pledge, and should get none. A deposed leader may ask for one yet.
-	idleCallEvery = time.Minute
+	// idleCallEvery is for a replica that has no pledge, and should get none. Its volumes may change, and a deposed
+	// leader may ask for a pledge yet.
+	idleCallEvery = 5 * time.Second
 )
 
 // A ReplicaCall is for this node's volume manager. The driver answers each one with a ReplicaAnswer.
@@ -66,7 +68,7 @@ func (k *keeper) callReplicas(tick bool) {
 			q.Confirmed != 0 && q.Confirmed != last.Request.GetConfirmed()
 		matters := k.protects(replica) || committed.Replicas[replica].GetPledge() != 0
 		isDue := last.Number == 0 || isNews || tick && (matters || k.c.now >= last.at+idleCallEvery)
-		if last.open || !isDue {
+		if last.open || !isDue || k.draft.Replicas[replica] == nil {
 			continue
 		}
 		k.c.lastID++
@@ -83,7 +85,7 @@ func (k *keeper) protects(replica string) bool {
 }
 
 func (k *keeper) requestFor(committed *statepb.Ticket, replica string) *v1.PledgeReplicaRequest {
-	q := &v1.PledgeReplicaRequest{}
+	q := &v1.PledgeReplicaRequest{Ticket: k.group}
 	q.Group, q.Replica, _ = strings.Cut(replica, "/")
 	record, value, known := committed.GetRecord(), state.ValueOf(committed), committed.GetReplicas()[replica]
 	switch {
@@ -110,8 +112,8 @@ func (k *keeper) hearReplica(a *ReplicaAnswer) {
 		}
 		last.open = false
 		k.calls[replica] = last
-		if last.term == k.heldTerm() {
-			k.noteReplica(k.draft.Replicas[replica], a)
+		if known := k.draft.Replicas[replica]; known != nil && last.term == k.heldTerm() {
+			k.noteReplica(known, a)
 		}
 	}
 }
@@ -143,9 +145,14 @@ func (k *keeper) noteReplica(known *statepb.TicketReplica, a *ReplicaAnswer) {
 // keepList asks for the list that the pledges allow.
 func (k *keeper) keepList() {
 	g := k.c.s.GetGroups()[k.group]
-	if state.IsAutomatic(g) {
-		k.addReplicas(state.ReplicasOf(g))
+	var own []string
+	if state.IsGlobal(g) {
+		own = state.ReplicasOf(g)
 	}
+	k.addReplicas(own)
+	maps.DeleteFunc(k.draft.Replicas, func(replica string, _ *statepb.TicketReplica) bool {
+		return !slices.Contains(own, replica) && k.c.hasTicket(replica)
+	})
 	asked := k.draft.Record.GetAsked()[listName]
 	if k.heldTerm() == 0 || asked == nil && !state.IsAutomatic(g) && len(k.draft.Replicas) == 0 {
 		return
@@ -155,6 +162,17 @@ func (k *keeper) keepList() {
 		k.listIsDue = false
 		k.site.SetList(listName, k.heldTerm(), ticket.List{Serial: asked.GetSerial() + 1, Sites: ticketwire.Keys(sites)})
 	}
+}
+
+// hasTicket says whether a global group has a replica, under any name. Only that entry may confirm its pledges then.
+func (c *Connector) hasTicket(replica string) bool {
+	same := func(other string) bool { return state.SameReplica(replica, other) }
+	for group := range c.globals {
+		if slices.ContainsFunc(state.ReplicasOf(c.s.GetGroups()[group]), same) {
+			return true
+		}
+	}
+	return false
 }
 
 func (k *keeper) addReplicas(replicas []string) {

@@ -43,7 +43,13 @@ func TestProvisionalSiteWins(t *testing.T) {
 	w, east, west := bothServe(t)
 	east.operate(v1.OperationKind_OPERATION_KIND_GROUP_OFFLINE, "")
 	w.run(long)
-	move := east.move(west)
+	if sites.RefuseMove(east.s, group, "west") == "" {
+		t.Fatal("UNSAFE: a move of the stopped group stands in for the election")
+	}
+	if why := sites.RefuseElected(east.s, group, "west"); why != "" {
+		t.Fatal(why)
+	}
+	move := east.operate(v1.OperationKind_OPERATION_KIND_SITE_SWITCH, west.name)
 	west.mustRun("it gets the ticket")
 	if ended(t, move, done, "at site west"); !state.HoldsTicket(west.s, group) || state.IsProvisional(west.s, group) {
 		t.Fatalf("west has %v", west.s.GetSites().GetTickets())

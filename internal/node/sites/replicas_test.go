@@ -104,6 +104,7 @@ func (m *member) start() {
 		},
 		Changed: func(replica.ID, *replicapb.Table) {},
 		Room:    func(replica.ID, int64) bool { return true },
+		Expired: m.hasExpired,
 	})
 	m.volumes = nil
 	for n, d := range m.disks {
@@ -114,6 +115,16 @@ func (m *member) start() {
 		m.volumes = append(m.volumes, m.host.Add(replica.ID{byte(n)}, body{d}))
 		m.volumes[n].Apply(t)
 	}
+}
+
+// hasExpired goes by the guard of the node that has the disks.
+func (m *member) hasExpired(ticket string) bool {
+	for _, x := range m.w.sites {
+		if g := x.guards[x.base.node]; x.replica == m && g != nil && ticket == group {
+			return g.expired && g.deadline.GetUntil().AsDuration() > 0
+		}
+	}
+	return false
 }
 
 // crash is a power cut.
@@ -258,7 +269,7 @@ func (m *member) pledge(q *v1.PledgeReplicaRequest, reply func(*v1.PledgeReplica
 	case s.Role == 0:
 		reply(nil, errors.New("vold does not answer"))
 	case s.Role == primary:
-		order := &replicapb.PledgeOrder{Wanted: q.Wanted, Confirmed: q.Confirmed}
+		order := &replicapb.PledgeOrder{Wanted: q.Wanted, Confirmed: q.Confirmed, Ticket: q.Ticket}
 		m.volumes[0].Order(&replicapb.Order{Kind: &replicapb.Order_Pledge{Pledge: order}},
 			func(a *replicapb.Answer, err error) {
 				answer.Primary, answer.Pledge, answer.Sites = true, a.GetPledge().GetId(), a.GetPledge().GetMembers()

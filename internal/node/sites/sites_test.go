@@ -348,17 +348,36 @@ func TestListsMustAgree(t *testing.T) {
 	}
 }
 
+func (x *site) dropClusterList() *state.Refused {
+	cfg := state.Configuration(x.s)
+	for _, g := range cfg.Groups {
+		g.ClusterList, g.ClusterFailOverPolicy = nil, nil
+	}
+	configure := &statepb.Configure{BaseRevision: cfg.GetRevision(), Configuration: cfg}
+	return x.apply(&statepb.Command{Change: &statepb.Command_Configure{Configure: configure}})
+}
+
 func TestListStaysAtAStandby(t *testing.T) {
 	_, east, west := twoSites(t)
 	for x, allowed := range map[*site]bool{west: false, east: true} {
-		cfg := state.Configuration(x.s)
-		cfg.Groups[0].ClusterList = nil
-		configure := &statepb.Configure{BaseRevision: cfg.GetRevision(), Configuration: cfg}
-		refused := x.apply(&statepb.Command{Change: &statepb.Command_Configure{Configure: configure}})
-		if (refused == nil) != allowed {
+		if refused := x.dropClusterList(); (refused == nil) != allowed {
 			t.Errorf("%s: %v", x.name, refused)
 		}
 	}
+}
+
+func TestGroupWithoutItsListStopsAfterATakeover(t *testing.T) {
+	w, east, west := twoSites(t)
+	w.split(east, west, true)
+	w.run(long)
+	w.twiceAllowed = true
+	if refused := east.dropClusterList(); refused != nil || west.takeOver() {
+		t.Fatal("each site must be able to go on alone: ", refused)
+	}
+	w.run(long)
+	clear(w.cut)
+	w.run(long)
+	w.expect("the sites have met", "west")
 }
 
 // strike does one thing that people or faults do.

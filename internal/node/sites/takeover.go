@@ -3,7 +3,6 @@ package sites
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -23,7 +22,7 @@ func (k *keeper) hindrance() string {
 	case !state.IsAutomatic(g) || state.HolderOf(state.ValueOf(k.draft)) == "":
 		return ""
 	case k.heldTerm() != 0:
-		return cmp.Or(state.WhyNeverAutomatic(k.c.s.GetTypes(), g), k.whyPinned(), k.whyUnreplicated(g))
+		return cmp.Or(state.WhyNeverAutomatic(k.c.s.GetTypes(), g), k.whyPinned(), whyUnreplicated(k.draft, g))
 	}
 	return cmp.Or(state.WhyNeverAutomatic(k.c.s.GetTypes(), g), k.whyNoMajority(), k.whyNoCopy(g),
 		k.c.globals[k.group].Held, k.c.globals[k.group].CannotStart)
@@ -77,7 +76,7 @@ func (k *keeper) whyNoCopy(g *v1.Group) string {
 			return fmt.Sprintf("replica %s: %s", replica, trouble)
 		}
 	}
-	if why := k.whyUnreplicated(g); why != "" {
+	if why := whyUnreplicated(k.draft, g); why != "" {
 		return why
 	}
 	holder := state.HolderOf(state.ValueOf(k.draft))
@@ -86,45 +85,6 @@ func (k *keeper) whyNoCopy(g *v1.Group) string {
 		return fmt.Sprintf("%s does not have the same replicas as at site %s", k.group, holder)
 	}
 	return ""
-}
-
-// whyUnreplicated names a volume of the group whose writes would not reach another site.
-func (k *keeper) whyUnreplicated(g *v1.Group) string {
-	var replicated []string
-	for _, replica := range state.ReplicasOf(g) {
-		known := k.draft.Replicas[replica]
-		if known.GetIdentity() == "" {
-			return fmt.Sprintf("replica %s has yet to answer", replica)
-		}
-		replicated = append(replicated, known.GetVolumes()...)
-	}
-	for _, volume := range volumesOf(g) {
-		if !slices.Contains(replicated, volume) {
-			return fmt.Sprintf("volume %s is in no replica of the group: add it with holdfast replica add", volume)
-		}
-	}
-	return ""
-}
-
-var volumeDevice = regexp.MustCompile(`/dev/holdfast/([\w.-]+/[\w.-]+)`)
-
-// volumesOf a group are those that its resources name on any node, sorted. Each is DISKGROUP/VOLUME.
-func volumesOf(g *v1.Group) (volumes []string) {
-	for _, r := range g.GetResources() {
-		for _, node := range g.GetSystemList() {
-			attributes := state.Attributes(r, nil, node)
-			if r.GetType() == "Volume" {
-				volumes = append(volumes, attributes["DiskGroup"]+"/"+attributes["Volume"])
-			}
-			for _, value := range attributes {
-				for _, match := range volumeDevice.FindAllStringSubmatch(value, -1) {
-					volumes = append(volumes, match[1])
-				}
-			}
-		}
-	}
-	slices.Sort(volumes)
-	return slices.Compact(volumes)
 }
 
 // standsBy says whether this site takes the ticket when the holder stops renewing it. It leaves that to a site that is

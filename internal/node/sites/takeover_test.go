@@ -31,7 +31,7 @@ func automaticWorldWith(t *testing.T, seed uint64, count int, bunkers bool) *wor
 	point := &v1.CoordinationPoint{Kind: &v1.CoordinationPoint_Arbiter{Arbiter: &v1.ArbiterPoint{Instance: "0a"}}}
 	for _, x := range w.sites {
 		x.s.Witness = &statepb.Witness{Points: []*v1.CoordinationPoint{point}}
-		x.s.Types["ReplicaPrimary"] = &v1.ResourceType{Operations: v1.Operations_OPERATIONS_ON_OFF}
+		x.s.Types["ReplicaPrimary"] = &v1.ResourceType{Name: "ReplicaPrimary", Operations: v1.Operations_OPERATIONS_ON_OFF}
 		g := x.s.Groups[group]
 		g.ClusterFailOverPolicy = new("auto")
 		g.Resources[0].Attributes = map[string]string{"BlockDevice": "/dev/holdfast/data/db"}
@@ -147,6 +147,31 @@ func TestSourceOfAMoveIsLost(t *testing.T) {
 	if why := state.WhyNoRole(west.s, group); !strings.HasSuffix(why, "holdfast site takeover "+group) {
 		t.Fatalf("west does not name the way out: %q", why)
 	}
+	for _, is := range []v1.ResourceState{
+		v1.ResourceState_RESOURCE_STATE_OFFLINE, v1.ResourceState_RESOURCE_STATE_FAULTED,
+	} {
+		west.s.GroupStatus[group].Nodes[west.base.node].Resources["server"] = &v1.ResourceStatus{State: is}
+		_, cleared := sites.ClearRoleFaults(west.s, group)
+		why := sites.RefuseStart(cleared, group, west.base.node)
+		if (why == "") != (is == v1.ResourceState_RESOURCE_STATE_OFFLINE) {
+			t.Fatalf("the server is %v, and a takeover is refused with %q", is, why)
+		}
+	}
+}
+
+func TestInterruptedTakeover(t *testing.T) {
+	w := newWorld(t, 1, 2)
+	east, west := w.sites[0], w.sites[1]
+	if w.run(long); state.AwaitsStart(east.s, group) || state.AwaitsStart(west.s, group) {
+		t.Fatal("a group that runs awaits its start")
+	}
+	east.powerOff()
+	w.run(long)
+	west.apply(changeSites(&statepb.ChangeSites{What: &statepb.ChangeSites_Force{Force: group}}))
+	east.powerOn()
+	if w.run(long); !state.AwaitsStart(west.s, group) {
+		t.Fatalf("status would not miss the group, which runs at %v", w.serving())
+	}
 }
 
 func TestTakeoverThroughABunker(t *testing.T) {
@@ -234,6 +259,61 @@ func TestOneFailureStopsNothing(t *testing.T) {
 		east.powerOff()
 		w.run(3 * long)
 		w.expect("a person must decide after " + why)
+	}
+}
+
+func TestVolumeOutsideOfTheReplicaStopsAMove(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	for _, x := range w.sites {
+		x.s.Groups[group].ClusterFailOverPolicy = nil
+		x.elect()
+	}
+	w.run(long)
+	for _, x := range w.sites {
+		x.s.Sites.Tickets[group].Replicas = nil // as if it had always been manual
+		guest := x.s.Groups[group].Resources[0]
+		x.s.Types["VirtualMachine"] = x.s.Types[guest.Type]
+		guest.Type, guest.Attributes = "VirtualMachine", map[string]string{"Volumes": "data/db data/seed"}
+		x.elect()
+	}
+	w.run(long)
+	const why = "data/seed is in no replica"
+	if refusal := sites.RefuseMove(w.sites[0].s, group, "west"); !strings.Contains(refusal, why) {
+		t.Errorf("UNSAFE: west would serve an old volume: %q", refusal)
+	}
+	if loss := sites.Losses(w.sites[0].s, "east")[0]; !strings.Contains(loss.GetOutcome(), why) {
+		t.Errorf("the forecast: %v", loss)
+	}
+	w.sites[0].operate(v1.OperationKind_OPERATION_KIND_GROUP_OFFLINE, "")
+	if w.run(long); sites.RefuseMove(w.sites[0].s, group, "west") == "" {
+		t.Error("UNSAFE: a group that is offline moves without the checks")
+	}
+}
+
+// The orders under the former name must not end the pledge.
+func TestReplicaGetsItsNameInTheGroup(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	for _, x := range w.sites {
+		x.s.Groups[group].Resources[1].Attributes["Replica"] = "db"
+		x.elect()
+	}
+	w.sites[0].mustGoOn("the replica has a name")
+	w.sites[1].mustStandBy()
+	if known := w.sites[0].s.Sites.Tickets[group].Replicas; len(known) != 1 {
+		t.Fatalf("UNSAFE: two entries confirm the pledges of one replica: %v", known)
+	}
+}
+
+func TestListStaysWhileTheTicketIsLeased(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	east := w.sites[0]
+	if east.dropClusterList() == nil {
+		t.Fatal("UNSAFE: the group needs no ticket, and west may take that over")
+	}
+	east.s.Groups[group].ClusterFailOverPolicy = nil
+	east.elect()
+	if w.run(long); east.dropClusterList() != nil {
+		t.Fatal(east.dropClusterList())
 	}
 }
 

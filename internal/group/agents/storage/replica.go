@@ -110,6 +110,9 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 		return host.Passing(host.Failed(err))
 	}
 	if primary && info.Role != "primary" {
+		if err := refuseWithoutTicket(ctx, h, c.Group); err != nil {
+			return host.Failed(err)
+		}
 		err = r.bringRole(ctx, info, c.Attributes["AutoTakeover"] == "true")
 	}
 	if err == nil {
@@ -199,6 +202,21 @@ func (r replica) awaitRole(ctx context.Context, settled bool) (*v1.ReplicaInfo, 
 			return nil, cmp.Or(PlainError(err), errors.New(info.GetSummary()))
 		}
 	}
+}
+
+// refuseWithoutTicket keeps a site that serves provisionally from fetching the role. It has lost an election then.
+func refuseWithoutTicket(ctx context.Context, h *host.Host, group string) (refusal error) {
+	if h.Cluster == nil {
+		return nil
+	}
+	err := h.Cluster.Read(ctx, func(s *statepb.State) {
+		holder := state.HolderOf(state.TicketValue(s, group))
+		if state.IsProvisional(s, group) && holder != "" && !state.HoldsTicket(s, group) {
+			refusal = fmt.Errorf("this site is not the Primary, and site %s has the ticket: "+
+				"run holdfast site elect %s there", holder, group)
+		}
+	})
+	return cmp.Or(err, refusal)
 }
 
 // bringRole makes this Secondary the Primary.

@@ -1,0 +1,74 @@
+package sites
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+)
+
+// Whether all volumes of a global group go with it to another site.
+
+// whyUnreplicated says why some writes of the group may not reach another site; empty: all do.
+func whyUnreplicated(t *statepb.Ticket, g *v1.Group) string {
+	if replica := unknownReplica(t, g); replica != "" {
+		return fmt.Sprintf("replica %s has yet to answer", replica)
+	}
+	var replicated []string
+	for _, replica := range state.ReplicasOf(g) {
+		replicated = append(replicated, t.GetReplicas()[replica].GetVolumes()...)
+	}
+	for _, volume := range volumesOf(g) {
+		if !slices.Contains(replicated, volume) {
+			return fmt.Sprintf("volume %s is in no replica of the group: add it with holdfast replica add", volume)
+		}
+	}
+	return ""
+}
+
+// VolumeLeftBehind names a volume that would have old data after a move or takeover; empty: none is known. If a group
+// has no replica at all, something else copies its data.
+func VolumeLeftBehind(s *statepb.State, group string) string {
+	t, g := s.GetSites().GetTickets()[group], s.GetGroups()[group]
+	if len(state.ReplicasOf(g)) == 0 || unknownReplica(t, g) != "" {
+		return ""
+	}
+	return whyUnreplicated(t, g)
+}
+
+func unknownReplica(t *statepb.Ticket, g *v1.Group) string {
+	for _, replica := range state.ReplicasOf(g) {
+		if t.GetReplicas()[replica].GetIdentity() == "" {
+			return replica
+		}
+	}
+	return ""
+}
+
+var volumeDevice = regexp.MustCompile(`/dev/holdfast/([\w.-]+/[\w.-]+)`)
+
+// volumesOf a group are those that its resources name on any node, sorted. Each is DISKGROUP/VOLUME.
+func volumesOf(g *v1.Group) (volumes []string) {
+	for _, r := range g.GetResources() {
+		for _, node := range g.GetSystemList() {
+			attributes := state.Attributes(r, nil, node)
+			if r.GetType() == "Volume" {
+				volumes = append(volumes, attributes["DiskGroup"]+"/"+attributes["Volume"])
+			}
+			if r.GetType() == "VirtualMachine" {
+				volumes = append(volumes, strings.Fields(attributes["Volumes"])...)
+			}
+			for _, value := range attributes {
+				for _, match := range volumeDevice.FindAllStringSubmatch(value, -1) {
+					volumes = append(volumes, match[1])
+				}
+			}
+		}
+	}
+	slices.Sort(volumes)
+	return slices.Compact(volumes)
+}
