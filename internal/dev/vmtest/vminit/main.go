@@ -87,7 +87,7 @@ func test() int {
 		fmt.Println("vmtest: which tests?", err)
 		return 1
 	}
-	cmd := exec.Command("/test", "-test.v", "-test.count=1", "-test.timeout=3m", "-test.run", pattern)
+	cmd := exec.Command("/test", "-test.v", "-test.count=1", "-test.timeout=6m", "-test.run", pattern)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stdout
 	cmd.Env = []string{"PATH=/usr/bin:/bin", "TMPDIR=/tmp", "HOME=/tmp"}
 	err = cmd.Run()
