@@ -97,7 +97,7 @@ func New(o Options) (*Host, error) {
 	h.CgroupTop = findCgroupTop()
 	h.fresh.dirs = map[string]bool{}
 	h.Direct = h.Cgroup != "" && bornInside(h.Cgroup)
-	h.ordinary = isOrdinary()
+	h.ordinary = o.KeepPriority || isOrdinary()
 	if h.Watcher, err = newWatcher(h.Notice); err != nil {
 		return nil, fmt.Errorf("agents: %w", err)
 	}

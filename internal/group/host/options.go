@@ -39,6 +39,8 @@ type Options struct {
 	Cluster Cluster
 	// CgroupRoot is the control group (version 2) below which holdfast-NODE is made. Empty: that of this process.
 	CgroupRoot string
+	// KeepPriority: programs inherit the nice value and the out-of-memory score of this process, not the defaults.
+	KeepPriority bool
 	// Changed is called when the answer of Protect for a group has changed: without control groups the processes of a
 	// group are known only once they run. May be nil. It must not call the Host.
 	Changed func(group string)
