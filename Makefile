@@ -160,8 +160,9 @@ sim-snapshots: ## SEEDS=N seeds of snapshots from SEED on, or from a fresh one: 
 sim-fs: ## SEEDS=N seeds of a cluster file system from SEED on, or from a fresh one
 	$(GO) test ./internal/dev/sim/files -run Simulation -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)
 
-sim-sites: ## SEEDS=N storms over two and three clusters with a global group
+sim-sites: ## SEEDS=N storms over two and three clusters with a global group; then, as root, broken drills
 	$(GO) test ./internal/node/sites -timeout 0 -seeds $(SEEDS)
+	$(GO) test ./internal/node/sitedrill -run BrokenVariants -timeout 0 -v -broken
 
 sim-tickets: ## SEEDS=N seeds of tickets from SEED on, or from a fresh one; then a broken variant of each rule
 	$(GO) test ./internal/cluster/ticket -timeout 0 -seeds $(SEEDS) -first $(or $(SEED),$$(date +%s)000)

@@ -78,7 +78,7 @@ func startCopy(p *Plan) ([]*v1.DrillStep, error) {
 	if err := proto.Unmarshal(p.Config, cfg); err != nil {
 		return nil, err
 	}
-	h, err := catalog.NewHost(host.Options{Node: p.Node, RunDir: "/run/holdfast-drill"})
+	h, err := catalog.NewHost(host.Options{Node: p.Node, RunDir: "/run/holdfast-drill", KeepPriority: true})
 	if err != nil {
 		return nil, err
 	}
@@ -92,6 +92,11 @@ func startCopy(p *Plan) ([]*v1.DrillStep, error) {
 	}
 	for _, t := range cfg.GetTypes() {
 		group.Types[t.GetName()] = t
+	}
+	for _, r := range s.group.GetResources() {
+		if r.GetType() == "Container" && group.Types[r.GetType()].GetAgent() == nil {
+			p.Notes[r.GetName()] = fitContainer(r)
+		}
 	}
 	s.runtime.Desire(s.now(), time.Now().UnixMilli(),
 		agent.Desired{Incarnation: 1, MayAct: true, Groups: []agent.Group{group}})
@@ -145,6 +150,7 @@ func (s *start) carryOut() (wake time.Duration) {
 func (s *start) note(r *v1.Resource, status *v1.ResourceStatus) {
 	s.statuses[r.GetName()] = status
 	step := s.stepOf(r)
+	step.Message = s.plan.Notes[r.GetName()]
 	switch isNew := !s.hasStep(r); {
 	case status.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED || status.GetUnableToOffline():
 		step.Result, step.Message = stepFailed, audit.Line(status.GetMessage())

@@ -1,3 +1,5 @@
+//go:build linux
+
 package sitedrill
 
 import (
@@ -12,19 +14,14 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
-)
-
-var (
-	// runInside are the types that need nothing but files, processes and their own addresses.
-	runInside = strings.Fields(`Apache Application ElifNone FileNone FileOnOff FileOnOnly HAProxy Mount MySQL Named
-		Nginx PostgreSQL Process SambaServer`)
-	// stubbed are those that the drill replaces, or that act outside of it. All other types refuse (D3).
-	stubbed = strings.Fields(`CVMVolDg DNS DiskGroup FirewallMark IP IPMultiNIC MultiNIC NIC Phantom Proxy
-		RemoteGroup Replica ReplicaPrimary Route SourceAddress Subnet Volume`)
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 )
 
 // stubType keeps a stub's place among the dependencies, and only makes a file.
 const stubType = "FileOnOff"
+
+// noteLeftOut marks a stub that an administrator has asked for. It may be the service itself, so the verdict counts it.
+const noteLeftOut = "not tried: it has inSiteDrill: stub"
 
 // A Plan is all that a drill needs of the cluster. The sandbox gets it as JSON, so both are of one program.
 type Plan struct {
@@ -39,6 +36,20 @@ type Plan struct {
 	Addresses []netip.Addr
 	// Foreign are the mount points of the cluster's resources. The sandbox must not keep one of them busy.
 	Foreign []string
+	// Notes say what the success of a resource does not prove, by resource.
+	Notes map[string]string
+	// The sandbox has what guests, containers and images need only if the copy has any.
+	HasGuests, HasContainers, HasImages bool
+	// Cards are those of all guests.
+	Cards []qemu.Card
+
+	// The node that runs the drill adds the rest.
+
+	Cgroups Cgroups
+	// Links are the node's ends of the cards, by name.
+	Links map[string]Link
+	// ImageStore is podman's directory.
+	ImageStore string
 	// Devices has the number of each snapshot's device, by the path of the volume that it stands for.
 	Devices map[string]uint64
 }
@@ -46,7 +57,10 @@ type Plan struct {
 // NewPlan makes the copy of a group for a node, or says why there can be none.
 func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
 	g := s.GetGroups()[group]
-	p := &Plan{Node: node, Stubs: map[string]string{}, Replicas: state.ReplicasOf(g), Foreign: mountPoints(s, node)}
+	p := &Plan{
+		Node: node, Stubs: map[string]string{}, Notes: map[string]string{}, Replicas: state.ReplicasOf(g),
+		Foreign: mountPoints(s, node),
+	}
 	cfg := &v1.Configuration{Groups: []*v1.Group{{Name: group, SystemList: []string{node}}}}
 	for _, original := range g.GetResources() {
 		r, err := p.copyOf(original, s.GetTypes()[original.GetType()])
@@ -58,8 +72,15 @@ func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
 			cfg.Types = append(cfg.Types, t)
 		}
 	}
+	for _, r := range cfg.Groups[0].Resources {
+		if box := r.GetAttributes()["Inside"]; p.Stubs[box] != "" {
+			return nil, fmt.Errorf("its resource %s runs in %s, which a drill replaces: give it inSiteDrill: stub too",
+				r.GetName(), box)
+		}
+	}
 	if len(p.Stubs) == len(g.GetResources()) {
-		return nil, errors.New("none of its resources would run in a drill")
+		return nil, errors.New("none of its resources would run in a drill: " +
+			"add one that does, such as a Mount, or remove an inSiteDrill: stub")
 	}
 	var err error
 	p.Config, err = proto.Marshal(cfg)
@@ -72,19 +93,19 @@ func (p *Plan) copyOf(r *v1.Resource, t *v1.ResourceType) (*v1.Resource, error) 
 		Name: r.GetName(), Type: r.GetType(), Attributes: attributes, Requires: r.GetRequires(),
 		RequiresAtLeast: r.GetRequiresAtLeast(), Limits: r.GetLimits(), Checks: r.GetChecks(),
 	}
-	starts := state.Enabled(r) && !r.GetMonitorOnly() && (r.AutoStart == nil || r.GetAutoStart())
-	switch {
-	case starts && slices.Contains(runInside, r.GetType()):
-		if r.GetType() == "Mount" && attributes["FSType"] == "xfs" {
-			// XFS refuses a second mount of one UUID, and a takeover must not wait for this one (D4).
-			attributes["MountOpt"] = strings.TrimPrefix(attributes["MountOpt"]+",nouuid", ",")
-		}
+	switch runs, err := runsInside(r, t); {
+	case err != nil:
+		return nil, err
+	case runs && t.GetAgent() == nil:
+		return c, p.adapt(c)
+	case runs:
 		return c, nil
-	case starts && !slices.Contains(stubbed, r.GetType()):
-		return nil, fmt.Errorf("its resource %s has the type %s, which a drill can't isolate", r.GetName(), r.GetType())
-	case starts && len(r.GetChecks()) > 0:
-		return nil, fmt.Errorf("a drill replaces its resource %s, and would skip its checks: move them to the server",
-			r.GetName())
+	}
+	if address, err := netip.ParseAddr(attributes["ip"]); err == nil && strings.HasPrefix(t.GetOcf().GetAgent(), "IP") {
+		p.Addresses = append(p.Addresses, address)
+	}
+	if r.GetInSiteDrill() == "stub" {
+		p.Notes[r.GetName()] = noteLeftOut
 	}
 	if prefix, err := netip.ParsePrefix(attributes["Address"]); err == nil && strings.HasPrefix(r.GetType(), "IP") {
 		p.Addresses = append(p.Addresses, prefix.Addr())
@@ -93,6 +114,22 @@ func (p *Plan) copyOf(r *v1.Resource, t *v1.ResourceType) (*v1.Resource, error) 
 	c.Type, c.Limits, c.Checks = stubType, nil, nil
 	c.Attributes = map[string]string{"PathName": "/run/stub-" + r.GetName()}
 	return c, nil
+}
+
+// adapt the copy of a bundled type's resource and the sandbox to each other.
+func (p *Plan) adapt(r *v1.Resource) error {
+	switch a := r.GetAttributes(); r.GetType() {
+	case "Mount":
+		if a["FSType"] == "xfs" {
+			// XFS refuses a second mount of one UUID, and a takeover must not wait for this one (D4).
+			a["MountOpt"] = strings.TrimPrefix(a["MountOpt"]+",nouuid", ",")
+		}
+	case "Container":
+		p.HasContainers, p.HasImages = true, p.HasImages || a["Image"] != ""
+	case "VirtualMachine":
+		return p.addGuest(r)
+	}
+	return nil
 }
 
 func mountPoints(s *statepb.State, node string) (points []string) {

@@ -40,6 +40,7 @@ const (
 	stepFailed     = "failed"
 	stepStub       = "stub"
 	stepNotReached = "not reached"
+	stepNotSet     = "not set"
 )
 
 // A cancellation ends a drill without a verdict.
@@ -91,16 +92,30 @@ func Conclude(ctx context.Context, v Vold, d *v1.SiteDrill, replicas []string, f
 	case failure != nil || removal != nil:
 		d.State, d.Message = state.DrillFailed, audit.Line(cmp.Or(failure, removal).Error())
 	default:
-		checks := 0
-		for _, s := range d.GetSteps() {
-			checks += int(s.GetChecks())
-		}
-		d.State, d.Message = state.DrillPassed, d.GetGroup()+" has started, and has no checks"
-		if checks > 0 {
-			d.Message = fmt.Sprintf("%s has started, and has passed %s", d.GetGroup(), human.Count(checks, "check"))
-		}
+		d.State, d.Message = state.DrillPassed, verdict(d)
 	}
 	return d
+}
+
+// verdict of a drill that has passed. A list of drills shows no steps, so it has their reservations too.
+func verdict(d *v1.SiteDrill) string {
+	checks, leftOut, reservations := 0, 0, ""
+	for _, s := range d.GetSteps() {
+		checks += int(s.GetChecks())
+		if s.GetMessage() == noteLeftOut {
+			leftOut++
+		}
+		if s.GetResult() == stepNotSet {
+			reservations += "; its I/O had no limit"
+		}
+	}
+	if leftOut > 0 {
+		reservations += "; inSiteDrill has left out " + human.Count(leftOut, "resource")
+	}
+	if checks == 0 {
+		return d.GetGroup() + " has started, and has no checks" + reservations
+	}
+	return d.GetGroup() + " has started, and has passed " + human.Count(checks, "check") + reservations
 }
 
 // step times one of the drill's own steps.
@@ -120,7 +135,12 @@ func step(d *v1.SiteDrill, name string, do func() error) error {
 func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 	ctx, cancel := context.WithTimeout(ctx, startLimit+time.Minute) // the sandbox keeps the limit, and says more
 	defer cancel()
-	p.Addresses = append(p.Addresses, nodeAddresses()...)
+	if err := p.addNode(ctx); err != nil {
+		return err
+	}
+	p.Cgroups = makeCgroups(p.Node)
+	defer p.Cgroups.remove()
+	d.Steps = append(d.Steps, limitIO(p.Cgroups, p.Devices))
 	out, err := runSandbox(ctx, p)
 	inside := &v1.SiteDrill{}
 	if err == nil {
@@ -136,6 +156,15 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 		}
 	}
 	return nil
+}
+
+// addNode finds out what the sandbox imitates of this node.
+func (p *Plan) addNode(ctx context.Context) (err error) {
+	p.Addresses, p.Links = append(p.Addresses, nodeAddresses()...), nodeLinks(p.Cards)
+	if p.HasImages {
+		p.ImageStore, err = findImageStore(ctx)
+	}
+	return err
 }
 
 // nodeAddresses may stand in the configuration of a server.

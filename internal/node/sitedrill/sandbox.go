@@ -36,7 +36,10 @@ var (
 	}
 	plainDevices = []string{"full", "null", "random", "tty", "urandom", "zero"}
 	// harmful capabilities act beyond the namespaces.
-	harmful = []uintptr{unix.CAP_MKNOD, unix.CAP_SYS_BOOT, unix.CAP_SYS_MODULE, unix.CAP_SYS_RAWIO, unix.CAP_SYS_TIME}
+	harmful = map[string]uintptr{
+		"MKNOD": unix.CAP_MKNOD, "SYS_BOOT": unix.CAP_SYS_BOOT, "SYS_MODULE": unix.CAP_SYS_MODULE,
+		"SYS_RAWIO": unix.CAP_SYS_RAWIO, "SYS_TIME": unix.CAP_SYS_TIME,
+	}
 )
 
 // buildSandbox runs in the new namespaces. It ends by executing the next stage, so that no thread keeps a capability.
@@ -47,14 +50,20 @@ func buildSandbox(p *Plan) error {
 	}
 	runDirs := directoriesIn("/run")
 	for _, build := range []func() error{
+		p.Cgroups.join,
 		func() error { return mount("none", "/", "", unix.MS_REC|unix.MS_PRIVATE, "") },
 		func() error { return mount("tmpfs", scratch, "tmpfs", 0, scratchSize) },
 		func() error { return overlaySystem(p.Foreign) },
 		func() error { return makeRun(runDirs) },
-		func() error { return makeDevices(p.Devices) },
+		func() error { return makeDevices(p) },
+		func() error { return mountImages(p.ImageStore) },
 		mountKernel,
 		changeRoot,
+		func() error { return mountCgroups(p) },
+		func() error { return configurePodman(p.ImageStore) },
 		func() error { return makeNetwork(p) },
+		func() error { return makeLinks(p.Links) },
+		giveWay, // only now: until the root has changed, this process keeps all file systems of the node busy
 		dropCapabilities,
 	} {
 		if err := build(); err != nil {
@@ -131,7 +140,7 @@ func makeRun(dirs []fs.FileInfo) error {
 }
 
 // makeDevices gives each snapshot the name of its volume. So the copy needs no other configuration.
-func makeDevices(snapshots map[string]uint64) error {
+func makeDevices(p *Plan) error {
 	const dev = newRoot + "/dev"
 	if err := mount("tmpfs", dev, "tmpfs", 0, "mode=755,size=1m"); err != nil {
 		return err
@@ -143,13 +152,17 @@ func makeDevices(snapshots map[string]uint64) error {
 	for i, name := range []string{"stdin", "stdout", "stderr"} {
 		errs = append(errs, os.Symlink(fmt.Sprint("fd/", i), filepath.Join(dev, name)))
 	}
-	for _, name := range plainDevices {
+	devices := plainDevices
+	if p.HasGuests {
+		devices, errs = slices.Concat(devices, guestDevices), append(errs, os.Mkdir(dev+"/net", 0o755))
+	}
+	for _, name := range devices {
 		var device unix.Stat_t
 		if path := filepath.Join(dev, name); unix.Stat("/dev/"+name, &device) == nil {
 			errs = append(errs, unix.Mknod(path, unix.S_IFCHR, int(device.Rdev)), os.Chmod(path, 0o666))
 		}
 	}
-	for volume, number := range snapshots {
+	for volume, number := range p.Devices {
 		path := filepath.Join(newRoot, volume)
 		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o755), unix.Mknod(path, unix.S_IFBLK|0o600, int(number)))
 	}
@@ -158,13 +171,27 @@ func makeDevices(snapshots map[string]uint64) error {
 
 // mountKernel lets the copy read the kernel's settings, and change none.
 func mountKernel() error {
-	const settings = newRoot + "/proc/sys"
-	return errors.Join(
+	const settings, reset = newRoot + "/proc/sys", newRoot + "/proc/sysrq-trigger"
+	err := errors.Join(
 		mount("proc", newRoot+"/proc", "proc", 0, ""),
-		mount(settings, settings, "", unix.MS_BIND, ""),
-		mount(settings, settings, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, ""),
+		bindReadOnly(settings, settings),
 		mount("sysfs", newRoot+"/sys", "sysfs", unix.MS_RDONLY, ""),
 	)
+	if _, missing := os.Stat(reset); missing == nil { // some OCF agents reset their node when they fail
+		err = errors.Join(err, bindReadOnly(reset, reset))
+	}
+	return err
+}
+
+func bindReadOnly(source, point string) error {
+	err := unix.Mount(source, point, "", unix.MS_BIND, "")
+	if err == nil {
+		err = unix.Mount("", point, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY|unix.MS_NODEV, "")
+	}
+	if err != nil {
+		return fmt.Errorf("%s can't be mounted read-only: %w", source, err)
+	}
+	return nil
 }
 
 // changeRoot also drops this namespace's copies of the node's mounts.
@@ -200,9 +227,9 @@ func makeNetwork(p *Plan) error {
 }
 
 func dropCapabilities() error {
-	for _, capability := range harmful {
+	for name, capability := range harmful {
 		if err := unix.Prctl(unix.PR_CAPBSET_DROP, capability, 0, 0, 0); err != nil {
-			return fmt.Errorf("capability %d can't be dropped: %w", capability, err)
+			return fmt.Errorf("capability %s can't be dropped: %w", name, err)
 		}
 	}
 	return nil

@@ -71,13 +71,27 @@ func TestPlan(t *testing.T) {
 
 // D3.
 func TestPlanRefuses(t *testing.T) {
-	for why, r := range map[string]*v1.Resource{
-		"can't isolate":         {Name: "unit", Type: "SystemdUnit"},
-		"would skip its checks": {Name: "name", Type: "DNS", Checks: []*v1.Check{{Tcp: "192.0.2.9:80"}}},
+	checks, run, stub := []*v1.Check{{Tcp: "192.0.2.9:80"}}, new("run"), new("stub")
+	script := &v1.ResourceType_Script{Script: &v1.ScriptAgent{Directory: "/opt/agent"}}
+	for _, c := range []struct {
+		r      *v1.Resource
+		wayOut string
+	}{
+		{&v1.Resource{Type: "SystemdUnit"}, "inSiteDrill: stub"},
+		{&v1.Resource{Type: "Libvirt", InSiteDrill: run}, "inSiteDrill: stub"},
+		{&v1.Resource{Type: "Led", InSiteDrill: run}, "inSiteDrill: stub"},
+		{&v1.Resource{Type: "Apache"}, "inSiteDrill: run"},
+		{&v1.Resource{Type: "DNS", Checks: checks}, "checks: move them"},
+		{&v1.Resource{Type: "Process", InSiteDrill: stub, Checks: checks}, "checks: move them"},
+		{&v1.Resource{Type: "Process", Attributes: map[string]string{"Inside": "box"}}, "stub too"},
 	} {
-		_, err := sitedrill.NewPlan(standby(t, r), "db", "n1")
-		if err == nil || !strings.Contains(err.Error(), why) {
-			t.Errorf("%s: %v", why, err)
+		s := standby(t, &v1.Resource{Name: "box", Type: "Container", InSiteDrill: stub})
+		s.Types["Apache"] = &v1.ResourceType{Name: "Apache", Agent: script}
+		s.Types["Led"] = &v1.ResourceType{Name: "Led", Agent: script, Promotable: true}
+		c.r.Name = "it"
+		s.Groups["db"].Resources = append(s.Groups["db"].Resources, c.r)
+		if _, err := sitedrill.NewPlan(s, "db", "n1"); err == nil || !strings.Contains(err.Error(), c.wayOut) {
+			t.Errorf("UNSAFE: %v is not refused with %q: %v", c.r, c.wayOut, err)
 		}
 	}
 }

@@ -19,6 +19,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
 )
 
+// volumeDir has the devices of volumes, as DISKGROUP/VOLUME.
+const volumeDir = "/dev/holdfast/"
+
 // Vold is this node's volume manager. It passes each call on to the node that has the disk group.
 type Vold struct {
 	Replicas  v1.ReplicaServiceClient
@@ -64,7 +67,7 @@ func (v Vold) snapshot(ctx context.Context, d *v1.SiteDrill, replica string, p *
 		if err := unix.Stat(attached.Msg.GetDevice(), &device); err != nil {
 			return fmt.Errorf("%s: %w", attached.Msg.GetDevice(), err)
 		}
-		p.Devices["/dev/holdfast/"+diskGroup+"/"+s.GetSource()] = device.Rdev
+		p.Devices[volumeDir+diskGroup+"/"+s.GetSource()] = device.Rdev
 	}
 	return nil
 }
