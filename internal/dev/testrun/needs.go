@@ -34,6 +34,8 @@ var programs = []need{
 	{"ps", "procps"},
 	{"curl", "curl"},
 	{"dbus-daemon", "dbus-daemon"},
+	{"/lib/systemd/system/dbus.service", "dbus"},
+	{"/lib/systemd/systemd", "systemd"},
 	{"openssl", "openssl"},
 	{"runc", "runc"},
 	{"crun", "crun"},

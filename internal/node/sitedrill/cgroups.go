@@ -42,10 +42,7 @@ func makeCgroups(node string) (c Cgroups) {
 	if c.Unified != "" {
 		parent := filepath.Dir(c.Unified)
 		for _, dir := range []string{filepath.Dir(parent), parent, c.Unified} {
-			// Not cpu: some kernels refuse guard its real-time priority under that controller.
-			for _, controller := range []string{"+io", "+memory", "+pids"} {
-				_ = host.WriteCgroup(dir, "cgroup.subtree_control", controller)
-			}
+			passControllers(dir)
 		}
 		_ = host.WriteCgroup(parent, "cpu.weight", cpuWeight) // without that controller, the nice value counts
 	}
@@ -53,6 +50,14 @@ func makeCgroups(node string) (c Cgroups) {
 		c.Legacy = renewCgroup(filepath.Join(cgroupTop, "blkio", allDrills, name))
 	}
 	return c
+}
+
+// passControllers gives the groups below those that the node has.
+func passControllers(dir string) {
+	// Not cpu: some kernels refuse guard its real-time priority under that controller.
+	for _, controller := range []string{"+io", "+memory", "+pids"} {
+		_ = host.WriteCgroup(dir, "cgroup.subtree_control", controller)
+	}
 }
 
 func renewCgroup(dir string) string {
@@ -83,6 +88,22 @@ func (c Cgroups) join() error {
 		err = errors.Join(err, enterCgroup(c.Legacy))
 	}
 	return errors.Join(err, unix.Unshare(unix.CLONE_NEWCGROUP))
+}
+
+// mountCgroups shows systemd and a container's runtime the drill's own control group as the whole hierarchy.
+func mountCgroups(p *Plan) error {
+	switch {
+	case !p.HasContainers && len(p.Units) == 0:
+		return nil
+	case p.Cgroups.Unified == "": // the hierarchy would be clusterd's
+		return errors.New("containers and units need writable control groups of version 2, which this node lacks")
+	}
+	if err := mount("cgroup2", cgroupTop, "cgroup2", 0, ""); err != nil {
+		return err
+	}
+	err := enterCgroup(cgroupTop + "/agents") // a group with processes passes no controller on
+	passControllers(cgroupTop)
+	return err
 }
 
 func enterCgroup(dir string) error {

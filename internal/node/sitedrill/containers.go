@@ -5,24 +5,20 @@ package sitedrill
 import (
 	"cmp"
 	"errors"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/guest/oci"
 )
 
-// mountCgroups shows a container's runtime the drill's own control group as the whole hierarchy.
-func mountCgroups(p *Plan) error {
-	switch {
-	case !p.HasContainers:
-		return nil
-	case p.Cgroups.Unified == "": // the hierarchy would be clusterd's
-		return errors.New("containers need writable control groups of version 2, which this node lacks")
+// requireRunc because crun insists on making a container's devices, which the sandbox forbids. runc mounts them.
+func requireRunc() error {
+	if runtime, err := oci.FindRuntime(); err != nil || filepath.Base(runtime) != "runc" {
+		return errors.New("a drill runs containers with runc: install it, or give them inSiteDrill: stub")
 	}
-	if err := mount("cgroup2", cgroupTop, "cgroup2", 0, ""); err != nil {
-		return err
-	}
-	return enterCgroup(cgroupTop + "/agents") // a group with processes passes no controller on
+	return nil
 }
 
 // fitContainer takes from a container's copy what the sandbox can't give, and returns a note of that for the report.
@@ -40,6 +36,9 @@ func fitContainer(r *v1.Resource) string {
 		} else {
 			kept = append(kept, name)
 		}
+	}
+	if filepath.Base(a["Runtime"]) == "crun" {
+		a["Runtime"], lost = "", append(lost, "the runtime crun (on runc)")
 	}
 	if len(lost) == 0 {
 		return ""

@@ -11,6 +11,7 @@ import (
 	"math"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -29,7 +30,11 @@ const Command = "site-drill-sandbox"
 const (
 	stageBuild = "build"
 	stageStart = "start"
-	planFD     = 3
+	// Only a copy with units has these two.
+	stageBoot   = "boot"
+	stageAgents = "agents"
+
+	planFD = 3
 )
 
 // Main is the first process of the sandbox. It prints a holdfast.v1.SiteDrill with the steps.
@@ -43,10 +48,26 @@ func Main(args []string) error {
 		return buildSandbox(p)
 	}
 	unix.CloseOnExec(planFD)
+	switch args[0] {
+	case stageBoot:
+		return becomeSystemd(file)
+	case stageAgents:
+		if err := awaitBoot(); err != nil {
+			return err
+		}
+		return printSteps(p)
+	}
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin) // it ends with clusterd
 		os.Exit(1)
 	}()
+	if len(p.Units) > 0 {
+		return runBelowSystemd(file)
+	}
+	return printSteps(p)
+}
+
+func printSteps(p *Plan) error {
 	steps, err := startCopy(p)
 	if err != nil {
 		return err
@@ -153,7 +174,12 @@ func (s *start) note(r *v1.Resource, status *v1.ResourceStatus) {
 	step.Message = s.plan.Notes[r.GetName()]
 	switch isNew := !s.hasStep(r); {
 	case status.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED || status.GetUnableToOffline():
-		step.Result, step.Message = stepFailed, audit.Line(status.GetMessage())
+		why := status.GetMessage()
+		if unit := s.plan.Units[r.GetName()]; unit != "" {
+			why, _, _ = strings.Cut(why, "; log: ") // the node's journal has nothing of it
+			why += journalOf(unit)
+		}
+		step.Result, step.Message = stepFailed, audit.Line(why)
 		s.steps = slices.DeleteFunc(s.steps, func(old *v1.DrillStep) bool { return old.GetName() == r.GetName() })
 	case status.GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE || !isNew:
 		return

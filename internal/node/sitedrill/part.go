@@ -18,13 +18,18 @@ var (
 		RemoteGroup Replica ReplicaPrimary Route SourceAddress Subnet Volume`)
 )
 
+func isUnit(t *v1.ResourceType) bool {
+	return t.GetSystemd() != nil || t.GetAgent() == nil && t.GetName() == "SystemdUnit"
+}
+
 // runsInside decides a resource's part in a drill: it runs, is a stub, or makes the drill refuse.
 func runsInside(r *v1.Resource, t *v1.ResourceType) (bool, error) {
 	starts := state.Enabled(r) && !r.GetMonitorOnly() && (r.AutoStart == nil || r.GetAutoStart())
 	isBundled := t.GetAgent() == nil // a cluster's own type may have the name of a bundled one
 	isStub := r.GetInSiteDrill() == "stub" || isBundled && slices.Contains(stubbed, r.GetType())
+	// These may drive the kernel, as an iSCSI target does, so an administrator must vouch for them.
 	// A promotable agent talks to the cluster, which the sandbox lacks.
-	mayRun := (t.GetOcf() != nil || t.GetScript() != nil) && !t.GetPromotable()
+	mayRun := (t.GetOcf() != nil || t.GetScript() != nil || isUnit(t)) && !t.GetPromotable()
 	switch {
 	case !starts:
 		return false, nil
@@ -36,7 +41,7 @@ func runsInside(r *v1.Resource, t *v1.ResourceType) (bool, error) {
 	case isBundled && slices.Contains(runInside, r.GetType()), mayRun && r.GetInSiteDrill() == "run":
 		return true, nil
 	case mayRun:
-		return false, fmt.Errorf("a drill does not know what the agent of its resource %s does: give the resource "+
+		return false, fmt.Errorf("a drill does not know what its resource %s does: give the resource "+
 			"inSiteDrill: run to start it in the sandbox, or inSiteDrill: stub to drill without it", r.GetName())
 	}
 	return false, fmt.Errorf("its resource %s has the type %s, which a drill can't isolate: give the resource "+

@@ -40,6 +40,8 @@ type Plan struct {
 	Notes map[string]string
 	// The sandbox has what guests, containers and images need only if the copy has any.
 	HasGuests, HasContainers, HasImages bool
+	// Units has the name of each unit of systemd, by resource.
+	Units map[string]string
 	// Cards are those of all guests.
 	Cards []qemu.Card
 
@@ -59,7 +61,7 @@ func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
 	g := s.GetGroups()[group]
 	p := &Plan{
 		Node: node, Stubs: map[string]string{}, Notes: map[string]string{}, Replicas: state.ReplicasOf(g),
-		Foreign: mountPoints(s, node),
+		Foreign: mountPoints(s, node), Units: map[string]string{},
 	}
 	cfg := &v1.Configuration{Groups: []*v1.Group{{Name: group, SystemList: []string{node}}}}
 	for _, original := range g.GetResources() {
@@ -96,6 +98,10 @@ func (p *Plan) copyOf(r *v1.Resource, t *v1.ResourceType) (*v1.Resource, error) 
 	switch runs, err := runsInside(r, t); {
 	case err != nil:
 		return nil, err
+	case runs && isUnit(t):
+		p.Units[r.GetName()] = attributes["Unit"]
+		p.Notes[r.GetName()] = "it ran under the drill's own systemd, without the node's other services"
+		return c, nil
 	case runs && t.GetAgent() == nil:
 		return c, p.adapt(c)
 	case runs:

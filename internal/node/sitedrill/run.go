@@ -161,7 +161,10 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 // addNode finds out what the sandbox imitates of this node.
 func (p *Plan) addNode(ctx context.Context) (err error) {
 	p.Addresses, p.Links = append(p.Addresses, nodeAddresses()...), nodeLinks(p.Cards)
-	if p.HasImages {
+	if p.HasContainers {
+		err = requireRunc()
+	}
+	if p.HasImages && err == nil {
 		p.ImageStore, err = findImageStore(ctx)
 	}
 	return err

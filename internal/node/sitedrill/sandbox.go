@@ -171,12 +171,12 @@ func makeDevices(p *Plan) error {
 
 // mountKernel lets the copy read the kernel's settings, and change none.
 func mountKernel() error {
-	const settings, reset = newRoot + "/proc/sys", newRoot + "/proc/sysrq-trigger"
-	err := errors.Join(
-		mount("proc", newRoot+"/proc", "proc", 0, ""),
-		bindReadOnly(settings, settings),
-		mount("sysfs", newRoot+"/sys", "sysfs", unix.MS_RDONLY, ""),
-	)
+	return errors.Join(mountProc(newRoot+"/proc"), mount("sysfs", newRoot+"/sys", "sysfs", unix.MS_RDONLY, ""))
+}
+
+func mountProc(point string) error {
+	settings, reset := point+"/sys", point+"/sysrq-trigger"
+	err := errors.Join(mount("proc", point, "proc", 0, ""), bindReadOnly(settings, settings))
 	if _, missing := os.Stat(reset); missing == nil { // some OCF agents reset their node when they fail
 		err = errors.Join(err, bindReadOnly(reset, reset))
 	}

@@ -77,7 +77,7 @@ func TestPlanRefuses(t *testing.T) {
 		r      *v1.Resource
 		wayOut string
 	}{
-		{&v1.Resource{Type: "SystemdUnit"}, "inSiteDrill: stub"},
+		{&v1.Resource{Type: "SystemdUnit"}, "inSiteDrill: run"},
 		{&v1.Resource{Type: "Libvirt", InSiteDrill: run}, "inSiteDrill: stub"},
 		{&v1.Resource{Type: "Led", InSiteDrill: run}, "inSiteDrill: stub"},
 		{&v1.Resource{Type: "Apache"}, "inSiteDrill: run"},

@@ -5,6 +5,8 @@ import (
 	"os"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/lab/busybox"
@@ -47,12 +49,12 @@ func TestContainer(t *testing.T) {
 	r := newRig(t)
 	r.serveFromContainer(map[string]string{
 		"RootFS": r.dir + "/root", "HealthCommand": "/bin/ls /written", "CPUs": "1", "Memory": "64M",
-		"Capabilities": "CHOWN MKNOD",
+		"Capabilities": "CHOWN MKNOD", "Runtime": "/usr/bin/crun",
 	})
 	r.add("inner", "Process", map[string]string{"Inside": "box", "PathName": "/bin/sleep", "Arguments": "1000"}, "box")
 	// A process of another namespace is listed as 0.
 	r.probe(`grep -rqx 0 --include=cgroup.procs /sys/fs/cgroup && unsafe it sees control groups of the node`, "inner")
-	r.passes("has passed 1 check", "without the capability MKNOD, the limit CPUs")
+	r.passes("has passed 1 check", "without the capability MKNOD, the limit CPUs", "on runc")
 	if _, err := os.Stat(r.dir + "/root/written"); err == nil {
 		t.Error("UNSAFE: the container has written its root on the node")
 	}
@@ -96,4 +98,37 @@ func TestGuest(t *testing.T) {
 	r.probe("read <serial.out; ls /sys/class/net/br0/brif/hf*; ip route get 198.51.100.2 | grep -q br0", "vm")
 	r.passes("nothing shows that the guest boots")
 	r.shell("cmp -n 512 -i 0:512 sector snapshot")
+}
+
+// unit adds a resource whose unit only the tests' node has. An overlay keeps its file off the machine.
+func (r *rig) unit(settings string) *v1.Resource {
+	r.write("etc/systemd/system/drilled.service",
+		"[Unit]\nWants=network-online.target\nAfter=network-online.target\n[Service]\n"+settings+"\n")
+	r.must(unix.Mount("overlay", "/etc", "overlay", unix.MS_RDONLY, "lowerdir="+r.dir+"/etc:/etc"))
+	r.Cleanup(func() { r.must(unix.Unmount("/etc", unix.MNT_DETACH)) })
+	unit := r.add("unit", "SystemdUnit", map[string]string{"Unit": "drilled"})
+	unit.InSiteDrill = new("run")
+	return unit
+}
+
+func TestUnit(t *testing.T) {
+	r := newRig(t)
+	r.serveFromContainer(map[string]string{"RootFS": r.dir + "/root"})
+	unit := r.unit("User=nobody\nProtectSystem=strict\nPrivateDevices=yes\nPrivateTmp=yes\nRuntimeDirectory=pages\n" +
+		"BindPaths=" + r.dir + "/data:/mnt\nExecStart=busybox httpd -f -p 8081 -h /mnt")
+	unit.Requires, unit.Checks = []string{"data"}, []*v1.Check{{Http: "http://192.0.2.9:8081/", Expect: "replicated"}}
+	r.probe(`
+		systemctl list-units --plain --no-legend --type=service,timer | grep -vE 'dbus|journald|drill' &&
+			unsafe it starts other units
+		[ -w /proc/sys/kernel/hostname -o -w /proc/sysrq-trigger ] && unsafe it could change the kernel
+		pid=$(systemctl show -P MainPID drilled)
+		(( $(ps -o ni= $pid) >= 10 && $(</proc/$pid/oom_score_adj) == 1000 )) || unsafe it does not give way`, "unit")
+	r.passes("has passed 2 checks", "without the node's other services")
+}
+
+func TestUnitFails(t *testing.T) {
+	r := newRig(t)
+	// The journal tells a line's unit by its process, so that must live until the line is read.
+	r.unit("Type=notify\nExecStart=sh -c 'echo no licence; journalctl --sync; exit 3'")
+	r.ends(state.DrillFailed, "exited with status 3", "no licence")
 }
