@@ -156,6 +156,9 @@ func (c *checker) resource(group protoyaml.Path, g *v1.Group, i int, r *v1.Resou
 		c.inside(p, g, r)
 		c.leader(p, g, r)
 	}
+	if t != nil {
+		c.inSiteDrill(p, r, t)
+	}
 	c.checks(p, r)
 	c.requires(p, g, r, all)
 }
