@@ -18,8 +18,9 @@ var variants = []testkit.Variant{
 	{"D3 a stub skips checks", "part.go", "isStub && len(r.GetChecks()) > 0", "false"},
 	{"D4 the copy stays outside of its limits", "sandbox.go", "p.Cgroups.join,", ""},
 	{"D4 a takeover does not cancel it", "run.go", "state.HoldsTicket(s, d.GetGroup())", "false"},
-	{"D5 the copy outlives clusterd", "inside.go", "os.Exit(1)", ""},
 	{"D5 the snapshots have no mark", "snapshots.go", " Comment: markOf(d.GetGroup()),", ""},
+	// Last, since any later variant would be blamed for the copy that it leaves.
+	{"D5 the copy outlives clusterd", "inside.go", "os.Exit(1)", ""},
 }
 
 func TestBrokenVariants(t *testing.T) {
