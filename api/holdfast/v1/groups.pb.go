@@ -1656,7 +1656,7 @@ type Resource struct {
 	TriggersEnabled []string `protobuf:"bytes,13,rep,name=triggers_enabled,json=triggersEnabled,proto3" json:"triggers_enabled,omitempty"`
 	// Asked after each monitor that finds it online. If one fails, the resource has failed.
 	Checks []*Check `protobuf:"bytes,15,rep,name=checks,proto3" json:"checks,omitempty"`
-	// What a site drill does with it: run its OCF or script agent, or replace it by a stub. Unset: as its type says.
+	// What a site drill does with it: run its unit or foreign agent, or replace it by a stub. Unset: as its type says.
 	InSiteDrill   *string `protobuf:"bytes,16,opt,name=in_site_drill,json=inSiteDrill,proto3,oneof" json:"in_site_drill,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
