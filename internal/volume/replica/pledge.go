@@ -150,7 +150,9 @@ func (r *replica) bunkersOf(members []string) map[string]string {
 		switch l := r.link(member); {
 		case isCovered && r.guarantor(member) == nil:
 			bunkers[member] = ""
-		case isCovered || !r.isPledged(member) && l.bunker() != nil:
+		case isCovered:
+			bunkers[member] = r.guarantor(member).name
+		case !r.isPledged(member) && l.bunker() != nil:
 			bunkers[member] = l.bunker().name
 		}
 	}
