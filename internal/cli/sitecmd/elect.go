@@ -98,6 +98,9 @@ func (e *election) look(ctx context.Context) error {
 	e.here, e.holder = global.Sites[0].GetName(), g.GetHolder()
 	for _, at := range g.GetSites() {
 		switch {
+		case at.GetSite() == e.here && len(at.GetNodes()) == 0:
+			fmt.Fprintf(e.Err, "warning: %s is not online here. If this site wins and can't start it, it runs "+
+				"nowhere: see holdfast explain group %[1]s.\n", e.group)
 		case at.GetSite() == e.here || at.GetSite() != e.holder && !at.GetProvisional():
 		case !at.GetCurrent():
 			return refusal("if it is lost for good: holdfast site takeover "+e.group,

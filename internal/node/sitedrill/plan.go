@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
 // stubType keeps a stub's place among the dependencies, and only makes a file.
@@ -58,6 +59,9 @@ type Plan struct {
 
 // NewPlan makes the copy of a group for a node, or says why there can be none.
 func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
+	if why := sites.VolumeLeftBehind(s, group); why != "" {
+		return nil, errors.New(why)
+	}
 	g := s.GetGroups()[group]
 	p := &Plan{
 		Node: node, Stubs: map[string]string{}, Notes: map[string]string{}, Replicas: state.ReplicasOf(g),

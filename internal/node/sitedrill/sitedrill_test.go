@@ -96,6 +96,14 @@ func TestPlanRefuses(t *testing.T) {
 	}
 }
 
+func TestPlanRefusesAVolumeOutsideOfTheReplica(t *testing.T) {
+	s := standby(t)
+	s.Sites.Tickets["db"].Replicas = map[string]*statepb.TicketReplica{"data": {Identity: "01"}}
+	if _, err := sitedrill.NewPlan(s, "db", "n1"); err == nil || !strings.Contains(err.Error(), "is in no replica") {
+		t.Error(err)
+	}
+}
+
 // A year of nights in a zone with summer time has one drill each, and the state keeps a month of them.
 func TestSchedule(t *testing.T) {
 	zone, err := time.LoadLocation("Europe/Berlin")
