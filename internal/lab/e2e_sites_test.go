@@ -115,4 +115,14 @@ func TestSitesDemo(t *testing.T) {
 	if _, err := l.client.check(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+
+	// West has the ticket and east the role, as in the middle of a move. Each takes the other half.
+	offline := west.run("group", "offline", databaseGroup)
+	try("a takeover of the role", l.synchronous, offline, west.run("replica", "migrate", "data/db", "--to", "east"),
+		func(context.Context) error {
+			_, err := l.lab.Split(east.lab.Nodes(), west.lab.Nodes(), false)
+			return err
+		}, east.alone, west.alone, west.run("site", "takeover", databaseGroup, "--force"), offline)
+	try("a takeover of the ticket", east.run("site", "takeover", databaseGroup, "--force"), l.heal,
+		east.until("a conflict, not a loss of the role", func(m *v1.ReplicaMember) bool { return m.Conflict != nil }))
 }

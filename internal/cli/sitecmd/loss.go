@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -22,7 +23,7 @@ func WriteLosses(ctx context.Context, a *kit.App, w io.Writer, losses []*v1.Site
 		for _, replica := range loss.GetReplicas() {
 			lines := []string{"only a node of the live cluster knows what is lost"}
 			if live {
-				lines = askReplica(ctx, a, replica, loss.GetSite())
+				lines = askReplica(ctx, a, replica, loss)
 			}
 			for _, line := range lines {
 				fmt.Fprintf(w, "  Replica %s: %s.\n", replica, line)
@@ -31,7 +32,7 @@ func WriteLosses(ctx context.Context, a *kit.App, w io.Writer, losses []*v1.Site
 	}
 }
 
-func askReplica(ctx context.Context, a *kit.App, replica, lost string) []string {
+func askReplica(ctx context.Context, a *kit.App, replica string, loss *v1.SiteLoss) []string {
 	diskGroup, name, _ := strings.Cut(replica, "/")
 	v, err := a.DialVolumes()
 	var shown *v1.ShowReplicaResponse
@@ -41,5 +42,9 @@ func askReplica(ctx context.Context, a *kit.App, replica, lost string) []string 
 	if err != nil {
 		return []string{"what is lost is not known here (" + kit.OneLine(err.Error()) + ")"}
 	}
-	return replicacmd.IfSiteIsLost(shown.GetReplica(), lost)
+	r := shown.GetReplica()
+	if mayBeDeposed(r) && slices.Contains(loss.GetReadySites(), r.GetSite()) {
+		return []string{"at " + r.GetSite() + ", a takeover loses all that was written since the group left that site"}
+	}
+	return replicacmd.IfSiteIsLost(r, loss.GetSite())
 }

@@ -314,8 +314,13 @@ func RiskOfForce(s *statepb.State, group string) string {
 			"meet: the group then stops here, and only snapshots keep what it has written.",
 			strings.Join(silent, " or "), group)
 	}
-	return fmt.Sprintf("%s may still run at %s, which does not answer. Make sure that it has stopped there: "+
+	risk := fmt.Sprintf("%s may still run at %s, which does not answer. Make sure that it has stopped there: "+
 		"a site that is only cut off goes on serving.", group, strings.Join(silent, " or "))
+	hasReplicas := len(state.ReplicasOf(g)) > 0
+	if state.IsAutomatic(g) && hasReplicas && !isListed(state.TicketValue(s, group), s.GetSites().GetVoter()) {
+		risk += " This site has not taken over by itself, because by the ticket it may LACK FLUSHED WRITES."
+	}
+	return risk
 }
 
 // hasLostVoters: the ticket names keys that no site has any more. Only a majority of those could replace them.
