@@ -880,7 +880,9 @@ type PledgeReplicaResponse struct {
 	// Of a Secondary: why it could not take over.
 	Unfit string `protobuf:"bytes,6,opt,name=unfit,proto3" json:"unfit,omitempty"`
 	// The names of its volumes.
-	Volumes       []string `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Volumes []string `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// Why a planned move could not bring the role here, with all writes.
+	Unready       string `protobuf:"bytes,8,opt,name=unready,proto3" json:"unready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -962,6 +964,13 @@ func (x *PledgeReplicaResponse) GetVolumes() []string {
 		return x.Volumes
 	}
 	return nil
+}
+
+func (x *PledgeReplicaResponse) GetUnready() string {
+	if x != nil {
+		return x.Unready
+	}
+	return ""
 }
 
 type ReplicaInfo struct {
@@ -6514,7 +6523,7 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x06wanted\x18\x03 \x01(\bR\x06wanted\x12\x1c\n" +
 	"\tconfirmed\x18\x04 \x01(\x06R\tconfirmed\x12\x1b\n" +
 	"\ttake_over\x18\x05 \x01(\bR\btakeOver\x12\x16\n" +
-	"\x06ticket\x18\x06 \x01(\tR\x06ticket\"\xbf\x01\n" +
+	"\x06ticket\x18\x06 \x01(\tR\x06ticket\"\xd9\x01\n" +
 	"\x15PledgeReplicaResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04site\x18\x02 \x01(\tR\x04site\x12\x18\n" +
@@ -6522,7 +6531,8 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x06pledge\x18\x04 \x01(\x06R\x06pledge\x12\x14\n" +
 	"\x05sites\x18\x05 \x03(\tR\x05sites\x12\x14\n" +
 	"\x05unfit\x18\x06 \x01(\tR\x05unfit\x12\x18\n" +
-	"\avolumes\x18\a \x03(\tR\avolumes\"\xaa\n" +
+	"\avolumes\x18\a \x03(\tR\avolumes\x12\x18\n" +
+	"\aunready\x18\b \x01(\tR\aunready\"\xaa\n" +
 	"\n" +
 	"\vReplicaInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +

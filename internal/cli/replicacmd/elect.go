@@ -68,7 +68,7 @@ func Rivals(r *v1.ReplicaInfo) (rivals []*v1.ReplicaMember) {
 
 // WriteConflicts writes what the Primaries of some replicas have written since they parted.
 func WriteConflicts(w io.Writer, replicas ...*v1.ReplicaInfo) {
-	rows := [][]string{{"REPLICA", "SITE", "LOGGED", "CHANGED", "LAST WRITE"}}
+	rows := [][]string{{"REPLICA", "SITE", "LOGGED", "CHANGED", "LAST ENTRY"}}
 	for _, r := range replicas {
 		add := func(site string, b *v1.ReplicaBranch) {
 			row := []string{volumecmd.RefOf(r).String(), site, "unknown", "unknown", ""}
@@ -85,4 +85,5 @@ func WriteConflicts(w io.Writer, replicas ...*v1.ReplicaInfo) {
 		}
 	}
 	kit.Table(w, rows...)
+	fmt.Fprintln(w, "Each start of a replica logs an entry too, so a later one does not prove newer data.")
 }

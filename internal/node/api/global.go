@@ -98,7 +98,7 @@ func (s *globalServer) Takeover(
 			"writes of one, and only snapshots keep those of the other.",
 			state.HolderOf(state.TicketValue(l.State, group)), group)
 	}
-	if why := sites.VolumeLeftBehind(l.State, group); why != "" && resp.Risk != "" {
+	if why := sites.WhyOldData(l.State, group); why != "" && resp.Risk != "" {
 		resp.Risk += " It would start with OLD DATA, because " + why + "."
 	}
 	if req.Msg.GetDryRun() {

@@ -59,7 +59,7 @@ type Plan struct {
 
 // NewPlan makes the copy of a group for a node, or says why there can be none.
 func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
-	if why := sites.VolumeLeftBehind(s, group); why != "" {
+	if why := sites.WhyOldData(s, group); why != "" {
 		return nil, errors.New(why)
 	}
 	g := s.GetGroups()[group]

@@ -3,6 +3,7 @@ package sites
 import (
 	"cmp"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -42,34 +43,32 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		Stays:       g.CannotStop,
 		FailedDrill: state.FailedDrill(s, group),
 		Provisional: t.GetProvisional(),
-		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group]), VolumeLeftBehind(s, group)),
+		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group]), WhyOldData(s, group)),
+		Replicas:    replicaIdentities(t, s.GetGroups()[group]),
 	}
 	if state.IsAutomatic(s.GetGroups()[group]) {
-		news.Automatic, news.Hindrance, news.Replicas = true, t.GetHindrance(), replicaIdentities(t, s.Groups[group])
+		news.Automatic, news.Hindrance = true, t.GetHindrance()
 	}
 	return news
 }
 
 // whyNoData says why the role of one of the group's replicas could not come to this site; empty: nothing is known.
 func whyNoData(s *statepb.State, g *v1.Group) string {
-	for _, role := range g.GetResources() {
-		if role.GetType() != "ReplicaPrimary" {
-			continue
-		}
-		if why := replicaTrouble(s, role.GetAttributes()["DiskGroup"], role.GetAttributes()["Replica"]); why != "" {
+	known := s.GetSites().GetTickets()[g.GetName()].GetReplicas()
+	for _, replica := range state.ReplicasOf(g) {
+		if why := replicaTrouble(s, replica, known[replica]); why != "" {
 			return why
 		}
 	}
 	return ""
 }
 
-// replicaTrouble goes by the monitor of the Replica resource.
-func replicaTrouble(s *statepb.State, diskGroup, replica string) string {
+// replicaTrouble goes by the monitor of the Replica resource, which says more, or else by the replica's own answer.
+func replicaTrouble(s *statepb.State, replica string, known *statepb.TicketReplica) string {
 	for _, group := range state.SortedKeys(s.GetGroups()) {
 		for _, r := range s.Groups[group].GetResources() {
-			name := r.GetAttributes()["Replica"]
-			same := r.GetAttributes()["DiskGroup"] == diskGroup && (name == replica || name == "" || replica == "")
-			if r.GetType() != "Replica" || !same {
+			a := r.GetAttributes()
+			if r.GetType() != "Replica" || !state.SameReplica(path.Join(a["DiskGroup"], a["Replica"]), replica) {
 				continue
 			}
 			nodes := s.GetGroupStatus()[group].GetNodes()
@@ -81,6 +80,9 @@ func replicaTrouble(s *statepb.State, diskGroup, replica string) string {
 			}
 			return r.GetName() + " is not online"
 		}
+	}
+	if why := known.GetUnready(); why != "" {
+		return fmt.Sprintf("replica %s: %s; see holdfast replica status there", replica, why)
 	}
 	return ""
 }

@@ -66,7 +66,9 @@ func (k *keeper) callReplicas(tick bool) {
 		last, q := k.calls[replica], k.requestFor(committed, replica)
 		isNews := q.Wanted != last.Request.GetWanted() || q.TakeOver != last.Request.GetTakeOver() ||
 			q.Confirmed != 0 && q.Confirmed != last.Request.GetConfirmed()
-		matters := k.protects(replica) || committed.Replicas[replica].GetPledge() != 0
+		known := committed.Replicas[replica]
+		holdsUpMoves := known.GetUnready() != "" && slices.Contains(k.replicas(), replica)
+		matters := k.protects(replica) || known.GetPledge() != 0 || holdsUpMoves
 		isDue := last.Number == 0 || isNews || tick && (matters || k.c.now >= last.at+idleCallEvery)
 		if last.open || !isDue || k.draft.Replicas[replica] == nil {
 			continue
@@ -76,6 +78,14 @@ func (k *keeper) callReplicas(tick bool) {
 		k.calls[replica] = call{ReplicaCall: next, open: true, at: k.c.now, term: k.heldTerm()}
 		k.c.out.ReplicaCalls = append(k.c.out.ReplicaCalls, next)
 	}
+}
+
+// replicas are those of the group, while it is global.
+func (k *keeper) replicas() []string {
+	if g := k.c.s.GetGroups()[k.group]; state.IsGlobal(g) {
+		return state.ReplicasOf(g)
+	}
+	return nil
 }
 
 // protects says whether the ticket's list is about a replica.
@@ -127,7 +137,9 @@ func (k *keeper) noteReplica(known *statepb.TicketReplica, a *ReplicaAnswer) {
 	if trouble == "" || known.Trouble == "" || a.Request.GetTakeOver() { // each new one would cost a commit
 		known.Trouble = trouble
 	}
+	known.Unready = m.GetUnready()
 	if m == nil {
+		known.Unready = "this site does not serve it"
 		return // the pledge that was heard last still holds
 	}
 	term := known.PrimaryInTerm
@@ -145,10 +157,7 @@ func (k *keeper) noteReplica(known *statepb.TicketReplica, a *ReplicaAnswer) {
 // keepList asks for the list that the pledges allow.
 func (k *keeper) keepList() {
 	g := k.c.s.GetGroups()[k.group]
-	var own []string
-	if state.IsGlobal(g) {
-		own = state.ReplicasOf(g)
-	}
+	own := k.replicas()
 	k.addReplicas(own)
 	maps.DeleteFunc(k.draft.Replicas, func(replica string, _ *statepb.TicketReplica) bool {
 		return !slices.Contains(own, replica) && k.c.hasTicket(replica)

@@ -290,6 +290,24 @@ func TestVolumeOutsideOfTheReplicaStopsAMove(t *testing.T) {
 	}
 }
 
+func TestStandbyWithoutTheReplicaIsNotReady(t *testing.T) {
+	for why, spoil := range map[string]func(west *site){
+		"lacks a ReplicaPrimary": func(x *site) { x.s.Groups[group].Resources[1].Type = "Service" },
+		"does not serve it":      func(x *site) { x.replica.crash() },
+	} {
+		w := automaticWorld(t, 1, 2)
+		spoil(w.sites[1])
+		for _, x := range w.sites {
+			x.s.Groups[group].ClusterFailOverPolicy = nil
+			x.elect()
+		}
+		w.run(long)
+		if refusal := sites.RefuseMove(w.sites[0].s, group, "west"); !strings.Contains(refusal, why) {
+			t.Errorf("UNSAFE: the refusal is %q, not %q", refusal, why)
+		}
+	}
+}
+
 // The orders under the former name must not end the pledge.
 func TestReplicaGetsItsNameInTheGroup(t *testing.T) {
 	w := automaticWorld(t, 1, 2)

@@ -30,10 +30,16 @@ func whyUnreplicated(t *statepb.Ticket, g *v1.Group) string {
 	return ""
 }
 
-// VolumeLeftBehind names a volume that would have old data after a move or takeover; empty: none is known. If a group
-// has no replica at all, something else copies its data.
-func VolumeLeftBehind(s *statepb.State, group string) string {
+// WhyOldData says why the group would not find all its data here after a move or takeover; empty: nothing is known. If
+// it has a replica at neither site, something else copies its data.
+func WhyOldData(s *statepb.State, group string) string {
 	t, g := s.GetSites().GetTickets()[group], s.GetGroups()[group]
+	holder, own := state.HolderOf(state.ValueOf(t)), replicaIdentities(t, g)
+	for _, identity := range s.GetSites().GetPeers()[holder].GetNews().GetGroups()[group].GetReplicas() {
+		if identity != "" && unknownReplica(t, g) == "" && !slices.Contains(own, identity) {
+			return fmt.Sprintf("%s lacks a ReplicaPrimary for a replica that it has at site %s: add one", group, holder)
+		}
+	}
 	if len(state.ReplicasOf(g)) == 0 || unknownReplica(t, g) != "" {
 		return ""
 	}

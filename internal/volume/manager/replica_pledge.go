@@ -28,6 +28,7 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 	}
 	m := &v1.PledgeReplicaResponse{
 		Identity: hex.EncodeToString(r.config().GetId()), Site: r.site(), Primary: live.Role == rolePrimary,
+		Unready: whyUnreadyForMove(live),
 	}
 	for _, v := range live.Config.GetVolumes() {
 		m.Volumes = append(m.Volumes, v.Name)
@@ -46,6 +47,26 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 	}
 	m.Pledge, m.Sites = answer.GetPledge().GetId(), answer.GetPledge().GetMembers()
 	return m, nil
+}
+
+// whyUnreadyForMove has no figures, since the cluster commits each change of it.
+func whyUnreadyForMove(live *replicapb.State) string {
+	for _, l := range live.Links {
+		if l.Phase == phaseConflict {
+			return "two sites are its Primary"
+		}
+	}
+	switch toPrimary := linkTo(live, live.Primary); {
+	case live.Role == rolePrimary:
+		return ""
+	case !toPrimary.GetConnected():
+		return "it is not connected to its Primary"
+	case live.GetFitness().GetVerdict() != replicapb.Fitness_VERDICT_FIT:
+		return "this copy is not usable"
+	case toPrimary.Phase != phaseReplicating && toPrimary.Phase != phaseIdle: // idle: they have just met
+		return "its link is " + phaseNames[toPrimary.Phase]
+	}
+	return ""
 }
 
 // takeOverByTicket returns when the volumes can be used.

@@ -544,7 +544,7 @@ type GroupNews struct {
 	Automatic bool `protobuf:"varint,14,opt,name=automatic,proto3" json:"automatic,omitempty"`
 	// Ticket.hindrance.
 	Hindrance string `protobuf:"bytes,15,opt,name=hindrance,proto3" json:"hindrance,omitempty"`
-	// With automatic: the identities of its replicas, sorted.
+	// The identities of its replicas, sorted.
 	Replicas []string `protobuf:"bytes,16,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// Why its last drill has failed.
 	FailedDrill string `protobuf:"bytes,17,opt,name=failed_drill,json=failedDrill,proto3" json:"failed_drill,omitempty"`
@@ -885,7 +885,9 @@ type TicketReplica struct {
 	// Why it can't take the role, or has not answered.
 	Trouble string `protobuf:"bytes,5,opt,name=trouble,proto3" json:"trouble,omitempty"`
 	// Each is DISKGROUP/VOLUME.
-	Volumes       []string `protobuf:"bytes,6,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Volumes []string `protobuf:"bytes,6,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// Why a planned move could not bring its role here.
+	Unready       string `protobuf:"bytes,7,opt,name=unready,proto3" json:"unready,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -960,6 +962,13 @@ func (x *TicketReplica) GetVolumes() []string {
 		return x.Volumes
 	}
 	return nil
+}
+
+func (x *TicketReplica) GetUnready() string {
+	if x != nil {
+		return x.Unready
+	}
+	return ""
 }
 
 // TicketRecord is a Record of package ticket, with the default times.
@@ -2385,14 +2394,15 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\toverruled\x18\x0e \x01(\bR\toverruled\x1a]\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\xb5\x01\n" +
+	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\xcf\x01\n" +
 	"\rTicketReplica\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12&\n" +
 	"\x0fprimary_in_term\x18\x02 \x01(\x04R\rprimaryInTerm\x12\x16\n" +
 	"\x06pledge\x18\x03 \x01(\x06R\x06pledge\x12\x14\n" +
 	"\x05sites\x18\x04 \x03(\tR\x05sites\x12\x18\n" +
 	"\atrouble\x18\x05 \x01(\tR\atrouble\x12\x18\n" +
-	"\avolumes\x18\x06 \x03(\tR\avolumes\"\xc0\x05\n" +
+	"\avolumes\x18\x06 \x03(\tR\avolumes\x12\x18\n" +
+	"\aunready\x18\a \x01(\tR\aunready\"\xc0\x05\n" +
 	"\fTicketRecord\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12;\n" +
 	"\bpromised\x18\x02 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\bpromised\x12:\n" +
