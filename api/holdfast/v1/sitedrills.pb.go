@@ -241,7 +241,7 @@ type DrillStep struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// Of a resource.
 	Type string `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
-	// "ok", "failed", "not set", "not reached", or "stub" for a resource that would act outside of the drill.
+	// "ok", "failed", "warning", "not set", "not reached", or "stub" for a resource that acts outside of the drill.
 	Result string `protobuf:"bytes,3,opt,name=result,proto3" json:"result,omitempty"`
 	TookMs int64  `protobuf:"varint,4,opt,name=took_ms,json=tookMs,proto3" json:"took_ms,omitempty"`
 	// How many of the resource's checks it has passed.

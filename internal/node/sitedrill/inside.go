@@ -122,7 +122,8 @@ func startCopy(p *Plan) ([]*v1.DrillStep, error) {
 	s.runtime.Desire(s.now(), time.Now().UnixMilli(),
 		agent.Desired{Incarnation: 1, MayAct: true, Groups: []agent.Group{group}})
 	s.run()
-	return s.report(), nil
+	taken, err := takenPorts(p)
+	return append(s.report(), taken...), err
 }
 
 func (s *start) now() time.Duration { return time.Since(s.began) }

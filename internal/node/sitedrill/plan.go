@@ -45,10 +45,16 @@ type Plan struct {
 	Units map[string]string
 	// Cards are those of all guests.
 	Cards []qemu.Card
+	// Unready is what the cluster knows that the node lacks. A stub would hide it.
+	Unready string
 
 	// The node that runs the drill adds the rest.
 
 	Cgroups Cgroups
+	// Listeners are the node's own TCP servers.
+	Listeners []netip.AddrPort
+	// MountFlags are those of its file systems, by mount point.
+	MountFlags map[string]uintptr
 	// Links are the node's ends of the cards, by name.
 	Links map[string]Link
 	// ImageStore is podman's directory.
@@ -66,6 +72,7 @@ func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
 	p := &Plan{
 		Node: node, Stubs: map[string]string{}, Notes: map[string]string{}, Replicas: state.ReplicasOf(g),
 		Foreign: mountPoints(s, node), Units: map[string]string{},
+		Unready: state.Standby{Group: g, Status: s.GetGroupStatus()[group], Node: node}.Unready(),
 	}
 	cfg := &v1.Configuration{Groups: []*v1.Group{{Name: group, SystemList: []string{node}}}}
 	for _, original := range g.GetResources() {

@@ -41,6 +41,7 @@ const (
 	stepStub       = "stub"
 	stepNotReached = "not reached"
 	stepNotSet     = "not set"
+	stepWarning    = "warning"
 )
 
 // A cancellation ends a drill without a verdict.
@@ -108,6 +109,9 @@ func verdict(d *v1.SiteDrill) string {
 		if s.GetResult() == stepNotSet {
 			reservations += "; its I/O had no limit"
 		}
+		if s.GetResult() == stepWarning {
+			reservations += "; but " + s.GetMessage()
+		}
 	}
 	if leftOut > 0 {
 		reservations += "; inSiteDrill has left out " + human.Count(leftOut, "resource")
@@ -138,6 +142,13 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 	if err := p.addNode(ctx); err != nil {
 		return err
 	}
+	obstacles, err := p.readFileSystems()
+	if err != nil {
+		return err
+	}
+	if p.Unready != "" {
+		obstacles = append(obstacles, nodeStep(stepFailed, "%s is not ready: %s", p.Node, p.Unready))
+	}
 	p.Cgroups = makeCgroups(p.Node)
 	defer p.Cgroups.remove()
 	d.Steps = append(d.Steps, limitIO(p.Cgroups, p.Devices))
@@ -149,10 +160,20 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 	if err != nil {
 		return fmt.Errorf("its sandbox has failed: %w", err)
 	}
-	d.Steps = append(d.Steps, inside.GetSteps()...)
+	d.Steps = slices.Concat(d.Steps, inside.GetSteps(), obstacles)
+	return firstFailure(d.Steps)
+}
+
+func firstFailure(steps []*v1.DrillStep) error {
 	for _, result := range []string{stepFailed, stepNotReached} {
-		if i := slices.IndexFunc(d.Steps, func(s *v1.DrillStep) bool { return s.GetResult() == result }); i >= 0 {
-			return fmt.Errorf("%s has not come online: %s", d.Steps[i].GetName(), d.Steps[i].GetMessage())
+		for _, s := range steps {
+			switch {
+			case s.GetResult() != result:
+			case s.GetName() == stepNode:
+				return fmt.Errorf("a takeover could fail, because %s", s.GetMessage())
+			default:
+				return fmt.Errorf("%s has not come online: %s", s.GetName(), s.GetMessage())
+			}
 		}
 	}
 	return nil
@@ -161,7 +182,8 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 // addNode finds out what the sandbox imitates of this node.
 func (p *Plan) addNode(ctx context.Context) (err error) {
 	p.Addresses, p.Links = append(p.Addresses, nodeAddresses()...), nodeLinks(p.Cards)
-	if p.HasContainers {
+	p.Listeners, err = listeners()
+	if p.HasContainers && err == nil {
 		err = requireRunc()
 	}
 	if p.HasImages && err == nil {

@@ -61,6 +61,7 @@ func buildSandbox(p *Plan) error {
 		changeRoot,
 		func() error { return mountCgroups(p) },
 		func() error { return configurePodman(p.ImageStore) },
+		func() error { return restrictOverlays(p) },
 		func() error { return makeNetwork(p) },
 		func() error { return makeLinks(p.Links) },
 		giveWay, // only now: until the root has changed, this process keeps all file systems of the node busy
@@ -84,17 +85,25 @@ func mount(source, point, kind string, flags uintptr, options string) error {
 	return nil
 }
 
+// overlaid are the node's file systems that the copy sees.
+func overlaid(foreign []string) (points []string, _ error) {
+	mounted, err := mounts.Read("/proc/self/mountinfo")
+	for _, point := range systemMounts {
+		isMounted := slices.ContainsFunc(mounted, func(m mounts.Mount) bool { return m.Point == point })
+		if point == "/" || isMounted && !slices.Contains(foreign, point) {
+			points = append(points, point)
+		}
+	}
+	return points, err
+}
+
 // overlaySystem shows the node's files, and keeps all changes in the scratch space. No socket works through it.
 func overlaySystem(foreign []string) error {
-	mounted, err := mounts.Read("/proc/self/mountinfo")
+	points, err := overlaid(foreign)
 	if err != nil {
 		return err
 	}
-	for i, point := range systemMounts {
-		isMounted := slices.ContainsFunc(mounted, func(m mounts.Mount) bool { return m.Point == point })
-		if point != "/" && (!isMounted || slices.Contains(foreign, point)) {
-			continue
-		}
+	for i, point := range points {
 		info, err := os.Stat(point)
 		upper, work := fmt.Sprint(scratch, "/upper", i), fmt.Sprint(scratch, "/work", i)
 		if err == nil {
