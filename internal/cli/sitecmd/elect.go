@@ -27,6 +27,8 @@ type election struct {
 	losers []string
 	// conflicts are the group's replicas that have a rival Primary.
 	conflicts []*v1.ReplicaInfo
+	// unopposed are those that were taken over provisionally, and have no other member any more.
+	unopposed []*v1.ReplicaInfo
 }
 
 func electCommand(a *kit.App) *cobra.Command {
@@ -98,9 +100,6 @@ func (e *election) look(ctx context.Context) error {
 	e.here, e.holder = global.Sites[0].GetName(), g.GetHolder()
 	for _, at := range g.GetSites() {
 		switch {
-		case at.GetSite() == e.here && len(at.GetNodes()) == 0:
-			fmt.Fprintf(e.Err, "warning: %s is not online here. If this site wins and can't start it, it runs "+
-				"nowhere: see holdfast explain group %[1]s.\n", e.group)
 		case at.GetSite() == e.here || at.GetSite() != e.holder && !at.GetProvisional():
 		case !at.GetCurrent():
 			return refusal("if it is lost for good: holdfast site takeover "+e.group,
@@ -116,6 +115,11 @@ func (e *election) look(ctx context.Context) error {
 	}
 	if len(e.conflicts) == 0 && !slices.ContainsFunc(g.GetSites(), (*v1.GroupAtSite).GetProvisional) {
 		return refusal("holdfast site list shows where it runs", "%s needs no election", e.group)
+	}
+	servesHere := func(at *v1.GroupAtSite) bool { return at.GetSite() == e.here && len(at.GetNodes()) > 0 }
+	if !slices.ContainsFunc(g.GetSites(), servesHere) {
+		fmt.Fprintf(e.Err, "warning: %s is not online here. If this site wins and can't start it, it runs "+
+			"nowhere: see holdfast explain group %[1]s.\n", e.group)
 	}
 	return nil
 }
@@ -135,8 +139,14 @@ func (e *election) lookAtReplica(ctx context.Context, replica string) error {
 		return refusal("run the command at site "+r.GetPrimary(), "this site is not a Primary of replica %s", replica)
 	case len(replicacmd.Rivals(r)) > 0:
 		e.conflicts = append(e.conflicts, r)
+	case len(r.GetMembers()) == 0: // a person has given the other copy up
+		if r.GetProvisional() {
+			e.unopposed = append(e.unopposed, r)
+		}
 	case r.GetProvisional() || isAlone:
-		return refusal("holdfast replica status "+replica, "replica %s does not reach the other site now", replica)
+		next := fmt.Sprintf("see holdfast replica status %s; if that copy is lost for good, run holdfast replica "+
+			"remove %[1]s --site %s --force, and repeat this", volumecmd.RefOf(r), r.Members[0].GetSite())
+		return refusal(next, "replica %s does not reach the other site now", replica)
 	}
 	return nil
 }
@@ -159,6 +169,12 @@ func (e *election) carryOut(ctx context.Context) error {
 		}
 		fmt.Fprintf(e.Err, "Site %s keeps its writes to %s in snapshots; holdfast replica status there names them.\n",
 			replicacmd.Rivals(r)[0].GetSite(), volumecmd.RefOf(r))
+	}
+	for _, r := range e.unopposed {
+		q := &v1.TakeoverReplicaRequest{Group: r.GetGroup(), Replica: r.GetName(), Force: true}
+		if _, err := replicacmd.TakeOver(ctx, e.App, v, q); err != nil {
+			return err
+		}
 	}
 	if e.holder != e.here && e.holder != "" {
 		return Switch(ctx, e.App, &v1.SwitchSiteRequest{Group: e.group, Site: e.here, Elected: true}, &kit.Waiting{})

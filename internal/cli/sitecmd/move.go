@@ -28,6 +28,13 @@ func Switch(ctx context.Context, a *kit.App, q *v1.SwitchSiteRequest, w *kit.Wai
 	if err != nil {
 		return err
 	}
+	// After a failed move, a group goes back even to a site that is not ready.
+	for _, at := range globalGroup(global, q.GetGroup()).GetSites() {
+		if at.GetSite() == q.GetSite() && at.GetUnready() != "" && !q.GetElected() {
+			fmt.Fprintf(a.Err, "warning: site %s gets the ticket, but may not be able to start %s: %s\n", q.GetSite(),
+				q.GetGroup(), kit.OneLine(at.GetUnready()))
+		}
+	}
 	if q.GetDryRun() {
 		return a.Did(q.GetGroup(), fmt.Sprintf("%s would move to site %s", q.GetGroup(), q.GetSite()))
 	}

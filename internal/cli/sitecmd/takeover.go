@@ -165,7 +165,7 @@ func (t *takeover) showLoss(ctx context.Context, diskGroup, replica string) erro
 
 // mayBeDeposed says whether a replica is a Primary that might not have heard of a takeover.
 func mayBeDeposed(r *v1.ReplicaInfo) bool {
-	isSilent := func(m *v1.ReplicaMember) bool { return !m.GetConnected() && m.GetBunkerOf() == "" }
+	isSilent := func(m *v1.ReplicaMember) bool { return !m.GetConnected() }
 	return r.GetRole() == "primary" && !r.GetProvisional() && len(replicacmd.Rivals(r)) == 0 &&
 		slices.ContainsFunc(r.GetMembers(), isSilent)
 }

@@ -53,6 +53,8 @@ func MayServeProvisionally(s *pb.State, group string) *Refused {
 	switch {
 	case HolderOf(value) == "" || HolderOf(value) == s.GetCluster().GetName():
 		return refuse(CodeConflict, "no other site has the ticket of %s, so leave --provisional out", group)
+	case IsStrandedElsewhere(s, group):
+		return refuse(CodeConflict, "the site that has the ticket of %s answers, so leave --provisional out", group)
 	case FailsOverToSites(s.GetGroups()[group]) || value.GetState() == pb.TicketValue_STATE_LEASED:
 		return refuse(CodeConflict, "a provisional takeover needs the clusterFailOverPolicy manual at all sites of %s",
 			group)

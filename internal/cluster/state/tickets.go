@@ -129,14 +129,12 @@ func isGranted(s *pb.State, t *pb.Ticket) bool {
 	return hasBasis && t.GetDoubts() == s.GetSites().GetDoubts()
 }
 
-// WhyNoRole says that this site has a group's ticket, but has failed to get a replica's role while another site is
-// silent. That happens when the source of a move is lost. Empty: it is not so.
+// WhyNoRole says that this site has a group's ticket, but has failed to get a replica's role while the Primary is out
+// of reach. That happens when the source of a move is lost, or its disks are. Empty: it is not so.
 func WhyNoRole(s *pb.State, group string) string {
 	g := s.GetGroups()[group]
-	silent := slices.IndexFunc(g.GetClusterList(), func(site string) bool {
-		return site != s.GetCluster().GetName() && !s.GetSites().GetPeers()[site].GetConnected()
-	})
-	if silent < 0 || !HoldsTicket(s, group) {
+	cause := whyNoPrimary(s, g)
+	if cause == "" || !HoldsTicket(s, group) {
 		return ""
 	}
 	hasFaulted := false
@@ -152,8 +150,21 @@ func WhyNoRole(s *pb.State, group string) string {
 	if !hasFaulted {
 		return ""
 	}
-	return "it lacks the role of a replica, and site " + g.ClusterList[silent] + " does not answer" +
-		takeoverHint(group)
+	return "it lacks the role of a replica, and " + cause + takeoverHint(group)
+}
+
+func whyNoPrimary(s *pb.State, g *v1.Group) string {
+	for _, site := range g.GetClusterList() {
+		if site != s.GetCluster().GetName() && !s.GetSites().GetPeers()[site].GetConnected() {
+			return "site " + site + " does not answer"
+		}
+	}
+	for _, replica := range ReplicasOf(g) {
+		if why := s.GetSites().GetTickets()[g.GetName()].GetReplicas()[replica].GetUnready(); why != "" {
+			return replica + " can't get it: " + why
+		}
+	}
+	return ""
 }
 
 // AwaitsStart says whether this site has a group's ticket, and nobody has since asked for the group to be online or
@@ -258,6 +269,14 @@ func HasTicketMajority(s *pb.State, group string, sites int) bool {
 	return sites >= Majority(len(setup.GetVoters()))
 }
 
+// IsStrandedElsewhere says whether the site with a group's ticket answers, and neither runs it nor is ready to. It may
+// have lost its disks, and a move could not bring the data then.
+func IsStrandedElsewhere(s *pb.State, group string) bool {
+	holder := s.GetSites().GetPeers()[HolderOf(TicketValue(s, group))]
+	news := holder.GetNews().GetGroups()[group]
+	return holder.GetConnected() && !news.GetActive() && news.GetUnready() != "" && news.GetStays() == ""
+}
+
 // MayForce says why a person can't take a group's ticket over at this site; nil: they can.
 func MayForce(s *pb.State, group string) *Refused {
 	g := s.GetGroups()[group]
@@ -272,7 +291,8 @@ func MayForce(s *pb.State, group string) *Refused {
 	case IsProvisional(s, group) && holder.GetConnected(),
 		s.GetSites().GetPeers()[ProvisionalSite(s, group)].GetConnected():
 		return refuse(CodeConflict, "two sites may serve %s%s", group, ElectHint(group))
-	case holder.GetConnected() && holder.GetVoter() == TicketValue(s, group).GetBallot().GetVoter():
+	case holder.GetConnected() && holder.GetVoter() == TicketValue(s, group).GetBallot().GetVoter() &&
+		!IsStrandedElsewhere(s, group):
 		return refuse(CodeConflict, "the site that has the ticket answers: holdfast group switch %s --to-site %s",
 			group, s.GetCluster().GetName())
 	case activeElsewhere(s, group) != "":

@@ -127,6 +127,11 @@ func (j *journey) check(ctx context.Context, sites Sites) error {
 		return err
 	}
 	holder := g.GetHolder()
+	for _, at := range g.GetSites() {
+		if at.GetProvisional() && at.GetCurrent() && groupAt(g, holder).GetCurrent() {
+			return errors.New("site " + at.GetSite() + " has taken it over provisionally" + state.ElectHint(j.Group))
+		}
+	}
 	if why := groupAt(g, j.to).GetUnready(); holder == "" && why != "" {
 		return errors.New(why)
 	}

@@ -179,12 +179,24 @@ func refuseMove(s *statepb.State, group, site string, here planner.Global) strin
 	if rival := state.ProvisionalSite(s, group); rival != "" {
 		return awaitsElection(group, rival)
 	}
-	// A group that can't run here loses nothing. It must be able to go back to its data after a failed move.
+	unready := s.GetSites().GetPeers()[site].GetNews().GetGroups()[group].GetUnready()
 	isStranded := !here.Active && here.CannotStart != ""
-	if why := s.GetSites().GetPeers()[site].GetNews().GetGroups()[group].GetUnready(); why != "" && !isStranded {
-		return fmt.Sprintf("site %s is not ready: %s", site, why)
+	switch {
+	case unready == "", isStranded && !hasHadRole(s, group): // it goes back to its data after a failed move
+		return ""
+	case isStranded:
+		return fmt.Sprintf("site %s is not ready: %s; holdfast site takeover %s there says what a start would lose",
+			site, unready, group)
 	}
-	return ""
+	return fmt.Sprintf("site %s is not ready: %s", site, unready)
+}
+
+// hasHadRole says whether this site may have written to one of a group's replicas since it has got the ticket.
+func hasHadRole(s *statepb.State, group string) bool {
+	t := s.GetSites().GetTickets()[group]
+	return slices.ContainsFunc(state.ReplicasOf(s.GetGroups()[group]), func(replica string) bool {
+		return t.GetReplicas()[replica].GetPrimaryInTerm() == state.ValueOf(t).GetTerm()
+	})
 }
 
 // Sites describes this cluster and those that it has joined; nil: it has no key yet.
@@ -303,6 +315,10 @@ func RiskOfForce(s *statepb.State, group string) string {
 		if site != s.GetCluster().GetName() && !s.GetSites().GetPeers()[site].GetConnected() {
 			silent = append(silent, site)
 		}
+	}
+	if len(silent) == 0 && state.IsStrandedElsewhere(s, group) {
+		return fmt.Sprintf("Site %s has the ticket of %s, and is not ready to run it. Make sure that nobody starts it "+
+			"there now.", state.HolderOf(state.TicketValue(s, group)), group)
 	}
 	if len(silent) == 0 {
 		return fmt.Sprintf("The sites can't agree on the ticket of %s. Make sure that it runs at no other site.", group)

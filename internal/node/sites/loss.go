@@ -43,6 +43,10 @@ func (f forecast) ifLost(site string) *v1.SiteLoss {
 	switch {
 	case holder == "":
 		loss.Outcome = group + " is at no site, so nothing stops"
+	case state.IsProvisional(f.s, group) || state.ProvisionalSite(f.s, group) != "":
+		loss.Replicas = nil
+		loss.Outcome = fmt.Sprintf("%s loses all that it has written there since the provisional takeover%s", group,
+			state.ElectHint(group))
 	case !slices.Contains(f.lost, holder) && decides:
 		loss.Outcome = fmt.Sprintf("%s stays at site %s", group, holder)
 	case !slices.Contains(f.lost, holder) && state.TicketValue(f.s, group).GetState() == leased:

@@ -36,6 +36,9 @@ func bothServe(t *testing.T) (w *world, east, west *site) {
 	if why := sites.RefuseMove(east.s, group, "west"); !strings.Contains(why, "site elect") || !west.takeOver() {
 		t.Fatalf("a move or a takeover is allowed: %q", why)
 	}
+	if loss := sites.Losses(east.s, "west")[0]; !strings.Contains(loss.GetOutcome(), "loses all") {
+		t.Fatalf("the forecast: %v", loss)
+	}
 	return w, east, west
 }
 

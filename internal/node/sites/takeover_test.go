@@ -142,6 +142,11 @@ func TestSourceOfAMoveIsLost(t *testing.T) {
 	if why := state.WhyNoRole(west.s, group); why != "" {
 		t.Fatalf("while east answers: %s", why)
 	}
+	noDisks := state.Clone(west.s)
+	noDisks.Sites.Tickets[group].Replicas["data"].Unready = "it is not connected to its Primary"
+	if state.WhyNoRole(noDisks, group) == "" {
+		t.Fatal("no way out is named while east answers without its disks")
+	}
 	east.powerOff()
 	w.run(long)
 	if why := state.WhyNoRole(west.s, group); !strings.HasSuffix(why, "holdfast site takeover "+group) {
@@ -293,6 +298,7 @@ func TestVolumeOutsideOfTheReplicaStopsAMove(t *testing.T) {
 func TestStandbyWithoutTheReplicaIsNotReady(t *testing.T) {
 	for why, spoil := range map[string]func(west *site){
 		"lacks a ReplicaPrimary": func(x *site) { x.s.Groups[group].Resources[1].Type = "Service" },
+		"role does not start":    func(x *site) { x.s.Groups[group].Resources[1].Enabled = new(false) },
 		"does not serve it":      func(x *site) { x.replica.crash() },
 	} {
 		w := automaticWorld(t, 1, 2)
@@ -306,6 +312,28 @@ func TestStandbyWithoutTheReplicaIsNotReady(t *testing.T) {
 			t.Errorf("UNSAFE: the refusal is %q, not %q", refusal, why)
 		}
 	}
+}
+
+// West may have old data, and even take itself for the Primary. Only a takeover says that.
+func TestStrandedGroupNeedsATakeover(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	east, west := w.sites[0], w.sites[1]
+	west.replica.crash()
+	east.operate(v1.OperationKind_OPERATION_KIND_GROUP_OFFLINE, "")
+	if w.run(long); state.MayForce(west.s, group) == nil {
+		t.Fatal("a takeover is allowed while east could run it")
+	}
+	east.begin(&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_OFFLINE, Group: baseGroup})
+	w.run(long)
+	if why := sites.RefuseMove(east.s, group, "west"); !strings.Contains(why, "holdfast site takeover") {
+		t.Fatalf("UNSAFE: the move is refused with %q", why)
+	}
+	west.replica.start()
+	if west.takeOver() {
+		t.Fatal("the takeover is refused too")
+	}
+	w.run(long)
+	w.expect("a person has decided", "west")
 }
 
 // The orders under the former name must not end the pledge.

@@ -18,6 +18,12 @@ func whyUnreplicated(t *statepb.Ticket, g *v1.Group) string {
 	if replica := unknownReplica(t, g); replica != "" {
 		return fmt.Sprintf("replica %s has yet to answer", replica)
 	}
+	for _, r := range g.GetResources() {
+		starts := state.Enabled(r) && !r.GetMonitorOnly() && (r.AutoStart == nil || r.GetAutoStart())
+		if r.GetType() == "ReplicaPrimary" && !starts {
+			return fmt.Sprintf("its ReplicaPrimary %s does not start with the group: enable it", r.GetName())
+		}
+	}
 	var replicated []string
 	for _, replica := range state.ReplicasOf(g) {
 		replicated = append(replicated, t.GetReplicas()[replica].GetVolumes()...)

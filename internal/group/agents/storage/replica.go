@@ -138,7 +138,7 @@ func (r replica) monitor(ctx context.Context, h *host.Host, c agent.Call, primar
 		return host.Passing(host.Found(false, false, PlainError(err).Error()))
 	case !primary && r.isAmbiguous(ctx, h):
 		return redundant(h, c, []string{"disk group " + r.group + " has several replicas: set the attribute Replica " +
-			"in each of its Replica and ReplicaPrimary resources"})
+			"in each of its Replica and ReplicaPrimary resources, and restart them"})
 	case err != nil:
 		return host.Failed(PlainError(err))
 	case primary && info.Role == "secondary":
