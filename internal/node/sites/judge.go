@@ -56,15 +56,18 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 func whyNoData(s *statepb.State, g *v1.Group) string {
 	known := s.GetSites().GetTickets()[g.GetName()].GetReplicas()
 	for _, replica := range state.ReplicasOf(g) {
-		if why := replicaTrouble(s, replica, known[replica]); why != "" {
+		if why := replicaTrouble(s, replica); why != "" {
 			return why
+		}
+		if why := known[replica].GetUnready(); why != "" {
+			return fmt.Sprintf("replica %s: %s; see holdfast replica status there", replica, why)
 		}
 	}
 	return ""
 }
 
-// replicaTrouble goes by the monitor of the Replica resource, which says more, or else by the replica's own answer.
-func replicaTrouble(s *statepb.State, replica string, known *statepb.TicketReplica) string {
+// replicaTrouble goes by the monitor of the Replica resource, if there is one.
+func replicaTrouble(s *statepb.State, replica string) string {
 	for _, group := range state.SortedKeys(s.GetGroups()) {
 		for _, r := range s.Groups[group].GetResources() {
 			a := r.GetAttributes()
@@ -80,9 +83,6 @@ func replicaTrouble(s *statepb.State, replica string, known *statepb.TicketRepli
 			}
 			return r.GetName() + " is not online"
 		}
-	}
-	if why := known.GetUnready(); why != "" {
-		return fmt.Sprintf("replica %s: %s; see holdfast replica status there", replica, why)
 	}
 	return ""
 }

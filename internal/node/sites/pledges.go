@@ -65,9 +65,10 @@ func (k *keeper) callReplicas(tick bool) {
 	for _, replica := range state.SortedKeys(committed.GetReplicas()) {
 		last, q := k.calls[replica], k.requestFor(committed, replica)
 		isNews := q.Wanted != last.Request.GetWanted() || q.TakeOver != last.Request.GetTakeOver() ||
-			q.Confirmed != 0 && q.Confirmed != last.Request.GetConfirmed()
+			q.Confirmed != 0 && q.Confirmed != last.Request.GetConfirmed() || last.term != k.heldTerm()
 		known := committed.Replicas[replica]
-		holdsUpMoves := known.GetUnready() != "" && slices.Contains(k.replicas(), replica)
+		awaitsRole := k.heldTerm() != 0 && known.GetPrimaryInTerm() != k.heldTerm()
+		holdsUpMoves := (known.GetUnready() != "" || awaitsRole) && slices.Contains(k.replicas(), replica)
 		matters := k.protects(replica) || known.GetPledge() != 0 || holdsUpMoves
 		isDue := last.Number == 0 || isNews || tick && (matters || k.c.now >= last.at+idleCallEvery)
 		if last.open || !isDue || k.draft.Replicas[replica] == nil {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -28,7 +29,7 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 	}
 	m := &v1.PledgeReplicaResponse{
 		Identity: hex.EncodeToString(r.config().GetId()), Site: r.site(), Primary: live.Role == rolePrimary,
-		Unready: whyUnreadyForMove(live),
+		Unready: r.whyUnreadyForMove(live),
 	}
 	for _, v := range live.Config.GetVolumes() {
 		m.Volumes = append(m.Volumes, v.Name)
@@ -50,14 +51,18 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 }
 
 // whyUnreadyForMove has no figures, since the cluster commits each change of it.
-func whyUnreadyForMove(live *replicapb.State) string {
+func (r replica) whyUnreadyForMove(live *replicapb.State) string {
+	hasRole := live.Role == rolePrimary || live.Primary == r.site() && live.Usable // or is handing it over
 	for _, l := range live.Links {
 		if l.Phase == phaseConflict {
 			return "two sites are its Primary"
 		}
+		if isHeard := l.Connected && l.Role != 0; hasRole && !isHeard && !layout.IsBunker(r.config(), l.Member) {
+			return "it is a Primary, and can't ask site " + l.Member + " for newer writes"
+		}
 	}
 	switch toPrimary := linkTo(live, live.Primary); {
-	case live.Role == rolePrimary:
+	case hasRole:
 		return ""
 	case !toPrimary.GetConnected():
 		return "it is not connected to its Primary"

@@ -23,6 +23,7 @@ func TestClusterHearsWhyARoleCannotCome(t *testing.T) {
 	east.cut = true
 	hears("it is not connected to its Primary")
 	west.do(&v1.TakeoverReplicaRequest{})
+	hears("it is a Primary, and can't ask site east for newer writes")
 	east.do(&v1.TakeoverReplicaRequest{Force: true})
 	east.cut = false
 	hears("two sites are its Primary")
