@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -43,7 +42,7 @@ func askReplica(ctx context.Context, a *kit.App, replica string, loss *v1.SiteLo
 		return []string{"what is lost is not known here (" + kit.OneLine(err.Error()) + ")"}
 	}
 	r := shown.GetReplica()
-	if mayBeDeposed(r) && slices.Contains(loss.GetReadySites(), r.GetSite()) {
+	if mayBeDeposed(r) && loss.GetStops() && r.GetSite() != loss.GetSite() {
 		return []string{"at " + r.GetSite() + ", a takeover loses all that was written since the group left that site"}
 	}
 	return replicacmd.IfSiteIsLost(r, loss.GetSite())

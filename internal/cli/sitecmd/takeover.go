@@ -167,7 +167,7 @@ func (t *takeover) showLoss(ctx context.Context, diskGroup, replica string) erro
 func mayBeDeposed(r *v1.ReplicaInfo) bool {
 	isSilent := func(m *v1.ReplicaMember) bool { return !m.GetConnected() }
 	return r.GetRole() == "primary" && !r.GetProvisional() && len(replicacmd.Rivals(r)) == 0 &&
-		slices.ContainsFunc(r.GetMembers(), isSilent)
+		(len(r.GetMembers()) == 0 || slices.ContainsFunc(r.GetMembers(), isSilent))
 }
 
 // needsTakeover: a Primary that answers hands its role over when the group starts, and nothing is lost.

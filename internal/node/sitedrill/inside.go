@@ -57,8 +57,10 @@ func Main(args []string) error {
 		}
 		return printSteps(p)
 	}
+	defer thawSnapshots()
 	go func() {
-		_, _ = io.Copy(io.Discard, os.Stdin) // it ends with clusterd
+		_, _ = io.Copy(io.Discard, os.Stdin) // it ends with clusterd, or when the drill is cancelled
+		thawSnapshots()
 		os.Exit(1)
 	}()
 	if len(p.Units) > 0 {

@@ -32,6 +32,8 @@ const (
 	startLimit = 30 * time.Minute
 	// storageLimit is for taking the snapshots, and again for deleting them.
 	storageLimit = 2 * time.Minute
+	// endLimit is for a cancelled sandbox to end by itself, before it is killed.
+	endLimit = 10 * time.Second
 )
 
 // Results of a step.
@@ -147,7 +149,8 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 		return err
 	}
 	if p.Unready != "" {
-		obstacles = append(obstacles, nodeStep(stepFailed, "%s is not ready: %s", p.Node, p.Unready))
+		const text = "%s is not ready: %s; holdfast group drill looks again"
+		obstacles = append(obstacles, nodeStep(stepFailed, text, p.Node, p.Unready))
 	}
 	p.Cgroups = makeCgroups(p.Node)
 	defer p.Cgroups.remove()
@@ -217,9 +220,11 @@ func runSandbox(ctx context.Context, p *Plan) ([]byte, error) {
 		Cloneflags: unix.CLONE_NEWNS | unix.CLONE_NEWNET | unix.CLONE_NEWPID | unix.CLONE_NEWIPC | unix.CLONE_NEWUTS,
 	}
 	// The sandbox ends when this pipe closes, and so with clusterd (D5).
-	if _, err := cmd.StdinPipe(); err != nil {
+	lifeline, err := cmd.StdinPipe()
+	if err != nil {
 		return nil, err
 	}
+	cmd.Cancel, cmd.WaitDelay = lifeline.Close, endLimit
 	var said bytes.Buffer
 	cmd.Stderr = &said
 	out, err := cmd.Output()

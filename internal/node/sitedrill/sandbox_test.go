@@ -161,3 +161,14 @@ func TestSandboxEndsWithClusterd(t *testing.T) {
 	r.probe("")
 	r.passes()
 }
+
+// D5. A file system that stays frozen keeps its device.
+func TestDrillThawsItsSnapshots(t *testing.T) {
+	r := newRig(t)
+	r.shell("mkfs.ext4 -q " + r.vold.snapshot + "; mkdir data")
+	r.probe("mount " + volume + " data; fsfreeze -f data")
+	r.passes()
+	if r.shell("mount "+r.vold.snapshot+" data; fsfreeze -u data 2>/dev/null && echo frozen; umount data") != "" {
+		t.Error("UNSAFE: the snapshot stays frozen")
+	}
+}

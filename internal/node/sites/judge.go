@@ -317,8 +317,9 @@ func RiskOfForce(s *statepb.State, group string) string {
 		}
 	}
 	if len(silent) == 0 && state.IsStrandedElsewhere(s, group) {
-		return fmt.Sprintf("Site %s has the ticket of %s, and is not ready to run it. Make sure that nobody starts it "+
-			"there now.", state.HolderOf(state.TicketValue(s, group)), group)
+		return fmt.Sprintf("Site %s has the ticket of %s, and is not ready to run it. Repair it there if you can, "+
+			"which loses nothing. Else make sure that nobody starts it there now.",
+			state.HolderOf(state.TicketValue(s, group)), group)
 	}
 	if len(silent) == 0 {
 		return fmt.Sprintf("The sites can't agree on the ticket of %s. Make sure that it runs at no other site.", group)
