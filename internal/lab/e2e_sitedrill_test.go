@@ -42,6 +42,7 @@ func testDrills(t *testing.T, l *siteLab) {
 	start := fmt.Sprint(script, " ", leak, " ", l.lab.rec.Plan.Arbiters[0].Arbiter.Addr())
 	text = fmt.Appendf(text, "- {name: probe, type: Application, requires: [files], "+
 		"attributes: {StartProgram: %s, MonitorProcesses: sleep 1000}}\n", start)
+	text = append(text, "- {name: spare, type: IP, attributes: {Address: 192.0.2.9/24, Device: spare0}}\n"...)
 	must(os.WriteFile(probed, text, 0o600))
 	must(os.WriteFile(script, []byte(probeScript), 0o755))
 	must(west.run("apply", "-f", probed)(ctx))
@@ -58,6 +59,13 @@ func testDrills(t *testing.T, l *siteLab) {
 		}
 	}
 
+	// A stub hides no missing card, and each drill looks anew.
+	await(east, "there is no network card spare0", "site", "drill", databaseGroup)
+	for _, node := range west.lab.Nodes() {
+		_, err := west.lab.Output(ctx, node, "sh", "-c",
+			"ip link add spare0 type veth peer name spare1 && ip link set spare0 up && ip link set spare1 up")
+		must(err)
+	}
 	must(east.run("site", "drill", databaseGroup)(ctx))
 	if _, err := os.Stat(leak); err == nil {
 		t.Fatal("UNSAFE: the drill has written a file of the node")

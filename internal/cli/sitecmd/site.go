@@ -174,6 +174,7 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 				ready, allReady = "no site has it: run holdfast group online "+g.GetName()+" there", false
 			} else if at.GetFailedDrill() != "" {
 				ready, allReady = "doubtful: its last drill has failed: "+at.GetFailedDrill(), false
+				ready += kit.Either(at.GetNoTakeover() != "", "; not by itself: "+at.GetNoTakeover(), "")
 			} else if at.GetNoTakeover() != "" {
 				ready, allReady = "not by itself: "+at.GetNoTakeover(), false
 			} else if at.GetTakesOver() {

@@ -88,6 +88,8 @@ type Global struct {
 	Nodes []string
 	// ReadyNodes would start it if an online named them.
 	ReadyNodes []string
+	// Target is the node that an online would choose, ready or not; empty: none.
+	Target string
 	// Refusal is the answer that an online would get. CannotStart also has what would keep it waiting, or make it fail.
 	Refusal, CannotStart string
 	// CannotStop says why an offline would be refused, or would not make all nodes clear of it.
@@ -134,6 +136,9 @@ func (gr *group) global() Global {
 			g.Refusal = or(g.Refusal, w.refuse(online))
 			g.CannotStart = or(g.CannotStart, or(w.blocked(nil), w.unreadyTarget(online)))
 			g.ReadyNodes = append(g.ReadyNodes, w.readyNodes()...)
+			if to := w.choose(w.targets(online, ""), true).to; to != nil {
+				g.Target = or(g.Target, to.node)
+			}
 		}
 	}
 	g.CannotStart = or(g.Refusal, g.CannotStart)

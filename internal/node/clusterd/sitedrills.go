@@ -68,6 +68,9 @@ func (n *node) startDrill(s *statepb.State, d *v1.SiteDrill) {
 		n.abandonDrill(s, d, err)
 	default:
 		n.carryOutDrill(d, func(ctx context.Context, v sitedrill.Vold, d *v1.SiteDrill) *v1.SiteDrill {
+			own := n.daemon(APISocket)
+			defer own.Client.CloseIdleConnections()
+			plan.RenewUnready(ctx, v1.NewGroupServiceClient(own.Client, own.URL), d.GetGroup())
 			return sitedrill.Run(ctx, v, d, plan)
 		})
 	}

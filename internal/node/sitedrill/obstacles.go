@@ -3,15 +3,20 @@
 package sitedrill
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
+	"connectrpc.com/connect"
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 // The sandbox has ports and space of its own. So a copy could start where the real group would not.
@@ -23,13 +28,36 @@ func nodeStep(result, format string, args ...any) *v1.DrillStep {
 	return &v1.DrillStep{Name: stepNode, Result: result, Message: fmt.Sprintf(format, args...)}
 }
 
+// RenewUnready has the node's agents look again for what it lacks. Their last word may be an hour old, and stays if
+// they give no new one.
+func (p *Plan) RenewUnready(ctx context.Context, groups v1.GroupServiceClient, group string) {
+	m, err := groups.Drill(ctx, connect.NewRequest(&v1.DrillGroupRequest{Group: group, Node: p.Node}))
+	if err != nil {
+		return
+	}
+	unready := ""
+	for _, check := range m.Msg.GetChecks() {
+		switch {
+		case check.GetResource() == "": // the group as a whole lacks its ticket
+		case check.GetResult() == v1.DrillResult_DRILL_RESULT_UNKNOWN:
+			unready = cmp.Or(unready, p.Unready)
+		case check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED &&
+			!strings.Contains(check.GetMessage(), state.CannotMigrate):
+			unready = check.GetResource() + ": " + check.GetMessage()
+		}
+	}
+	p.Unready = unready
+}
+
 // listeners are the TCP servers of this process's network.
 func listeners() (all []netip.AddrPort, _ error) {
 	fs, err := procfs.NewFS("/proc/thread-self")
 	if err != nil {
 		return nil, err
 	}
+	//lint:ignore SA1019 netlink needs the module inet_diag, which a node may lack
 	four, err := fs.NetTCP()
+	//lint:ignore SA1019 as above
 	six, _ := fs.NetTCP6() // the kernel may lack IPv6
 	for _, socket := range slices.Concat(four, six) {
 		if address, ok := netip.AddrFromSlice(socket.LocalAddr); ok && socket.St == unix.BPF_TCP_LISTEN {

@@ -149,8 +149,7 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 		return err
 	}
 	if p.Unready != "" {
-		const text = "%s is not ready: %s; holdfast group drill looks again"
-		obstacles = append(obstacles, nodeStep(stepFailed, text, p.Node, p.Unready))
+		obstacles = append(obstacles, nodeStep(stepFailed, "%s is not ready: %s", p.Node, p.Unready))
 	}
 	p.Cgroups = makeCgroups(p.Node)
 	defer p.Cgroups.remove()

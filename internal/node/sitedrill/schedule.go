@@ -37,10 +37,10 @@ func Newest(s *statepb.State, group string) *v1.SiteDrill {
 	return state.LastDrill(s, group, state.DrillRunning, state.DrillPassed, state.DrillFailed, state.DrillCancelled)
 }
 
-// ChooseNode prefers one that is ready for the group. On any other, the drill finds out what it lacks.
+// ChooseNode prefers the one that a takeover would use. On any other, the drill finds out what it lacks.
 func ChooseNode(s *statepb.State, group string) string {
-	ready := planner.Globals(s, planner.Env{Seeded: true})[group].ReadyNodes
-	for _, node := range slices.Concat(ready, s.GetGroups()[group].GetSystemList()) {
+	here := planner.Globals(s, planner.Env{Seeded: true})[group]
+	for _, node := range slices.Concat([]string{here.Target}, here.ReadyNodes, s.GetGroups()[group].GetSystemList()) {
 		if state.MemberOf(s, node) != nil {
 			return node
 		}
