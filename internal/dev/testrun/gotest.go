@@ -2,11 +2,13 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,6 +34,12 @@ type tally struct {
 	passed, failed, skipped []string // "package: test"; a package without a test name: the package itself
 	// timed out of failed: tests that nothing but their time speaks against. What is left of a package is its own failure.
 	timed []failure
+	took  []timing // of the tests that have passed, without their subtests
+}
+
+type timing struct {
+	test    string
+	seconds float64
 }
 
 type failure struct {
@@ -79,8 +87,20 @@ func goTest(ctx context.Context, args ...string) error {
 	if readErr != nil {
 		return readErr
 	}
+	t.printSlow(os.Stdout)
 	t.again(ctx, os.Stdout, args)
 	return t.verdict(os.Geteuid() == 0)
+}
+
+// printSlow names the tests that are worth a look when the whole run takes too long, the slowest first.
+func (t *tally) printSlow(out io.Writer) {
+	const slowSeconds = 20
+	slices.SortFunc(t.took, func(a, b timing) int { return cmp.Compare(b.seconds, a.seconds) })
+	for _, one := range t.took {
+		if one.seconds >= slowSeconds {
+			fmt.Fprintf(out, "slow  %s %.0fs\n", one.test, one.seconds)
+		}
+	}
 }
 
 // again runs tests that have timed out while this machine stood still, by themselves. That run counts.
@@ -168,6 +188,9 @@ func read(in io.Reader, out io.Writer) (tally, error) {
 				fmt.Fprintf(out, "ok    %s %.1fs\n", e.Package, e.Elapsed)
 			case e.Test != "" && e.Action == "pass":
 				t.passed = append(t.passed, name)
+				if !sub {
+					t.took = append(t.took, timing{path.Base(e.Package) + "." + e.Test, e.Elapsed})
+				}
 			case e.Test != "":
 				t.skipped = append(t.skipped, name)
 			}

@@ -44,6 +44,23 @@ func TestRead(t *testing.T) {
 	}
 }
 
+func TestSlowTestsAreNamed(t *testing.T) {
+	const run = `{"Action":"pass","Package":"x/a","Test":"TestQuick","Elapsed":1}
+{"Action":"pass","Package":"x/a","Test":"TestSlow/part","Elapsed":29}
+{"Action":"pass","Package":"x/a","Test":"TestSlow","Elapsed":30}
+{"Action":"pass","Package":"x/b","Test":"TestSlower","Elapsed":90}
+`
+	got, err := read(strings.NewReader(run), io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	got.printSlow(&out)
+	if want := "slow  b.TestSlower 90s\nslow  a.TestSlow 30s\n"; out.String() != want {
+		t.Errorf("printed:\n%s", &out)
+	}
+}
+
 // TestExcuses: a test that failed while the machine stood still may be forgiven, one that says more than that never.
 func TestExcuses(t *testing.T) {
 	const run = `{"Time":"2026-01-01T10:00:00Z","Action":"run","Package":"x/a","Test":"TestSlow"}
