@@ -112,6 +112,19 @@ func TriggerProgram(s *pb.State, g *v1.Group, trigger string) string {
 	return path.Join(dir, trigger)
 }
 
+// VetoProgram is the one without which a group starts on no node; empty: it needs none.
+func VetoProgram(s *pb.State, g *v1.Group) string {
+	if !MayVeto(g) {
+		return ""
+	}
+	return TriggerProgram(s, g, "preonline")
+}
+
+// MayVeto says whether a group starts only where its preonline succeeds.
+func MayVeto(g *v1.Group) bool {
+	return g.GetPreOnlineVeto() && slices.Contains(g.GetTriggersEnabled(), "preonline")
+}
+
 // Trigger is the run with that number, nil if it is not known any more.
 func Trigger(s *pb.State, number uint64) *pb.TriggerRun {
 	if i := triggerAt(s, number); i >= 0 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 // A node runs the drills of bundled types by itself: at its start, after a change, and once an hour. What it lacks
@@ -19,6 +20,9 @@ const (
 	// drillDelay keeps drills out of the way of the change that has caused them.
 	drillDelay = 3 * time.Second
 	drillEvery = time.Hour
+	// drillGlobalEvery is for a global group that is offline here. Another site relies on that result: it stops the
+	// group for a move, or counts on a takeover.
+	drillGlobalEvery = time.Minute
 	// drillAgain is the time after a first failure. It grows up to drillAgainAtMost, so that a repair shows soon.
 	drillAgain, drillAgainAtMost = 5 * time.Second, time.Minute
 )
@@ -143,7 +147,7 @@ func (r *Runtime) pending(x *resource) (all []*resource) {
 
 // prepareDrill completes the call of a drill.
 func (r *Runtime) prepareDrill(x *resource, c *Call) {
-	c.Name = DrillAction
+	c.Name, c.VetoProgram = DrillAction, x.g.VetoProgram
 	for _, needed := range r.pending(x) {
 		c.Pending = append(c.Pending, Pending{needed.name, needed.config.GetType(), needed.attributes})
 	}
@@ -169,7 +173,11 @@ func (r *Runtime) drilled(x *resource, now time.Duration, d Done, asked bool) {
 		x.drill.disks = makeInfo(d.Disks)
 	}
 	if lacks == "" {
-		x.drill = drillState{due: after(now, drillEvery), drillFacts: x.drill.drillFacts}
+		every := drillEvery
+		if x.state == offline && state.IsGlobal(x.g.Config) {
+			every = drillGlobalEvery
+		}
+		x.drill = drillState{due: after(now, every), drillFacts: x.drill.drillFacts}
 		return
 	}
 	x.drill.failures++

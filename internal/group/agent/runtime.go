@@ -132,10 +132,15 @@ func (r *Runtime) desireGroup(now time.Duration, d Group) {
 	sameConfig := g.Config == d.Config && maps.Equal(g.Types, d.Types)
 	before := g.Migration.GetStep()
 	sameOrder := g.Intent == d.Intent && g.Want == d.Want && g.Frozen == d.Frozen && maps.Equal(g.ResourceWants, d.ResourceWants)
-	duties, barred := g.Duties, g.Barred
+	duties, barred, vetoProgram := g.Duties, g.Barred, g.VetoProgram
 	g.Group = d
 	if !sameConfig {
 		r.configure(now, g)
+	}
+	if vetoProgram != d.VetoProgram {
+		for _, x := range g.resources {
+			r.doubtDrill(x, now)
+		}
 	}
 	if before != 0 && !sameOrder {
 		r.landed(now, g, before)

@@ -20,7 +20,7 @@ import (
 //
 //	type NAME [operations=none|on-only] [intentional] [threads=N] [actions=a,b] [registered=Attr,Attr] [looks=Attr,Attr] [nopropagation] [migrates[=by-script]]
 //	                                      defines a type; on-off, on-only and none are there
-//	group NAME [frozen] [managefaults=none] [nopropagation]
+//	group NAME [frozen] [managefaults=none] [nopropagation] [global] [veto=PROGRAM]
 //	                                      defines or changes a group; the input has one resource per line:
 //	  RESOURCE [type=NAME] [requires=a,b] [atleast=N:a,b,c] [disabled] [monitoronly] [noautostart] [managefaults=none|all]
 //	           [restart=N] [retry=N] [tolerance=N] [onlinewait=N] [offlinewait=N] [cleanretry=N] [hangs=N] [alert=N] [conf=DUR]
@@ -383,6 +383,10 @@ func (w *world) defineGroup(t *testing.T, d *datadriven.TestData) {
 	g := Group{Config: &v1.Group{Name: d.CmdArgs[0].Key}, Types: maps.Clone(w.types)}
 	for _, a := range d.CmdArgs[1:] {
 		switch a.Key {
+		case "global":
+			g.Config.ClusterList = []string{"east", "west"}
+		case "veto":
+			g.VetoProgram = a.Vals[0]
 		case "frozen":
 			g.Frozen = true
 		case "managefaults":

@@ -35,6 +35,8 @@ type Group struct {
 	// Barred: guard may be stopping it, or would not stop it in time, because of its ticket. The group is treated as
 	// all are without MayAct.
 	Barred bool
+	// VetoProgram must be on the node, or the group does not start there; empty: it needs none.
+	VetoProgram string
 	// Known are the committed statuses on this node, by resource name. They are read when a resource is met for
 	// the first time (a restarted engine adopts what runs), and by Retell, and may change in the meantime. Nothing in them
 	// may be from before the machine was restarted.
@@ -193,6 +195,8 @@ type Call struct {
 	Arguments []string
 	// Pending, of a drill, are the resources that would be brought online before this one.
 	Pending []Pending
+	// VetoProgram, of a drill, is that of the group.
+	VetoProgram string
 	// Changed names the attributes that have changed, of attr_changed; Attributes has the new values.
 	Changed []string
 	// Definition of the type, for agents that carry out many types (scripts, OCF).

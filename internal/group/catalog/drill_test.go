@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
@@ -111,6 +112,19 @@ func TestDrillsAreKnown(t *testing.T) {
 		onlyMonitored := typ.GetOperations() == v1.Operations_OPERATIONS_NONE
 		if !onlyMonitored && !slices.Contains(typ.GetSupportedActions(), agent.DrillAction) {
 			t.Errorf("type %s has no drill", typ.GetName())
+		}
+	}
+}
+
+func TestDrillNeedsTheVetoProgram(t *testing.T) {
+	h := newRig(t, "sessions").Host
+	for program, isMissing := range map[string]bool{"/bin/sh": false, "/nowhere/preonline": true} {
+		r := h.CarryOut(t.Context(), agent.Call{
+			Group: "g", Resource: "r", Type: "Phantom", Entry: agent.Action, Name: agent.DrillAction,
+			Timeout: time.Minute, VetoProgram: program,
+		})
+		if strings.Contains(r.Err, "would veto") != isMissing {
+			t.Errorf("%s: %q", program, r.Err)
 		}
 	}
 }

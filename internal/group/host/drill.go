@@ -111,6 +111,11 @@ func (k *Kind) runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result
 	} else {
 		k.Drill(ctx, c.Attributes, d)
 	}
+	if c.VetoProgram != "" {
+		if err := Executable(c.VetoProgram); err != nil {
+			d.Missing("the group's preonline would veto the start: %v", err)
+		}
+	}
 	return agent.Result{
 		Err: strings.Join(d.Bad, "; "), Output: strings.Join(append(d.good, d.unchecked...), "\n"),
 		Unready: d.Unready, Account: d.Account, Disks: d.Disks,

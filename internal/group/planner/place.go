@@ -85,7 +85,7 @@ func (w *work) found() bool {
 		}
 		w.takeOff(best, why, w.leaderless(best))
 		return false
-	case !mayVeto(w.g) || w.wholly(best):
+	case !state.MayVeto(w.g) || w.wholly(best):
 		w.bring(best, nil, why, second)
 	case w.vetoed(best) != "":
 		w.takeOff(best, why, w.vetoed(best))

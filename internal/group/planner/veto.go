@@ -3,9 +3,9 @@ package planner
 import (
 	"fmt"
 	"maps"
-	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 // With preOnlineVeto, a preonline that fails keeps the instance off its node. That is no fault: nothing has run there,
@@ -14,13 +14,9 @@ import (
 // vetoMs is how long vetoes count after the last one.
 const vetoMs = 30_000
 
-func mayVeto(g *v1.Group) bool {
-	return g.GetPreOnlineVeto() && slices.Contains(g.GetTriggersEnabled(), preOnline)
-}
-
 // unlessVetoed qualifies a prediction, which runs no programs.
 func unlessVetoed(g *v1.Group) string {
-	if mayVeto(g) {
+	if state.MayVeto(g) {
 		return ", unless preonline vetoes that"
 	}
 	return ""
@@ -29,7 +25,7 @@ func unlessVetoed(g *v1.Group) string {
 // heedVeto takes note of a preonline that has failed, before a node is looked for.
 func (w *work) heedVeto() {
 	b, run := w.book, w.run
-	if run.GetTrigger() != preOnline || !mayVeto(w.g) || run.GetEnded() && run.GetExitStatus() == 0 {
+	if run.GetTrigger() != preOnline || !state.MayVeto(w.g) || run.GetEnded() && run.GetExitStatus() == 0 {
 		return
 	}
 	if g := w.outcome(); g.waits == "" {
@@ -53,7 +49,7 @@ func (w *work) vetoed(sp *spot) string {
 // first two nodes would keep the third from ever being asked.
 func (w *work) forgetVetoes() {
 	b := w.book
-	maps.DeleteFunc(b.Vetoes, func(node, _ string) bool { return !w.members[node] || !mayVeto(w.g) })
+	maps.DeleteFunc(b.Vetoes, func(node, _ string) bool { return !w.members[node] || !state.MayVeto(w.g) })
 	if len(b.Vetoes) > 0 && w.run == nil && b.Operation == 0 && w.due(b.VetoedMs+vetoMs) {
 		b.Vetoes = nil
 	}

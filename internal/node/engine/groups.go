@@ -254,7 +254,7 @@ func (e *Engine) desire() {
 				ResourceWants: maps.Clone(on.GetResourceWants()), Frozen: e.leftAlone(config.group, gs),
 				Known: on.GetResources(), KnownIntent: on.GetReportedIntent(), Migration: on.GetMigration(),
 				Takeover: takesOver(e.s, config.group, book, e.node), Duties: duties[name],
-				Barred: e.barred(name),
+				Barred: e.barred(name), VetoProgram: state.VetoProgram(e.s, config.group),
 			})
 		}
 	}
