@@ -70,6 +70,7 @@ func TestSitesDemo(t *testing.T) {
 	says(east, "reads and writes fail: the ticket of database has expired", "events", "-o", "json")
 	try("a move back", l.moveTo(east, east))
 	says(west, "|ONLINE|", "hagrp", "-state", databaseGroup, "-clus", "east")
+	try("an operation at another site", west.run("hagrp", "-online", databaseGroup, "-any", "-clus", "east"))
 
 	// From here on a person decides.
 	file := filepath.Join(l.lab.Dir(), "east-replica.yaml")

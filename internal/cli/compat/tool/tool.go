@@ -176,7 +176,7 @@ func (x *Call) Begin(command string, flags []string, operands ...string) error {
 		return err
 	}
 	var id uint64
-	if _, err := fmt.Sscanf(out.String(), "operation %d:", &id); err != nil {
+	if _, err := fmt.Sscanf(out.String(), "operation %d", &id); err != nil { // its site may follow
 		return fmt.Errorf("holdfast %s has named no operation: %w", command, err)
 	}
 	ctx, cancel := context.WithTimeout(x.Ctx, kit.CallLimit)
