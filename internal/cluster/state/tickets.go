@@ -324,5 +324,9 @@ func staysGlobal(s *pb.State, old, now *v1.Group) *Refused {
 		return refuse(CodeConflict, "group %s needs its clusterList while site %s has its ticket: "+
 			"take the list off there first, or remove the group here", group, holder)
 	}
+	if holder != "" && holder != s.GetCluster().GetName() && len(now.GetAutoStartList()) > 0 {
+		return refuse(CodeConflict, "without its clusterList, group %s would start here by itself, although site %s "+
+			"has it: take its autoStartList off too, or remove the group here", group, holder)
+	}
 	return nil
 }

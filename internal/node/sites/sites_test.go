@@ -366,6 +366,25 @@ func TestListStaysAtAStandby(t *testing.T) {
 	}
 }
 
+func TestDroppedSiteDoesNotStartTheGroup(t *testing.T) {
+	w, east, west := twoSites(t)
+	if refused := east.dropClusterList(); refused != nil {
+		t.Fatal(refused)
+	}
+	w.run(long)
+	if refused := west.dropClusterList(); refused == nil || !strings.Contains(refused.Error(), "autoStartList") {
+		t.Fatalf("west would start it at its next boot: %v", refused)
+	}
+	west.s.Groups[group].AutoStartList = nil
+	if refused := west.dropClusterList(); refused != nil {
+		t.Fatal(refused)
+	}
+	west.powerOff()
+	west.powerOn()
+	w.run(long)
+	w.expect("west has booted", "east")
+}
+
 func TestGroupWithoutItsListStopsAfterATakeover(t *testing.T) {
 	w, east, west := twoSites(t)
 	w.split(east, west, true)
