@@ -19,6 +19,20 @@ const (
 	answerPatience = 3 * time.Second
 )
 
+// A slow link causes these refusals of a migration. Each comes only after a wait.
+const (
+	tooFarBehind = "it is too far behind; repeat this when it has caught up"
+	notExamined  = "it has not answered whether its disks work; repeat this"
+	notReceived  = "did not receive the last writes"
+)
+
+// IsSlowLink says whether a migration was refused for a cause that passes by itself. It goes by the text, since the
+// refusal may come from another site.
+func IsSlowLink(refusal error) bool {
+	says := func(cause string) bool { return strings.Contains(refusal.Error(), cause) }
+	return refusal != nil && slices.ContainsFunc([]string{tooFarBehind, notExamined, notReceived}, says)
+}
+
 // migrate hands the role to a member: L10.
 func (r *replica) migrate(to string) (*replicapb.Answer, error) {
 	defer r.Lock(&r.changing)()
@@ -55,7 +69,7 @@ func (r *replica) awaitSuccessor(l *link) string {
 	case r.closing():
 		return errStopped.Error()
 	case objection == "" && !examined():
-		return "it has not answered whether its disks work; repeat this"
+		return notExamined
 	default:
 		return objection
 	}
@@ -76,7 +90,7 @@ func (r *replica) objection(l *link) string {
 	case !l.streaming():
 		return "it does not follow the log yet"
 	case r.head.offset-l.acked > r.unit:
-		return "it is too far behind; repeat this when it has caught up"
+		return tooFarBehind
 	case slices.ContainsFunc(r.head.config.Volumes, copying):
 		return "volumes are still being added or grown"
 	case r.edited() || r.starting || l.acked < r.configEnd || l.condition.GetReconfiguring():
@@ -100,7 +114,7 @@ func (r *replica) handOver(l *link) error {
 		if i >= 0 {
 			late = r.links[i]
 		}
-		return fmt.Errorf("%s did not receive the last writes within %v; this site stays Primary", late.name, handOver)
+		return fmt.Errorf("%s %s within %v; this site stays Primary", late.name, notReceived, handOver)
 	}
 	r.answer()
 	offer := &replicapb.Offer{To: l.name, At: r.head.position(), Links: r.linkRecords()}

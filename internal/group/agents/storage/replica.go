@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
+	core "github.com/holdfast-ha/holdfast/internal/volume/replica"
 )
 
 func replicaAttributes(more ...*v1.Attribute) []*v1.Attribute {
@@ -221,8 +222,7 @@ func refuseWithoutTicket(ctx context.Context, h *host.Host, group string) (refus
 
 // bringRole makes this Secondary the Primary.
 func (r replica) bringRole(ctx context.Context, info *v1.ReplicaInfo, takeover bool) error {
-	q := &v1.MigrateReplicaRequest{Group: r.group, Replica: r.name, IfUnused: true}
-	_, err := r.Migrate(ctx, connect.NewRequest(q))
+	err := r.migrate(ctx)
 	if now, _ := r.show(ctx); now != nil {
 		info = now
 	}
@@ -237,4 +237,18 @@ func (r replica) bringRole(ctx context.Context, info *v1.ReplicaInfo, takeover b
 		return fmt.Errorf("site %s has become the Primary meanwhile", info.Primary)
 	}
 	return err
+}
+
+// migrate asks for the role. It asks again while this site is catching up, since a service may write much when it
+// stops.
+func (r replica) migrate(ctx context.Context) error {
+	const timeForOneMore = 10 * time.Second
+	q := &v1.MigrateReplicaRequest{Group: r.group, Replica: r.name, IfUnused: true}
+	for {
+		_, err := r.Migrate(ctx, connect.NewRequest(q))
+		deadline, _ := ctx.Deadline()
+		if !core.IsSlowLink(err) || time.Until(deadline) < timeForOneMore {
+			return err
+		}
+	}
 }
