@@ -311,7 +311,7 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 	case r.GetRole() != "primary":
 		return "a takeover loses what was written after " + cmp.Or(TimeOf(r.GetLastWrite()), "the first copy")
 	case m.GetState() == "resynchronising":
-		return "a takeover loses all that the resynchronisation has yet to copy"
+		return "a takeover loses all that was written since that site was last current"
 	case describeBehind(m) == "":
 		return "a takeover loses the writes that have not arrived; it is not known how many"
 	case m.GetBehindBytes() == 0:

@@ -124,6 +124,7 @@ func (t *takeover) showLoss(ctx context.Context, diskGroup, replica string) erro
 		return err
 	}
 	shown, err := kit.Call(ctx, v.Client, v.Replicas.Show, &v1.ShowReplicaRequest{Group: diskGroup, Replica: replica})
+	t.warnOfAwaitedSites(shown.GetReplica())
 	if !t.hasTicket && mayBeDeposed(shown.GetReplica()) {
 		t.stale = append(t.stale, &v1.TakeoverReplicaRequest{Group: diskGroup, Replica: replica, Force: true})
 		fmt.Fprintf(t.Err, "Replica %s/%s is still the Primary here, so it LACKS ALL that %s has written at another "+
@@ -161,6 +162,18 @@ func (t *takeover) showLoss(ctx context.Context, diskGroup, replica string) erro
 		fmt.Fprintln(t.Err, " ", note)
 	}
 	return nil
+}
+
+// warnOfAwaitedSites names those that a Primary does not go on without, even after a takeover.
+func (t *takeover) warnOfAwaitedSites(r *v1.ReplicaInfo) {
+	for _, m := range r.GetMembers() {
+		isAwaited := m.GetSettings().GetSynchronous() == "fail" && !m.GetConnected() && m.GetState() != "stopped"
+		if r.GetRole() == "primary" && isAwaited {
+			fmt.Fprintf(t.Err, "warning: the link to site %s is set to synchronous fail, so %s may not start without "+
+				"that site. To go on alone, first run holdfast replica stop %s --site %[1]s.\n", m.GetSite(), t.group,
+				path.Join(r.GetGroup(), r.GetName()))
+		}
+	}
 }
 
 // mayBeDeposed says whether a replica is a Primary that might not have heard of a takeover.
