@@ -895,7 +895,9 @@ func (x *GroupAtSite) GetProvisional() bool {
 }
 
 type ListGlobalRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Groups that are to come to this site, in that order. The response says which would find no room.
+	Arrivals      []string `protobuf:"bytes,1,rep,name=arrivals,proto3" json:"arrivals,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -930,10 +932,19 @@ func (*ListGlobalRequest) Descriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{15}
 }
 
+func (x *ListGlobalRequest) GetArrivals() []string {
+	if x != nil {
+		return x.Arrivals
+	}
+	return nil
+}
+
 type ListGlobalResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Sites         []*GlobalSite          `protobuf:"bytes,1,rep,name=sites,proto3" json:"sites,omitempty"`
-	Groups        []*GlobalGroup         `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Sites  []*GlobalSite          `protobuf:"bytes,1,rep,name=sites,proto3" json:"sites,omitempty"`
+	Groups []*GlobalGroup         `protobuf:"bytes,2,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Why one of the arrivals would find no room beside those before it, by group.
+	Crowded       map[string]string `protobuf:"bytes,3,rep,name=crowded,proto3" json:"crowded,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -978,6 +989,13 @@ func (x *ListGlobalResponse) GetSites() []*GlobalSite {
 func (x *ListGlobalResponse) GetGroups() []*GlobalGroup {
 	if x != nil {
 		return x.Groups
+	}
+	return nil
+}
+
+func (x *ListGlobalResponse) GetCrowded() map[string]string {
+	if x != nil {
+		return x.Crowded
 	}
 	return nil
 }
@@ -1752,11 +1770,16 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\vno_takeover\x18\a \x01(\tR\n" +
 	"noTakeover\x12!\n" +
 	"\ffailed_drill\x18\b \x01(\tR\vfailedDrill\x12 \n" +
-	"\vprovisional\x18\t \x01(\bR\vprovisional\"\x13\n" +
-	"\x11ListGlobalRequest\"u\n" +
+	"\vprovisional\x18\t \x01(\bR\vprovisional\"/\n" +
+	"\x11ListGlobalRequest\x12\x1a\n" +
+	"\barrivals\x18\x01 \x03(\tR\barrivals\"\xf9\x01\n" +
 	"\x12ListGlobalResponse\x12-\n" +
 	"\x05sites\x18\x01 \x03(\v2\x17.holdfast.v1.GlobalSiteR\x05sites\x120\n" +
-	"\x06groups\x18\x02 \x03(\v2\x18.holdfast.v1.GlobalGroupR\x06groups\"\xd8\x01\n" +
+	"\x06groups\x18\x02 \x03(\v2\x18.holdfast.v1.GlobalGroupR\x06groups\x12F\n" +
+	"\acrowded\x18\x03 \x03(\v2,.holdfast.v1.ListGlobalResponse.CrowdedEntryR\acrowded\x1a:\n" +
+	"\fCrowdedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd8\x01\n" +
 	"\x14InviteClusterRequest\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\x12`\n" +
 	"\x0ereplica_tokens\x18\x02 \x03(\v24.holdfast.v1.InviteClusterRequest.ReplicaTokensEntryB\x03\x80\x01\x01R\rreplicaTokens\x1a@\n" +
@@ -1828,7 +1851,7 @@ func file_api_holdfast_v1_global_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_global_proto_rawDescData
 }
 
-var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
 var file_api_holdfast_v1_global_proto_goTypes = []any{
 	(*RunPlanRequest)(nil),              // 0: holdfast.v1.RunPlanRequest
 	(*RunPlanResponse)(nil),             // 1: holdfast.v1.RunPlanResponse
@@ -1861,61 +1884,63 @@ var file_api_holdfast_v1_global_proto_goTypes = []any{
 	(*YieldGroupRequest)(nil),           // 28: holdfast.v1.YieldGroupRequest
 	(*YieldGroupResponse)(nil),          // 29: holdfast.v1.YieldGroupResponse
 	(*TakeoverGroupResponse)(nil),       // 30: holdfast.v1.TakeoverGroupResponse
-	nil,                                 // 31: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	(*SitePlan)(nil),                    // 32: holdfast.v1.SitePlan
-	(*PlanRun)(nil),                     // 33: holdfast.v1.PlanRun
-	(*SiteDrill)(nil),                   // 34: holdfast.v1.SiteDrill
-	(*Operation)(nil),                   // 35: holdfast.v1.Operation
+	nil,                                 // 31: holdfast.v1.ListGlobalResponse.CrowdedEntry
+	nil,                                 // 32: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	(*SitePlan)(nil),                    // 33: holdfast.v1.SitePlan
+	(*PlanRun)(nil),                     // 34: holdfast.v1.PlanRun
+	(*SiteDrill)(nil),                   // 35: holdfast.v1.SiteDrill
+	(*Operation)(nil),                   // 36: holdfast.v1.Operation
 }
 var file_api_holdfast_v1_global_proto_depIdxs = []int32{
-	32, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
-	33, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
-	33, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
-	33, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
-	34, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
-	34, // 5: holdfast.v1.CancelDrillResponse.drill:type_name -> holdfast.v1.SiteDrill
-	34, // 6: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
+	33, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
+	34, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	34, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	34, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
+	35, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
+	35, // 5: holdfast.v1.CancelDrillResponse.drill:type_name -> holdfast.v1.SiteDrill
+	35, // 6: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
 	14, // 7: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
 	12, // 8: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
 	13, // 9: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
-	31, // 10: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	12, // 11: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
-	12, // 12: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
-	12, // 13: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
-	35, // 14: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
-	15, // 15: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
-	17, // 16: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
-	19, // 17: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
-	21, // 18: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
-	23, // 19: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
-	25, // 20: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
-	27, // 21: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
-	28, // 22: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
-	6,  // 23: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
-	8,  // 24: holdfast.v1.GlobalService.CancelDrill:input_type -> holdfast.v1.CancelDrillRequest
-	10, // 25: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
-	0,  // 26: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
-	2,  // 27: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
-	4,  // 28: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
-	16, // 29: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
-	18, // 30: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
-	20, // 31: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
-	22, // 32: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
-	24, // 33: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
-	26, // 34: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
-	30, // 35: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
-	29, // 36: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
-	7,  // 37: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
-	9,  // 38: holdfast.v1.GlobalService.CancelDrill:output_type -> holdfast.v1.CancelDrillResponse
-	11, // 39: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
-	1,  // 40: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
-	3,  // 41: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
-	5,  // 42: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
-	29, // [29:43] is the sub-list for method output_type
-	15, // [15:29] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	31, // 10: holdfast.v1.ListGlobalResponse.crowded:type_name -> holdfast.v1.ListGlobalResponse.CrowdedEntry
+	32, // 11: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	12, // 12: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
+	12, // 13: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
+	12, // 14: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
+	36, // 15: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
+	15, // 16: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
+	17, // 17: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
+	19, // 18: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
+	21, // 19: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
+	23, // 20: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
+	25, // 21: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
+	27, // 22: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
+	28, // 23: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
+	6,  // 24: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
+	8,  // 25: holdfast.v1.GlobalService.CancelDrill:input_type -> holdfast.v1.CancelDrillRequest
+	10, // 26: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
+	0,  // 27: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
+	2,  // 28: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
+	4,  // 29: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
+	16, // 30: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
+	18, // 31: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
+	20, // 32: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
+	22, // 33: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
+	24, // 34: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
+	26, // 35: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
+	30, // 36: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
+	29, // 37: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
+	7,  // 38: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
+	9,  // 39: holdfast.v1.GlobalService.CancelDrill:output_type -> holdfast.v1.CancelDrillResponse
+	11, // 40: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
+	1,  // 41: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
+	3,  // 42: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
+	5,  // 43: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
+	30, // [30:44] is the sub-list for method output_type
+	16, // [16:30] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_global_proto_init() }
@@ -1932,7 +1957,7 @@ func file_api_holdfast_v1_global_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_global_proto_rawDesc), len(file_api_holdfast_v1_global_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   32,
+			NumMessages:   33,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

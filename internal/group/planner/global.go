@@ -94,18 +94,33 @@ type Global struct {
 	Refusal, CannotStart string
 	// CannotStop says why an offline would be refused, or would not make all nodes clear of it.
 	CannotStop string
+	// Crowded says why it would find no room if the site that has it were lost, and its other groups came first.
+	Crowded string
 }
 
 // Globals describes all global groups, by name.
 func Globals(s *statepb.State, env Env) map[string]Global {
-	all := map[string]Global{}
+	all, groups := map[string]Global{}, globalGroups(s, env)
+	for _, gr := range groups {
+		all[gr.g.GetName()] = gr.global()
+	}
+	for name, why := range crowdedAfterLoss(groups) {
+		g := all[name]
+		g.Crowded = why
+		all[name] = g
+	}
+	return all
+}
+
+// globalGroups are in the order of a pass, and planned as if this site had their tickets.
+func globalGroups(s *statepb.State, env Env) (groups []*group) {
 	for _, gr := range lookAll(s, env).groups {
 		if state.IsGlobal(gr.g) {
 			gr.permit, gr.ticketAside = state.Permit{}, true
-			all[gr.g.GetName()] = gr.global()
+			groups = append(groups, gr)
 		}
 	}
-	return all
+	return groups
 }
 
 func (gr *group) global() Global {
@@ -136,7 +151,7 @@ func (gr *group) global() Global {
 			g.Refusal = or(g.Refusal, w.refuse(online))
 			g.CannotStart = or(g.CannotStart, or(w.blocked(nil), w.unreadyTarget(online)))
 			g.ReadyNodes = append(g.ReadyNodes, w.readyNodes()...)
-			if to := w.choose(w.targets(online, ""), true).to; to != nil {
+			if to := w.chooseForOnline().to; to != nil {
 				g.Target = or(g.Target, to.node)
 			}
 		}

@@ -12,13 +12,14 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
+	"github.com/holdfast-ha/holdfast/internal/group/planner"
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
 // Global groups: their moves between sites, and what status says of them.
 
 func (s *globalServer) List(
-	ctx context.Context, _ *connect.Request[v1.ListGlobalRequest],
+	ctx context.Context, req *connect.Request[v1.ListGlobalRequest],
 ) (*connect.Response[v1.ListGlobalResponse], error) {
 	l, err := s.look(ctx)
 	if err != nil {
@@ -28,6 +29,9 @@ func (s *globalServer) List(
 		return nil, noQuorum(l.local) // what it has heard of other sites may be days old
 	}
 	resp := &v1.ListGlobalResponse{Sites: sites.Sites(l.State, l.local.Version), Groups: sites.Groups(l.State)}
+	if arrivals := req.Msg.GetArrivals(); len(arrivals) > 0 {
+		resp.Crowded = planner.Crowded(l.State, planner.Env{Seeded: true}, arrivals)
+	}
 	return connect.NewResponse(resp), nil
 }
 

@@ -28,7 +28,7 @@ func nodeStep(result, format string, args ...any) *v1.DrillStep {
 	return &v1.DrillStep{Name: stepNode, Result: result, Message: fmt.Sprintf(format, args...)}
 }
 
-// RenewUnready has the node's agents look again for what it lacks. Their last word may be an hour old, and stays if
+// RenewUnready has the node's agents look again for what it lacks. Their last word may be a minute old, and stays if
 // they give no new one.
 func (p *Plan) RenewUnready(ctx context.Context, groups v1.GroupServiceClient, group string) {
 	m, err := groups.Drill(ctx, connect.NewRequest(&v1.DrillGroupRequest{Group: group, Node: p.Node}))
@@ -43,7 +43,8 @@ func (p *Plan) RenewUnready(ctx context.Context, groups v1.GroupServiceClient, g
 			unready = cmp.Or(unready, p.Unready)
 		case check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED &&
 			!strings.Contains(check.GetMessage(), state.CannotMigrate):
-			unready = check.GetResource() + ": " + check.GetMessage()
+			lacks, _, _ := strings.Cut(check.GetMessage(), "\n") // what is there follows
+			unready = check.GetResource() + ": " + lacks
 		}
 	}
 	p.Unready = unready

@@ -42,3 +42,10 @@ func TestDrillFailsIfTheNodeLacksWhatAStubNeeds(t *testing.T) {
 	}
 	r.ends(state.DrillFailed, "n1 is not ready: address: there is no network card eth9")
 }
+
+func TestDrillFailsIfNoNodeMayRunTheGroup(t *testing.T) {
+	r := newRig(t)
+	r.probe(":")
+	r.state.Groups["db"].DisabledNodes = r.state.Groups["db"].GetSystemList()
+	r.ends(state.DrillFailed, "a takeover would not start: no node can run db")
+}

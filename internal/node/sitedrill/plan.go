@@ -14,6 +14,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
@@ -47,6 +48,8 @@ type Plan struct {
 	Cards []qemu.Card
 	// Unready is what the cluster knows that the node lacks. A stub would hide it.
 	Unready string
+	// Unplaceable says why the real group would get no node here. The copy needs none of what it lacks.
+	Unplaceable string
 
 	// The node that runs the drill adds the rest.
 
@@ -73,6 +76,9 @@ func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
 		Node: node, Stubs: map[string]string{}, Notes: map[string]string{}, Replicas: state.ReplicasOf(g),
 		Foreign: mountPoints(s, node), Units: map[string]string{},
 		Unready: state.Standby{Group: g, Status: s.GetGroupStatus()[group], Node: node}.Unready(),
+	}
+	if here := planner.Globals(s, planner.Env{Seeded: true})[group]; here.Target == "" {
+		p.Unplaceable = here.Refusal
 	}
 	cfg := &v1.Configuration{Groups: []*v1.Group{{Name: group, SystemList: []string{node}}}}
 	for _, original := range g.GetResources() {

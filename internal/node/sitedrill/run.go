@@ -151,6 +151,9 @@ func runCopy(ctx context.Context, d *v1.SiteDrill, p *Plan) error {
 	if p.Unready != "" {
 		obstacles = append(obstacles, nodeStep(stepFailed, "%s is not ready: %s", p.Node, p.Unready))
 	}
+	if p.Unplaceable != "" {
+		obstacles = append(obstacles, nodeStep(stepFailed, "a takeover would not start: %s", p.Unplaceable))
+	}
 	p.Cgroups = makeCgroups(p.Node)
 	defer p.Cgroups.remove()
 	d.Steps = append(d.Steps, limitIO(p.Cgroups, p.Devices))

@@ -26,7 +26,9 @@ type world struct {
 	holder map[string]string
 	online map[string]bool
 	silent string
-	now    time.Time
+	// full is a site without room.
+	full string
+	now  time.Time
 	// did has all that has had an effect, in order.
 	did []string
 	// mishap may end the node's work, or fail a call.
@@ -86,6 +88,13 @@ func (w *world) set(ctx context.Context, site, group string, online bool) (*v1.O
 		w.holder[group], w.online[group] = site, online
 		return nil
 	})
+}
+
+func (w *world) Crowded(_ context.Context, site string, arrivals []string) (map[string]string, error) {
+	if site == w.full {
+		return map[string]string{arrivals[0]: "no room"}, nil
+	}
+	return nil, nil
 }
 
 func (w *world) CheckTakeover(context.Context, string, string) error { return nil }
@@ -249,5 +258,13 @@ func TestFaultsOfAPlan(t *testing.T) {
 	}
 	if _, err := Steps(t.Context(), newWorld(t), shop, "north"); strings.Count(fmt.Sprint(err), "can't go") != 2 {
 		t.Errorf("not all tiers are named: %v", err)
+	}
+}
+
+func TestTiersNeedRoomAtTheirSites(t *testing.T) {
+	w := newWorld(t)
+	w.full = "dmz"
+	if _, err := Steps(t.Context(), w, shop, "west"); fmt.Sprint(err) != "web can't go to site dmz: no room" {
+		t.Error(err)
 	}
 }

@@ -18,6 +18,7 @@ const callLimit = 10 * time.Second
 // Sites are the calls that a plan makes. Each names the site that answers it, which may be this one.
 type Sites interface {
 	Groups(ctx context.Context, site string) ([]*v1.GlobalGroup, error)
+	Crowded(ctx context.Context, site string, arrivals []string) (map[string]string, error)
 	CheckTakeover(ctx context.Context, site, group string) error
 	Switch(ctx context.Context, site string, q *v1.SwitchSiteRequest) (*v1.Operation, error)
 	Online(ctx context.Context, site, group string) (*v1.Operation, error)
@@ -83,6 +84,12 @@ func (a API) groups() v1.GroupServiceClient  { return v1.NewGroupServiceClient(a
 func (a API) Groups(ctx context.Context, site string) ([]*v1.GlobalGroup, error) {
 	m, err := call(ctx, a, site, a.global().List, &v1.ListGlobalRequest{})
 	return m.GetGroups(), err
+}
+
+// Crowded implements [Sites].
+func (a API) Crowded(ctx context.Context, site string, arrivals []string) (map[string]string, error) {
+	m, err := call(ctx, a, site, a.global().List, &v1.ListGlobalRequest{Arrivals: arrivals})
+	return m.GetCrowded(), err
 }
 
 // CheckTakeover implements [Sites].

@@ -102,6 +102,9 @@ func Steps(ctx context.Context, sites Sites, plan *v1.SitePlan, to string) (step
 		}
 		journeys = append(journeys, j)
 	}
+	if len(faults) == 0 {
+		faults = checkRoom(ctx, sites, journeys)
+	}
 	for _, j := range slices.Backward(journeys) {
 		if j.stops {
 			steps = append(steps, j.actions(j.GetBeforeStop())...)
@@ -151,6 +154,24 @@ func (j *journey) check(ctx context.Context, sites Sites) error {
 		return errors.New(why)
 	}
 	return nil
+}
+
+// checkRoom asks each site whether its tiers fit together.
+func checkRoom(ctx context.Context, sites Sites, journeys []journey) (faults []error) {
+	arrivals := map[string][]string{}
+	for _, j := range journeys {
+		arrivals[j.to] = append(arrivals[j.to], j.GetGroup())
+	}
+	for _, site := range state.SortedKeys(arrivals) {
+		crowded, err := sites.Crowded(ctx, site, arrivals[site])
+		if err != nil {
+			faults = append(faults, err)
+		}
+		for _, group := range state.SortedKeys(crowded) {
+			faults = append(faults, fmt.Errorf("%s can't go to site %s: %s", group, site, crowded[group]))
+		}
+	}
+	return faults
 }
 
 func (j journey) step(kind string) *v1.PlanStep {

@@ -41,6 +41,8 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		Nodes:       g.Nodes,
 		ReadyNodes:  g.ReadyNodes,
 		Stays:       g.CannotStop,
+		Crowded:     g.Crowded,
+		Behind:      sitesBehind(s, group),
 		FailedDrill: state.FailedDrill(s, group),
 		Provisional: t.GetProvisional(),
 		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group]), WhyOldData(s, group)),
@@ -64,6 +66,23 @@ func whyNoData(s *statepb.State, g *v1.Group) string {
 		}
 	}
 	return ""
+}
+
+// sitesBehind says why a site's copy of the group's data will not be current soon, as the Primaries here see it.
+func sitesBehind(s *statepb.State, group string) map[string]string {
+	behind := map[string]string{}
+	for _, replica := range state.ReplicasOf(s.GetGroups()[group]) {
+		for site, why := range s.GetSites().GetTickets()[group].GetReplicas()[replica].GetBehind() {
+			behind[site] = fmt.Sprintf("replica %s: %s; see holdfast replica status", replica, why)
+		}
+	}
+	return behind
+}
+
+// whyUnready says why a site could not start a group that it has got, by its own word or by the holder's.
+func whyUnready(s *statepb.State, group, site string, here planner.Global) string {
+	holder := state.HolderOf(state.TicketValue(s, group))
+	return cmp.Or(newsAt(s, group, site, here).GetUnready(), newsAt(s, group, holder, here).GetBehind()[site])
 }
 
 // replicaTrouble goes by the monitor of the Replica resource, if there is one.
@@ -179,7 +198,7 @@ func refuseMove(s *statepb.State, group, site string, here planner.Global) strin
 	if rival := state.ProvisionalSite(s, group); rival != "" {
 		return awaitsElection(group, rival)
 	}
-	unready := s.GetSites().GetPeers()[site].GetNews().GetGroups()[group].GetUnready()
+	unready := whyUnready(s, group, site, here)
 	isStranded := !here.Active && here.CannotStart != ""
 	switch {
 	case unready == "", isStranded && !hasHadRole(s, group): // it goes back to its data after a failed move
@@ -248,9 +267,10 @@ func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.
 	case holder == "":
 		at.Unready = cmp.Or(state.WhyNoTicket(s, s.GetGroups()[group]), news.GetUnready())
 	case isHere:
-		at.Unready = cmp.Or(whyHolderKeeps(s, group, here), whyNoVotes(s, group), news.GetUnready())
+		at.Unready = cmp.Or(whyHolderKeeps(s, group, here), whyNoVotes(s, group), whyUnready(s, group, site, here))
 	default:
-		at.Unready = cmp.Or(whyUnreachable(s, group, site), whyHolderKeeps(s, group, here), news.GetUnready())
+		at.Unready = cmp.Or(whyUnreachable(s, group, site), whyHolderKeeps(s, group, here),
+			whyUnready(s, group, site, here))
 	}
 	at.TakesOver, at.NoTakeover = judgeTakeover(s, group, site, here)
 	return at

@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -103,8 +104,8 @@ func (f forecast) survivors() (ready, unready []string, answering int) {
 			continue
 		}
 		answering++
-		if news.GetUnready() != "" {
-			unready = append(unready, "at "+site+", "+news.GetUnready())
+		if why := cmp.Or(news.GetUnready(), news.GetCrowded()); why != "" {
+			unready = append(unready, "at "+site+", "+why)
 		} else {
 			ready = append(ready, site)
 		}

@@ -68,7 +68,8 @@ func (k *keeper) callReplicas(tick bool) {
 			q.Confirmed != 0 && q.Confirmed != last.Request.GetConfirmed() || last.term != k.heldTerm()
 		known := committed.Replicas[replica]
 		awaitsRole := k.heldTerm() != 0 && known.GetPrimaryInTerm() != k.heldTerm()
-		holdsUpMoves := (known.GetUnready() != "" || awaitsRole) && slices.Contains(k.replicas(), replica)
+		isUnready := known.GetUnready() != "" || len(known.GetBehind()) > 0
+		holdsUpMoves := (isUnready || awaitsRole) && slices.Contains(k.replicas(), replica)
 		matters := k.protects(replica) || known.GetPledge() != 0 || holdsUpMoves
 		isDue := last.Number == 0 || isNews || tick && (matters || k.c.now >= last.at+idleCallEvery)
 		if last.open || !isDue || k.draft.Replicas[replica] == nil {
@@ -138,7 +139,7 @@ func (k *keeper) noteReplica(known *statepb.TicketReplica, a *ReplicaAnswer) {
 	if trouble == "" || known.Trouble == "" || a.Request.GetTakeOver() { // each new one would cost a commit
 		known.Trouble = trouble
 	}
-	known.Unready = m.GetUnready()
+	known.Unready, known.Behind = m.GetUnready(), m.GetBehind()
 	if m == nil {
 		known.Unready = "this site does not serve it"
 		return // the pledge that was heard last still holds

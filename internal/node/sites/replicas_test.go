@@ -47,6 +47,8 @@ type member struct {
 	// host is nil without power.
 	host      *replica.Host
 	snapshots map[string][]byte
+	// behind is what it says of other sites.
+	behind map[string]string
 	// count is the service's last number, or 0 before it has read one. busy: a request or a migration is under way.
 	count uint64
 	busy  bool
@@ -265,6 +267,7 @@ func (x *site) callReplica(call sites.ReplicaCall) {
 // pledge does what the volume manager does.
 func (m *member) pledge(q *v1.PledgeReplicaRequest, reply func(*v1.PledgeReplicaResponse, error)) {
 	s, answer := m.state(), &v1.PledgeReplicaResponse{Identity: "01", Site: m.name, Volumes: []string{"db"}}
+	answer.Behind = m.behind
 	switch {
 	case s.Role == 0:
 		reply(nil, errors.New("vold does not answer"))

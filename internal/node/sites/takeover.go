@@ -24,8 +24,9 @@ func (k *keeper) hindrance() string {
 	case k.heldTerm() != 0:
 		return cmp.Or(state.WhyNeverAutomatic(k.c.s.GetTypes(), g), k.whyPinned(), whyUnreplicated(k.draft, g))
 	}
+	here := k.c.globals[k.group]
 	return cmp.Or(state.WhyNeverAutomatic(k.c.s.GetTypes(), g), k.whyNoMajority(), k.whyNoCopy(g),
-		k.c.globals[k.group].Held, k.c.globals[k.group].CannotStart)
+		here.Held, here.CannotStart, here.Crowded)
 }
 
 func (k *keeper) whyPinned() string {

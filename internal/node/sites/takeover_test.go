@@ -517,3 +517,21 @@ func TestAutomaticStorms(t *testing.T) {
 		t.Errorf("there were only %d takeovers", takeovers)
 	}
 }
+
+func TestPrimaryKnowsThatASiteIsBehind(t *testing.T) {
+	w := automaticWorld(t, 1, 2)
+	east, west := w.sites[0], w.sites[1]
+	east.replica.behind = map[string]string{"west": "it is slow"}
+	w.run(long)
+	for _, why := range []string{
+		west.asSeenBy(east).GetUnready(), west.asSeenBy(west).GetUnready(), sites.RefuseMove(east.s, group, "west"),
+	} {
+		if !strings.Contains(why, "replica data: it is slow") {
+			t.Errorf("west counts as ready: %q", why)
+		}
+	}
+	east.replica.behind = nil
+	if w.run(long); sites.RefuseMove(east.s, group, "west") != "" {
+		t.Error("west has caught up, and is not ready")
+	}
+}

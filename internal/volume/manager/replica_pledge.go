@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"fmt"
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -11,8 +12,14 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
-// replayNews is how often clusterd, which repeats its call, hears how far a replay is.
-const replayNews = 2 * time.Second
+const (
+	// replayNews is how often clusterd, which repeats its call, hears how far a replay is.
+	replayNews = 2 * time.Second
+	// catchUpSeconds is how long a group that moves may be offline only because its replica is behind.
+	catchUpSeconds = 10
+	// harmlessLag is in bytes. A link that was idle has no rate yet, and sends so much in a moment.
+	harmlessLag = 1 << 20
+)
 
 // Pledge does not take replicaWork.busy: who has that may wait for a flush, and the flush for the ticket.
 func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) (*v1.PledgeReplicaResponse, error) {
@@ -41,6 +48,7 @@ func (s replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) 
 		m.Unfit = cmp.Or(m.Unfit, live.BunkerObstacle) // B2
 		return m, nil
 	}
+	m.Behind = r.sitesBehind(live)
 	order := &replicapb.PledgeOrder{Wanted: q.Wanted, Confirmed: q.Confirmed, Ticket: q.Ticket}
 	answer, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Pledge{Pledge: order}})
 	if err != nil {
@@ -70,8 +78,31 @@ func (r replica) whyUnreadyForMove(live *replicapb.State) string {
 		return "this copy is not usable"
 	case toPrimary.Phase != phaseReplicating && toPrimary.Phase != phaseIdle: // idle: they have just met
 		return "its link is " + phaseNames[toPrimary.Phase]
+	default:
+		return whyBehind(toPrimary)
+	}
+}
+
+// whyBehind says why the Secondary of a link will not have all writes soon; empty: it will.
+func whyBehind(l *replicapb.LinkState) string {
+	switch {
+	case l.Phase == phaseResync:
+		return "it is being resynchronised"
+	case l.Phase == phaseReplicating && !l.Listed && l.LagBytes > max(harmlessLag, catchUpSeconds*l.Rate):
+		return fmt.Sprintf("it needs more than %d s to catch up", catchUpSeconds)
 	}
 	return ""
+}
+
+// sitesBehind is the Primary's view. On a slow link, a Secondary hears of its backlog only after much of it.
+func (r replica) sitesBehind(live *replicapb.State) map[string]string {
+	behind := map[string]string{}
+	for _, l := range live.Links {
+		if why := whyBehind(l); why != "" && !layout.IsBunker(r.config(), l.Member) {
+			behind[l.Member] = why
+		}
+	}
+	return behind
 }
 
 // takeOverByTicket returns when the volumes can be used.

@@ -549,7 +549,11 @@ type GroupNews struct {
 	// Why its last drill has failed.
 	FailedDrill string `protobuf:"bytes,17,opt,name=failed_drill,json=failedDrill,proto3" json:"failed_drill,omitempty"`
 	// Ticket.provisional.
-	Provisional   bool `protobuf:"varint,18,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	Provisional bool `protobuf:"varint,18,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	// Why it would find no room if it came together with the other groups of the site that has it.
+	Crowded string `protobuf:"bytes,19,opt,name=crowded,proto3" json:"crowded,omitempty"`
+	// TicketReplica.behind of all its replicas.
+	Behind        map[string]string `protobuf:"bytes,20,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -708,6 +712,20 @@ func (x *GroupNews) GetProvisional() bool {
 		return x.Provisional
 	}
 	return false
+}
+
+func (x *GroupNews) GetCrowded() string {
+	if x != nil {
+		return x.Crowded
+	}
+	return ""
+}
+
+func (x *GroupNews) GetBehind() map[string]string {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
 }
 
 // Ticket is what this site keeps of one.
@@ -887,7 +905,9 @@ type TicketReplica struct {
 	// Each is DISKGROUP/VOLUME.
 	Volumes []string `protobuf:"bytes,6,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// Why a planned move could not bring its role here.
-	Unready       string `protobuf:"bytes,7,opt,name=unready,proto3" json:"unready,omitempty"`
+	Unready string `protobuf:"bytes,7,opt,name=unready,proto3" json:"unready,omitempty"`
+	// Of a Primary: why its role could not go to a site soon, by site.
+	Behind        map[string]string `protobuf:"bytes,8,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -969,6 +989,13 @@ func (x *TicketReplica) GetUnready() string {
 		return x.Unready
 	}
 	return ""
+}
+
+func (x *TicketReplica) GetBehind() map[string]string {
+	if x != nil {
+		return x.Behind
+	}
+	return nil
 }
 
 // TicketRecord is a Record of package ticket, with the default times.
@@ -2353,7 +2380,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\barbiters\x18\x05 \x03(\tR\barbiters\x1aW\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xc9\x04\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xe0\x05\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -2375,7 +2402,12 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\thindrance\x18\x0f \x01(\tR\thindrance\x12\x1a\n" +
 	"\breplicas\x18\x10 \x03(\tR\breplicas\x12!\n" +
 	"\ffailed_drill\x18\x11 \x01(\tR\vfailedDrill\x12 \n" +
-	"\vprovisional\x18\x12 \x01(\bR\vprovisional\"\x91\x05\n" +
+	"\vprovisional\x18\x12 \x01(\bR\vprovisional\x12\x18\n" +
+	"\acrowded\x18\x13 \x01(\tR\acrowded\x12@\n" +
+	"\x06behind\x18\x14 \x03(\v2(.holdfast.state.v1.GroupNews.BehindEntryR\x06behind\x1a9\n" +
+	"\vBehindEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x05\n" +
 	"\x06Ticket\x127\n" +
 	"\x06record\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketRecordR\x06record\x12\x16\n" +
 	"\x06doubts\x18\x02 \x01(\x04R\x06doubts\x12\x14\n" +
@@ -2394,7 +2426,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\toverruled\x18\x0e \x01(\bR\toverruled\x1a]\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\xcf\x01\n" +
+	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\xd0\x02\n" +
 	"\rTicketReplica\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12&\n" +
 	"\x0fprimary_in_term\x18\x02 \x01(\x04R\rprimaryInTerm\x12\x16\n" +
@@ -2402,7 +2434,11 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x05sites\x18\x04 \x03(\tR\x05sites\x12\x18\n" +
 	"\atrouble\x18\x05 \x01(\tR\atrouble\x12\x18\n" +
 	"\avolumes\x18\x06 \x03(\tR\avolumes\x12\x18\n" +
-	"\aunready\x18\a \x01(\tR\aunready\"\xc0\x05\n" +
+	"\aunready\x18\a \x01(\tR\aunready\x12D\n" +
+	"\x06behind\x18\b \x03(\v2,.holdfast.state.v1.TicketReplica.BehindEntryR\x06behind\x1a9\n" +
+	"\vBehindEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc0\x05\n" +
 	"\fTicketRecord\x12\x16\n" +
 	"\x06serial\x18\x01 \x01(\x04R\x06serial\x12;\n" +
 	"\bpromised\x18\x02 \x01(\v2\x1f.holdfast.state.v1.TicketBallotR\bpromised\x12:\n" +
@@ -2548,7 +2584,7 @@ func file_internal_cluster_state_statepb_sites_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_sites_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	(TicketValue_State)(0), // 0: holdfast.state.v1.TicketValue.State
 	(TicketGrant_Basis)(0), // 1: holdfast.state.v1.TicketGrant.Basis
@@ -2580,77 +2616,81 @@ var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	nil,                    // 27: holdfast.state.v1.Sites.NodesEntry
 	nil,                    // 28: holdfast.state.v1.NodeTickets.ConfirmedEntry
 	nil,                    // 29: holdfast.state.v1.SiteNews.GroupsEntry
-	nil,                    // 30: holdfast.state.v1.Ticket.ReplicasEntry
-	nil,                    // 31: holdfast.state.v1.TicketRecord.AskedEntry
-	nil,                    // 32: holdfast.state.v1.TicketRecord.ConfirmedEntry
-	nil,                    // 33: holdfast.state.v1.TicketValue.ListsEntry
-	nil,                    // 34: holdfast.state.v1.SitesProgress.PeersEntry
-	nil,                    // 35: holdfast.state.v1.SitesProgress.TicketsEntry
-	(*v1.SiteDrill)(nil),   // 36: holdfast.v1.SiteDrill
-	(*v1.PlanRun)(nil),     // 37: holdfast.v1.PlanRun
-	(v1.OperationState)(0), // 38: holdfast.v1.OperationState
-	(*v1.Operation)(nil),   // 39: holdfast.v1.Operation
+	nil,                    // 30: holdfast.state.v1.GroupNews.BehindEntry
+	nil,                    // 31: holdfast.state.v1.Ticket.ReplicasEntry
+	nil,                    // 32: holdfast.state.v1.TicketReplica.BehindEntry
+	nil,                    // 33: holdfast.state.v1.TicketRecord.AskedEntry
+	nil,                    // 34: holdfast.state.v1.TicketRecord.ConfirmedEntry
+	nil,                    // 35: holdfast.state.v1.TicketValue.ListsEntry
+	nil,                    // 36: holdfast.state.v1.SitesProgress.PeersEntry
+	nil,                    // 37: holdfast.state.v1.SitesProgress.TicketsEntry
+	(*v1.SiteDrill)(nil),   // 38: holdfast.v1.SiteDrill
+	(*v1.PlanRun)(nil),     // 39: holdfast.v1.PlanRun
+	(v1.OperationState)(0), // 40: holdfast.v1.OperationState
+	(*v1.Operation)(nil),   // 41: holdfast.v1.Operation
 }
 var file_internal_cluster_state_statepb_sites_proto_depIdxs = []int32{
 	24, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
 	25, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
 	26, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
 	27, // 3: holdfast.state.v1.Sites.nodes:type_name -> holdfast.state.v1.Sites.NodesEntry
-	36, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
-	37, // 5: holdfast.state.v1.Sites.plans:type_name -> holdfast.v1.PlanRun
+	38, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
+	39, // 5: holdfast.state.v1.Sites.plans:type_name -> holdfast.v1.PlanRun
 	28, // 6: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
 	5,  // 7: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
 	29, // 8: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
-	38, // 9: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
-	9,  // 10: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
-	12, // 11: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
-	30, // 12: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
-	11, // 13: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 14: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 15: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
-	17, // 16: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
-	31, // 17: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
-	32, // 18: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
-	11, // 19: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
-	0,  // 20: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
-	13, // 21: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
-	33, // 22: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
-	12, // 23: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
-	11, // 24: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
-	11, // 25: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 26: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 27: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
-	1,  // 28: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
-	11, // 29: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
-	13, // 30: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
-	20, // 31: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
-	21, // 32: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
-	22, // 33: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
-	23, // 34: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
-	3,  // 35: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
-	36, // 36: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
-	36, // 37: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
-	37, // 38: holdfast.state.v1.ChangeSites.begin_plan:type_name -> holdfast.v1.PlanRun
-	19, // 39: holdfast.state.v1.ChangeSites.change_plan:type_name -> holdfast.state.v1.PlanChange
-	34, // 40: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
-	35, // 41: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
-	39, // 42: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
-	39, // 43: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
-	4,  // 44: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 45: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	3,  // 46: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
-	6,  // 47: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
-	8,  // 48: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
-	10, // 49: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 50: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 51: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
-	4,  // 52: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 53: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	54, // [54:54] is the sub-list for method output_type
-	54, // [54:54] is the sub-list for method input_type
-	54, // [54:54] is the sub-list for extension type_name
-	54, // [54:54] is the sub-list for extension extendee
-	0,  // [0:54] is the sub-list for field type_name
+	40, // 9: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
+	30, // 10: holdfast.state.v1.GroupNews.behind:type_name -> holdfast.state.v1.GroupNews.BehindEntry
+	9,  // 11: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
+	12, // 12: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
+	31, // 13: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
+	32, // 14: holdfast.state.v1.TicketReplica.behind:type_name -> holdfast.state.v1.TicketReplica.BehindEntry
+	11, // 15: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 16: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 17: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
+	17, // 18: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
+	33, // 19: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
+	34, // 20: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
+	11, // 21: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
+	0,  // 22: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
+	13, // 23: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
+	35, // 24: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
+	12, // 25: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
+	11, // 26: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
+	11, // 27: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 28: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 29: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
+	1,  // 30: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
+	11, // 31: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
+	13, // 32: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
+	20, // 33: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
+	21, // 34: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
+	22, // 35: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
+	23, // 36: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
+	3,  // 37: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
+	38, // 38: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
+	38, // 39: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
+	39, // 40: holdfast.state.v1.ChangeSites.begin_plan:type_name -> holdfast.v1.PlanRun
+	19, // 41: holdfast.state.v1.ChangeSites.change_plan:type_name -> holdfast.state.v1.PlanChange
+	36, // 42: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
+	37, // 43: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
+	41, // 44: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
+	41, // 45: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
+	4,  // 46: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 47: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	3,  // 48: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
+	6,  // 49: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
+	8,  // 50: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
+	10, // 51: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 52: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 53: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
+	4,  // 54: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 55: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	56, // [56:56] is the sub-list for method output_type
+	56, // [56:56] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_sites_proto_init() }
@@ -2682,7 +2722,7 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_sites_proto_rawDesc), len(file_internal_cluster_state_statepb_sites_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

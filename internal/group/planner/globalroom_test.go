@@ -1,0 +1,69 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+)
+
+// smallSite has room for one of its global groups.
+func smallSite(t *testing.T, holders map[string]string) *statepb.State {
+	cfg := &v1.Configuration{
+		Cluster: &v1.Cluster{Name: "west"},
+		Nodes:   []*v1.Node{{Name: "n1", Capacity: map[string]int64{"memory": 16}}},
+		Types:   []*v1.ResourceType{{Name: "any", Operations: v1.Operations_OPERATIONS_ON_OFF}},
+	}
+	tickets := map[string]*statepb.Ticket{}
+	for _, name := range state.SortedKeys(holders) {
+		cfg.Groups = append(cfg.Groups, &v1.Group{
+			Name: name, SystemList: []string{"n1"}, ClusterList: []string{"east", "north", "west"},
+			Load: map[string]int64{"memory": 12}, Resources: []*v1.Resource{{Name: name + "-server", Type: "any"}},
+		})
+		tickets[name] = &statepb.Ticket{Record: &statepb.TicketRecord{Accepted: &statepb.TicketValue{
+			Term: 1, State: statepb.TicketValue_STATE_PINNED, Ballot: &statepb.TicketBallot{Voter: holders[name]},
+		}}}
+	}
+	s, err := state.Initial(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	settle(s, Env{Seeded: true})
+	s.Sites = &statepb.Sites{Tickets: tickets}
+	return s
+}
+
+func TestGroupsOfOneSiteShareTheRoom(t *testing.T) {
+	s := smallSite(t, map[string]string{"db": "east", "mail": "north", "web": "east"})
+	crowded := func() (names []string) {
+		globals := Globals(s, Env{Seeded: true})
+		for _, name := range state.SortedKeys(globals) {
+			if g := globals[name]; g.CannotStart != "" {
+				t.Fatalf("%s does not fit alone: %s", name, g.CannotStart)
+			} else if g.Crowded != "" {
+				names = append(names, name)
+			}
+		}
+		return names
+	}
+	if got := crowded(); !slices.Equal(got, []string{"web"}) {
+		t.Errorf("no room for %v", got)
+	}
+	s.Groups["web"].ClusterFailOverPolicy = new("auto")
+	if got := crowded(); !slices.Equal(got, []string{"db"}) {
+		t.Errorf("web comes by itself, and there is no room for %v", got)
+	}
+}
+
+func TestArrivalsGetRoomInTheirOrder(t *testing.T) {
+	s := smallSite(t, map[string]string{"db": "east", "mail": "north", "web": "east"})
+	got := Crowded(s, Env{Seeded: true}, []string{"mail", "unknown", "db", "mail"})
+	names := slices.Collect(maps.Keys(got))
+	if !slices.Equal(names, []string{"db"}) || !strings.HasPrefix(got["db"], "db finds no room beside mail: ") {
+		t.Error(got)
+	}
+}
