@@ -133,6 +133,21 @@ func (d *Findings) inside(container string, a map[string]string) {
 	d.Unchecked("its programs in container %s", container)
 }
 
+// file must be there, unless the attribute is empty or the group brings it along.
+func (d *Findings) file(what, name string) {
+	if name == "" {
+		return
+	}
+	switch _, err := os.Stat(name); {
+	case err == nil:
+		d.OK("%s is there", name)
+	case d.Provider(name) != "":
+		d.Unchecked("%s, which comes with %s", name, d.Provider(name))
+	default:
+		d.Missing("%s: there is no %s", what, name)
+	}
+}
+
 func (d *Findings) Directory(what, name string) {
 	if name == "" {
 		return

@@ -18,7 +18,9 @@ type Setting struct {
 	// SharedData is that of the type; tools are the programs that a drill looks for.
 	SharedData bool
 	Tools      []string
-	Check      func(a map[string]string) []error
+	// Files are the attributes that name a file which it reads.
+	Files []string
+	Check func(a map[string]string) []error
 	// Look is the monitor. up and down can be repeated, and down is the clean, too.
 	Look     func(ctx context.Context, r Subject) (agent.Result, error)
 	Up, Down func(ctx context.Context, r Subject) error
@@ -47,7 +49,10 @@ func (s Setting) Kind() Kind {
 	l := k.Type.Limits
 	l.OnlineTimeout, l.OfflineTimeout, l.CleanTimeout = attr.Seconds(300), attr.Seconds(300), attr.Seconds(120)
 	l.OnlineWaitLimit = proto.Uint32(0)
-	k.Drill = func(_ context.Context, _ map[string]string, d *Findings) {
+	k.Drill = func(_ context.Context, a map[string]string, d *Findings) {
+		for _, attribute := range s.Files {
+			d.file(attribute, a[attribute])
+		}
 		for _, name := range s.Tools {
 			d.Installed(Installed(name))
 		}

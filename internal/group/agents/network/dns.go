@@ -38,7 +38,7 @@ var dnsSetting = host.Setting{
 		{Name: "OffDelRR", Kind: attr.Boolean, Default: "false",
 			Description: "Delete the records when it goes offline."},
 	},
-	Tools: []string{"nsupdate"},
+	Tools: []string{"nsupdate"}, Files: []string{"TSIGKeyFile"},
 	Check: attr.CheckBy(func(r *attr.Rules) {
 		r.Matches("Domain", dnsquery.DomainName, "a domain name")
 		r.Each("StealthMasters", attr.IsEndpoint, attr.AnEndpoint)

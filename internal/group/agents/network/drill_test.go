@@ -13,6 +13,8 @@ func TestDrillOfSeveralCards(t *testing.T) {
 	cardBoards.Of(h).take(host.Key{Group: "net", Resource: "nics"}, &cardSet{})
 	type attributes = map[string]string
 	agenttest.WantDrills(t, h, map[string]agenttest.DrillCase{
+		"no key": {Kind: "DNS", Attributes: map[string]string{"TSIGKeyFile": "/nowhere/key"},
+			Bad: "TSIGKeyFile: there is no /nowhere/key"},
 		"a card of several": {Kind: "IPMultiNIC", Attributes: attributes{"Address": "127.99.0.1/8", "MultiNIC": "nics"},
 			Bad: ""},
 		"no card works": {Kind: "IPMultiNIC", Attributes: attributes{"Address": "127.99.0.1/8", "MultiNIC": "nics",
