@@ -70,14 +70,23 @@ func (l *look) soleCopiesOn(nodes ...string) (volumes []string) {
 	return volumes
 }
 
-// volumesLostWith some nodes. The state knows only of single copies, so the volume manager tells what several take.
-func (l *look) volumesLostWith(ctx context.Context, storage StorageBackend, nodes []string) []string {
-	lost := l.soleCopiesOn(nodes...)
-	if len(nodes) < 2 || storage == nil || len(l.GetMounted()) == 0 {
-		return lost
+// volumesLostTogether returns the volumes that no single node takes with it, but all that some steps lose do. The state
+// knows only of single copies, so the volume manager tells them.
+func (l *look) volumesLostTogether(ctx context.Context, storage StorageBackend, steps []*v1.SimulateStep) []string {
+	nodes := l.goneAfter(l.withNodesOfSites(steps))
+	var sites []string
+	for _, st := range steps {
+		if site := st.GetFailSite(); site != "" && l.GetSites().GetPeers()[site] == nil {
+			sites = append(sites, site)
+		}
+	}
+	if storage == nil || len(nodes) < 2 && len(sites) == 0 || len(nodes) == len(l.GetView().GetMembers()) {
+		return nil
 	}
 	facts := servicemap.Facts{Nodes: l.nodeInfos(), Storage: storage.Storage(ctx)}
-	return append(lost, servicemap.VolumesLostWith(facts, nodes)...)
+	alone := l.soleCopiesOn(nodes...)
+	isLostAlone := func(volume string) bool { return slices.Contains(alone, volume) }
+	return slices.DeleteFunc(servicemap.VolumesLostWith(facts, nodes, sites...), isLostAlone)
 }
 
 // goneAfter returns the members that are away at the end of some steps.

@@ -9,6 +9,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
@@ -76,12 +77,17 @@ func simulate(ctx context.Context, l *look, env planner.Env, storage StorageBack
 		}
 		return cfg, err
 	}
+	together := l.volumesLostTogether(ctx, storage, steps)
 	steps = l.withNodesOfSites(steps)
 	resp := planner.SimulateWith(ctx, l.State, env, &v1.SimulateRequest{Steps: steps}, merge)
 	if resp == nil {
 		return nil, ctx.Err()
 	}
-	resp.Verdict += l.fsForecast(resp.GetGroups(), l.volumesLostWith(ctx, storage, l.goneAfter(steps)))
+	if len(together) > 0 {
+		resp.Verdict += "; but no complete copy of " + human.ShortList(together, mostNamed) +
+			" is left: whatever uses that fails"
+	}
+	resp.Verdict += l.fsForecast(resp.GetGroups(), append(l.soleCopiesOn(l.goneAfter(steps)...), together...))
 	l.forecastSites(resp, steps)
 	sourcesLive := !slices.ContainsFunc(steps, func(st *v1.SimulateStep) bool { return st.GetFailNodes() != nil })
 	for _, why := range l.doubts(resp.GetGroups(), sourcesLive) {

@@ -30,8 +30,9 @@ func (g *graph) describeClusterFS(p *part) {
 	}
 }
 
-// VolumesLostWith returns the volumes that work now, and have no complete copy without all of some nodes.
-func VolumesLostWith(f Facts, nodes []string) (volumes []string) {
+// VolumesLostWith returns the volumes that work now, and have no complete copy without all of some nodes, and without
+// the disks of some sites.
+func VolumesLostWith(f Facts, nodes []string, sites ...string) (volumes []string) {
 	g := &graph{Facts: f, byID: map[string]*part{}}
 	g.addNodes()
 	g.addStorage()
@@ -39,6 +40,14 @@ func VolumesLostWith(f Facts, nodes []string) (volumes []string) {
 	for _, node := range nodes {
 		lost := g.part("node", node)
 		g.spread(lost, stops, lost, hit)
+	}
+	for _, dg := range f.Storage.Groups {
+		for _, d := range dg.Disks {
+			if slices.ContainsFunc(sites, func(site string) bool { return slices.Contains(d.Domains, "site="+site) }) {
+				lost := g.part("disk", d.Group+"/"+d.Name)
+				g.spread(lost, stops, lost, hit)
+			}
+		}
 	}
 	for _, p := range g.parts {
 		if p.Kind == "volume" && hit[p.Id] == stops {

@@ -43,3 +43,14 @@ func TestVolumesLostWithSeveralNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumesLostWithTheDisksOfASite(t *testing.T) {
+	for second, want := range map[string]string{"east": "data/db", "west": ""} {
+		f := shop()
+		disks := f.Storage.Groups[0].Disks
+		disks[0].Domains, disks[1].Domains = []string{"site=east"}, []string{"site=" + second} // in a SAN
+		if got := strings.Join(VolumesLostWith(f, nil, "east"), " "); got != want {
+			t.Errorf("with the second copy at %s, east takes %q", second, got)
+		}
+	}
+}

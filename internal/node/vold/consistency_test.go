@@ -51,4 +51,13 @@ func TestSiteLeavesTogether(t *testing.T) {
 	s.back()
 	h.becomes("log", v1.VolumeState_VOLUME_STATE_HEALTHY)
 	h.becomes("data", v1.VolumeState_VOLUME_STATE_HEALTHY)
+
+	isNamed := func() bool {
+		return strings.Contains(strings.Join(h.volume("data").Conditions, ""), "not at two sites")
+	}
+	before := isNamed()
+	do(h, h.groups.SetDisk, &v1.SetDiskRequest{Group: "g", Disk: "east2", Domains: []string{"site=west"}})
+	if before || !isNamed() {
+		t.Errorf("a mirror within one site has the conditions %q", h.volume("data").Conditions)
+	}
 }

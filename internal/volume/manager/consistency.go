@@ -48,6 +48,17 @@ func hasAt(c *recordpb.Group, part *recordpb.Volume, site string, such func(*rec
 	return slices.ContainsFunc(part.GetPlexes(), func(p *recordpb.Plex) bool { return such(p) && liesAt(c, p, site) })
 }
 
+// lacksSecondSite says whether a mirror of a site-consistent group may not survive the loss of a site. It may be older
+// than the disks' domains, or a spare without a site may have taken a copy over.
+func lacksSecondSite(c *recordpb.Group, part *recordpb.Volume) bool {
+	all := consistentSites(c)
+	if len(all) < 2 || len(part.Plexes) < 2 {
+		return false
+	}
+	hasNoCopy := func(site string) bool { return !hasAt(c, part, site, func(*recordpb.Plex) bool { return true }) }
+	return len(slices.DeleteFunc(all, hasNoCopy)) < 2
+}
+
 // leaveSites at which a change takes the last copy of some volume out of service.
 func (g *group) leaveSites(next *recordpb.Group, state *iodpb.StateResponse) {
 	old := g.Config()

@@ -127,6 +127,10 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 				part.Name, d.Length, d.Offset, d.Plexes))
 		}
 	}
+	if slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool { return lacksSecondSite(c, part) }) {
+		j.say("its copies are not at two sites: give each of its disks a site with holdfast dg set-disk, " +
+			"or move a copy with holdfast volume move")
+	}
 	j.judgeRelayout(v, live)
 	if doubt := scrubState(v, live).doubt(c, v); doubt != "" {
 		j.degraded = true
