@@ -234,6 +234,19 @@ func whyNoFirstTicket(s *pb.State, g *v1.Group) string {
 			return fmt.Sprintf("site %s has yet to tell who has its ticket", site)
 		}
 	}
+	return whyDataMayBeOld(s, g)
+}
+
+// whyDataMayBeOld stands in for a ticket that the sites have forgotten, as after a restore of all of them. Only the
+// replicas then know where the group has run last. A site that runs it already goes on.
+func whyDataMayBeOld(s *pb.State, g *v1.Group) string {
+	known := s.GetSites().GetTickets()[g.GetName()].GetReplicas()
+	for _, replica := range ReplicasOf(g) {
+		if why := known[replica].GetUnready(); why != "" && OrderedOn(s, g.GetName()) == "" {
+			return fmt.Sprintf("no site has its ticket, and replica %s may lack writes here: %s%s", replica, why,
+				takeoverHint(g.GetName()))
+		}
+	}
 	return ""
 }
 

@@ -198,12 +198,16 @@ func (k *keeper) wantsTicket() bool {
 		return value.GetBallot().GetVoter() == s.GetSites().GetVoter()
 	case !state.IsGlobal(g) || state.WhyNoTicket(s, g) != "":
 		return false
+	case value.GetTerm() == 0 && k.c.globals[k.group].Active:
+		return true
+	case value.GetTerm() == 0 && unknownReplica(s.GetSites().GetTickets()[k.group], g) != "":
+		return false // the replica has yet to say whether its data may be old
 	}
 	starts := lastOperation(s, k.group, func(op *v1.Operation) bool {
 		return op.GetKind() == online && op.GetState() == running
 	})
 	startsByItself := g.GetClusterList()[0] == s.GetCluster().GetName() && len(g.GetAutoStartList()) > 0
-	return starts != nil || k.isOfferedHere() || value.GetTerm() == 0 && (k.c.globals[k.group].Active || startsByItself)
+	return starts != nil || k.isOfferedHere() || value.GetTerm() == 0 && startsByItself
 }
 
 // hasSilentRival says whether a site that does not answer has last told of a provisional takeover.

@@ -47,8 +47,9 @@ type member struct {
 	// host is nil without power.
 	host      *replica.Host
 	snapshots map[string][]byte
-	// behind is what it says of other sites.
-	behind map[string]string
+	// unready is what it says of itself, and behind of other sites.
+	unready string
+	behind  map[string]string
 	// count is the service's last number, or 0 before it has read one. busy: a request or a migration is under way.
 	count uint64
 	busy  bool
@@ -267,7 +268,7 @@ func (x *site) callReplica(call sites.ReplicaCall) {
 // pledge does what the volume manager does.
 func (m *member) pledge(q *v1.PledgeReplicaRequest, reply func(*v1.PledgeReplicaResponse, error)) {
 	s, answer := m.state(), &v1.PledgeReplicaResponse{Identity: "01", Site: m.name, Volumes: []string{"db"}}
-	answer.Behind = m.behind
+	answer.Unready, answer.Behind = m.unready, m.behind
 	switch {
 	case s.Role == 0:
 		reply(nil, errors.New("vold does not answer"))

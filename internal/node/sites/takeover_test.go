@@ -24,6 +24,15 @@ func automaticWorld(t *testing.T, seed uint64, count int) *world {
 }
 
 func automaticWorldWith(t *testing.T, seed uint64, count int, bunkers bool) *world {
+	w := newAutomaticWorld(t, seed, count, bunkers)
+	w.run(long + baseStart)
+	w.expect("at the start", "east")
+	w.sites[1].mustStandBy()
+	return w
+}
+
+// newAutomaticWorld has not run yet.
+func newAutomaticWorld(t *testing.T, seed uint64, count int, bunkers bool) *world {
 	w := newWorld(t, seed, count)
 	w.addReplica(bunkers)
 	w.arbiter = &arbiter{world: w}
@@ -40,9 +49,6 @@ func automaticWorldWith(t *testing.T, seed uint64, count int, bunkers bool) *wor
 		x.addBase()
 		x.elect()
 	}
-	w.run(long + baseStart)
-	w.expect("at the start", "east")
-	w.sites[1].mustStandBy()
 	return w
 }
 
@@ -533,5 +539,29 @@ func TestPrimaryKnowsThatASiteIsBehind(t *testing.T) {
 	east.replica.behind = nil
 	if w.run(long); sites.RefuseMove(east.s, group, "west") != "" {
 		t.Error("west has caught up, and is not ready")
+	}
+}
+
+// After a restore of both clusters there is no ticket, and east may be a Primary that has missed a takeover.
+func TestFirstTicketWaitsForTheReplica(t *testing.T) {
+	for _, way := range []string{"the replicas meet", "a person takes over"} {
+		w := newAutomaticWorld(t, 1, 2, false)
+		east := w.sites[0]
+		east.replica.unready = "it is a Primary, and can't ask site west for newer writes"
+		w.run(3 * long)
+		w.expect("east may have old data")
+		east.online()
+		w.run(long)
+		w.expect("an online is no consent to a loss")
+		if why := state.PermitOf(east.s, east.s.Groups[group]).Lacks; !strings.Contains(why, "site takeover") {
+			t.Fatalf("no way out is named: %q", why)
+		}
+		if way == "the replicas meet" {
+			east.replica.unready = ""
+		} else {
+			east.takeOver()
+		}
+		w.run(2 * long)
+		w.expect(way, "east")
 	}
 }
