@@ -3,6 +3,8 @@ package sitecmd
 import (
 	"context"
 	"fmt"
+	"io"
+	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -28,11 +30,9 @@ func Switch(ctx context.Context, a *kit.App, q *v1.SwitchSiteRequest, w *kit.Wai
 	if err != nil {
 		return err
 	}
-	// After a failed move, a group goes back even to a site that is not ready.
 	for _, at := range globalGroup(global, q.GetGroup()).GetSites() {
-		if at.GetSite() == q.GetSite() && at.GetUnready() != "" && !q.GetElected() {
-			fmt.Fprintf(a.Err, "warning: site %s gets the ticket, but may not be able to start %s: %s\n", q.GetSite(),
-				q.GetGroup(), kit.OneLine(at.GetUnready()))
+		if at.GetSite() == q.GetSite() && !q.GetElected() {
+			warnOfTarget(a.Err, q.GetGroup(), at)
 		}
 	}
 	if q.GetDryRun() {
@@ -51,4 +51,15 @@ func otherHolder(global *v1.ListGlobalResponse, group string) string {
 		}
 	}
 	return ""
+}
+
+func warnOfTarget(w io.Writer, group string, at *v1.GroupAtSite) {
+	if at.GetUnready() != "" { // after a failed move, a group goes back even to a site that is not ready
+		fmt.Fprintf(w, "warning: site %s gets the ticket, but may not be able to start %s: %s\n", at.GetSite(), group,
+			kit.OneLine(at.GetUnready()))
+	}
+	if displaced := at.GetDisplaces(); len(displaced) > 0 {
+		fmt.Fprintf(w, "warning: at site %s, %s must give way to %s, and may stay offline.\n", at.GetSite(),
+			strings.Join(displaced, ", "), group)
+	}
 }

@@ -180,6 +180,9 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 			} else if at.GetTakesOver() {
 				ready = "yes, also by itself"
 			}
+			if displaced := at.GetDisplaces(); len(displaced) > 0 {
+				ready += "; " + strings.Join(displaced, ", ") + " must give way to it"
+			}
 			rows = append(rows, []string{g.GetName(), g.GetHolder(), at.GetSite(), ready})
 		}
 	}

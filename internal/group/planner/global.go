@@ -2,6 +2,7 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -96,6 +97,8 @@ type Global struct {
 	CannotStop string
 	// Crowded says why it would find no room if the site that has it were lost, and its other groups came first.
 	Crowded string
+	// Displaces are the groups that would give way to it on Target.
+	Displaces []string
 }
 
 // Globals describes all global groups, by name.
@@ -153,10 +156,12 @@ func (gr *group) global() Global {
 			g.ReadyNodes = append(g.ReadyNodes, w.readyNodes()...)
 			if to := w.chooseForOnline().to; to != nil {
 				g.Target = or(g.Target, to.node)
+				g.Displaces = append(g.Displaces, w.displaces(to.node)...)
 			}
 		}
 	}
 	g.CannotStart = or(g.Refusal, g.CannotStart)
+	g.Displaces = slices.Compact(slices.Sorted(slices.Values(g.Displaces)))
 	return g
 }
 

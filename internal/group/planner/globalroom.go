@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,7 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// Global groups that each fit this site may not fit together.
+// Global groups that each fit this site may not fit together: their loads add up, and some exclude each other.
 
 // Crowded says, by name, which of some global groups would find no room if they came to this site in that order.
 func Crowded(s *statepb.State, env Env, names []string) map[string]string {
@@ -23,6 +24,8 @@ func Crowded(s *statepb.State, env Env, names []string) map[string]string {
 			all = slices.Delete(all, i, i+1) // a group comes once, however often it is named
 		}
 	}
+	// One that gives way to a later one must leave when that comes, so it gets its place after it.
+	slices.SortStableFunc(arrivals, func(a, b *group) int { return cmp.Compare(a.depth, b.depth) })
 	return crowded(arrivals)
 }
 
@@ -48,7 +51,7 @@ func crowdedAfterLoss(groups []*group) map[string]string {
 func crowded(arrivals []*group) map[string]string {
 	var placeable []*work
 	for _, gr := range arrivals {
-		if len(gr.g.GetLoad())+len(gr.g.GetPrerequisites()) == 0 {
+		if !gr.competes() {
 			continue
 		}
 		for _, w := range gr.instances {
@@ -69,11 +72,34 @@ func crowded(arrivals []*group) map[string]string {
 			reasons[name] = fmt.Sprintf("%s finds no room beside %s: %s", name, others, c.sentence())
 			continue
 		}
+		w.claims = c.to.node
 		w.ledger.claim(w, c.to.node)
-		defer w.ledger.dropClaims(c.to.node)
+		defer func() {
+			w.claims = ""
+			w.ledger.dropClaims(c.to.node)
+		}()
 		before = slices.Compact(append(before, name))
 	}
 	return reasons
+}
+
+// competes says whether the group could take another one's place, or lose its own.
+func (gr *group) competes() bool {
+	excludes := slices.ContainsFunc(gr.children, dependency.offline) ||
+		slices.ContainsFunc(gr.parents, dependency.offline)
+	return excludes || len(gr.g.GetLoad()) > 0 || len(gr.g.GetPrerequisites()) > 0
+}
+
+// displaces returns the groups that would have to leave their nodes if the instance came to a node.
+func (w *work) displaces(node string) (groups []string) {
+	for _, d := range w.parents {
+		for _, parent := range d.parent.instances {
+			if at := parent.home(); d.offline() && at != nil && d.matches(node, at.node) {
+				groups = append(groups, d.parent.g.GetName())
+			}
+		}
+	}
+	return groups
 }
 
 // chooseForOnline is the choice of an online that names no node.

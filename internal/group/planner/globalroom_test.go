@@ -67,3 +67,39 @@ func TestArrivalsGetRoomInTheirOrder(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// webGivesWay is a site with room for all, at which web must not run beside db.
+func webGivesWay(t *testing.T) *statepb.State {
+	s := smallSite(t, map[string]string{"db": "east", "web": "east"})
+	s.Nodes["n1"].Capacity = nil
+	s.Groups["db"].Load, s.Groups["web"].Load = nil, nil
+	s.Groups["web"].DependsOn = []*v1.GroupDependency{{Group: "db", Category: v1.GroupDependency_OFFLINE}}
+	return s
+}
+
+func TestGroupsThatExcludeEachOtherDoNotBothCome(t *testing.T) {
+	s, env := webGivesWay(t), Env{Seeded: true}
+	const want = "web finds no room beside db: web gives way to db"
+	if globals := Globals(s, env); globals["db"].Crowded != "" || !strings.HasPrefix(globals["web"].Crowded, want) {
+		t.Errorf("after a loss: %+v", globals)
+	}
+	for _, order := range [][]string{{"db", "web"}, {"web", "db"}} {
+		if got := Crowded(s, env, order); len(got) != 1 || !strings.HasPrefix(got["web"], want) {
+			t.Errorf("%v: %v", order, got)
+		}
+	}
+}
+
+func TestArrivalNamesWhatGivesWay(t *testing.T) {
+	s, env := webGivesWay(t), Env{Seeded: true}
+	if got := Globals(s, env)["db"].Displaces; len(got) > 0 {
+		t.Errorf("nothing runs, and db displaces %v", got)
+	}
+	s.Groups["web"].ClusterList = nil
+	m := simulation{s: s, env: env}
+	m.ask(&v1.Operation{Kind: opOnline, Group: "web"})
+	settle(s, env)
+	if got := Globals(s, env)["db"].Displaces; !slices.Equal(got, []string{"web"}) {
+		t.Errorf("db displaces %v", got)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/group/planner"
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
@@ -75,6 +76,7 @@ func (l *look) forecastSites(resp *v1.SimulateResponse, steps []*v1.SimulateStep
 		}
 		if heir := loss.GetTakenOverBy(); heir != "" {
 			noteTakeover(resp, loss.GetGroup(), heir)
+			l.noteDisplaced(resp, loss.GetGroup(), heir)
 		}
 	}
 	if len(stopped) > 0 {
@@ -88,6 +90,21 @@ func noteTakeover(resp *v1.SimulateResponse, group, heir string) {
 	for _, g := range resp.GetGroups() {
 		if g.GetGroup() == group && g.GetAfter() == "" {
 			g.Reason = "site " + heir + " takes it over by itself"
+		}
+	}
+}
+
+// noteDisplaced corrects it for the groups of this cluster that give way to one that it takes over.
+func (l *look) noteDisplaced(resp *v1.SimulateResponse, group, heir string) {
+	if heir != l.GetCluster().GetName() {
+		return
+	}
+	for _, name := range planner.Globals(l.State, planner.Env{Seeded: true})[group].Displaces {
+		resp.Verdict += ", and " + name + " must give way to it"
+		for _, g := range resp.GetGroups() {
+			if g.GetGroup() == name {
+				g.Reason = "it must give way to " + group + ", and goes offline unless another node can take it"
+			}
 		}
 	}
 }

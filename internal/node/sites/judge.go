@@ -42,6 +42,7 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		ReadyNodes:  g.ReadyNodes,
 		Stays:       g.CannotStop,
 		Crowded:     g.Crowded,
+		Displaces:   g.Displaces,
 		Behind:      sitesBehind(s, group),
 		FailedDrill: state.FailedDrill(s, group),
 		Provisional: t.GetProvisional(),
@@ -125,7 +126,7 @@ func whyUnreachable(s *statepb.State, group, site string) string {
 		return fmt.Sprintf("site %s has no global group %s", site, group)
 	case !slices.Contains(state.TicketValue(s, group).GetSetup().GetVoters(), peer.GetVoter()):
 		return fmt.Sprintf("site %s has no vote on the ticket; if that lasts, run holdfast site takeover %s at the "+
-			"site that has the ticket", site, group)
+			"site that has served last", site, group)
 	}
 	return whyNoVotes(s, group)
 }
@@ -259,6 +260,7 @@ func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.
 	at := &v1.GroupAtSite{
 		Site: site, Current: isHere || peer.GetConnected() && news != nil, Active: news.GetActive(),
 		Nodes: news.GetNodes(), FailedDrill: news.GetFailedDrill(), Provisional: news.GetProvisional(),
+		Displaces: news.GetDisplaces(),
 	}
 	switch holder := state.HolderOf(state.TicketValue(s, group)); {
 	case holder == site:
@@ -342,7 +344,8 @@ func RiskOfForce(s *statepb.State, group string) string {
 			state.HolderOf(state.TicketValue(s, group)), group)
 	}
 	if len(silent) == 0 {
-		return fmt.Sprintf("The sites can't agree on the ticket of %s. Make sure that it runs at no other site.", group)
+		return fmt.Sprintf("The sites can't agree on the ticket of %s. Make sure that it runs at no other site, and "+
+			"that none has served after this one: this site may lack those writes.", group)
 	}
 	if rival := state.ProvisionalSite(s, group); rival != "" {
 		return fmt.Sprintf("Site %s has taken %s over provisionally. It may still serve, and this site lacks all that "+

@@ -553,7 +553,9 @@ type GroupNews struct {
 	// Why it would find no room if it came together with the other groups of the site that has it.
 	Crowded string `protobuf:"bytes,19,opt,name=crowded,proto3" json:"crowded,omitempty"`
 	// TicketReplica.behind of all its replicas.
-	Behind        map[string]string `protobuf:"bytes,20,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Behind map[string]string `protobuf:"bytes,20,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Groups that run here, and would give way to it.
+	Displaces     []string `protobuf:"bytes,21,rep,name=displaces,proto3" json:"displaces,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -724,6 +726,13 @@ func (x *GroupNews) GetCrowded() string {
 func (x *GroupNews) GetBehind() map[string]string {
 	if x != nil {
 		return x.Behind
+	}
+	return nil
+}
+
+func (x *GroupNews) GetDisplaces() []string {
+	if x != nil {
+		return x.Displaces
 	}
 	return nil
 }
@@ -2380,7 +2389,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\barbiters\x18\x05 \x03(\tR\barbiters\x1aW\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xe0\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xfe\x05\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -2404,7 +2413,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\ffailed_drill\x18\x11 \x01(\tR\vfailedDrill\x12 \n" +
 	"\vprovisional\x18\x12 \x01(\bR\vprovisional\x12\x18\n" +
 	"\acrowded\x18\x13 \x01(\tR\acrowded\x12@\n" +
-	"\x06behind\x18\x14 \x03(\v2(.holdfast.state.v1.GroupNews.BehindEntryR\x06behind\x1a9\n" +
+	"\x06behind\x18\x14 \x03(\v2(.holdfast.state.v1.GroupNews.BehindEntryR\x06behind\x12\x1c\n" +
+	"\tdisplaces\x18\x15 \x03(\tR\tdisplaces\x1a9\n" +
 	"\vBehindEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x05\n" +
