@@ -6,7 +6,7 @@
 //	K2  Two members have one link at a time. Both dial, and the one whose name sorts first chooses.
 //	K3  Frames arrive in their order, over any number of connections, or the link ends.
 //	K4  The other side can't make a link hold more than a piece for each connection, and one frame.
-//	K5  A bandwidth limit holds back batches and patches, and what is behind them. Heartbeats pass them.
+//	K5  A bandwidth limit holds back a Primary's batches and patches, and what is behind them. Heartbeats pass them.
 //	K6  Automatic compression works only on what waits for the link, and the link never waits for it.
 //
 // The caller gives the [Driver] each replica's table whenever that changes, and takes it back when this machine may no

@@ -134,7 +134,9 @@ func (d *Driver) Traffic(log ID, other string) *replicapb.Traffic {
 	t := proto.CloneOf(&p.traffic)
 	if l := p.link; l != nil {
 		t.Address, t.Connections = l.address, uint32(len(l.used()))
-		t.Bandwidth = bandwidthAt(l.settings(), d.Date())
+		if l.ownRole == replicapb.Role_ROLE_PRIMARY || l.otherRole == replicapb.Role_ROLE_PRIMARY {
+			t.Bandwidth = bandwidthAt(l.settings(), d.Date())
+		}
 	} else {
 		t.Compression, t.RoundTrip, t.Error = 0, 0, p.trouble()
 		t.Refused = p.isRefused()

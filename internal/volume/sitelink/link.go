@@ -81,9 +81,18 @@ func (l *link) rhythm() (every, timeout time.Duration) {
 	return min(timeout/10, time.Second/2), timeout
 }
 
+// limit on what this side sends now; 0: none. A takeover that fetches a log has none: its application waits, and
+// without a Primary nobody could lift it.
+func (l *link) limit() int64 {
+	if l.ownRole != replicapb.Role_ROLE_PRIMARY {
+		return 0
+	}
+	return bandwidthAt(l.other.Settings, l.Date())
+}
+
 // tune the link to its settings and to the time of day.
 func (l *link) tune() {
-	l.pace.set(bandwidthAt(l.other.Settings, l.Date()), l.Loop.Now())
+	l.pace.set(l.limit(), l.Loop.Now())
 	every, _ := l.rhythm()
 	if at := l.Loop.Now() + every; l.beat.Index == 0 || at < l.beat.At {
 		l.Loop.Set(&l.beat, at)

@@ -291,6 +291,32 @@ func TestBandwidth(t *testing.T) {
 	b.until("the window has closed", func() bool { return len(b.got) == 3 })
 }
 
+// TestNewsDoesNotWaitForTheBatchBehindIt: a Secondary must hear of a batch that the limit holds back: K5.
+func TestNewsDoesNotWaitForTheBatchBehindIt(t *testing.T) {
+	a, b, _ := pairOf(t, &replicapb.Settings{Bandwidth: 1})
+	a.carry(b, random(1, 1000)) // this uses the limit up
+	a.do(func() {
+		a.conn.Send(batch(0), nil)
+		a.conn.Send(batch(1), random(2, 100))
+		if a.link().queue[0].bulk {
+			t.Error("the limit holds the news back")
+		}
+	})
+	b.until("the news alone has come", func() bool { return len(b.got) == 1 })
+}
+
+// TestLimitIsOnlyForThePrimary: nobody can change the limit while a takeover fetches a log: K5.
+func TestLimitIsOnlyForThePrimary(t *testing.T) {
+	a, b, _ := pairOf(t, &replicapb.Settings{Bandwidth: 1})
+	a.do(func() {
+		a.conn.Send(&replicapb.Frame{Kind: &replicapb.Frame_Hello{Hello: &replicapb.Hello{Role: secondary}}}, nil)
+	})
+	if limit := a.figures().Bandwidth; limit != 0 {
+		t.Fatalf("two Secondaries have a limit of %d", limit)
+	}
+	a.carry(b, random(1, 1<<20))
+}
+
 // TestAutomaticBeginsAtTheBack: the packers get the pieces that wait longest, and nothing waits for them: K6.
 func TestAutomaticBeginsAtTheBack(t *testing.T) {
 	a, b, _ := pairOf(t, nil)

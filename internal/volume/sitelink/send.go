@@ -39,6 +39,9 @@ type piece struct {
 
 func (p *piece) full() bool { return len(p.plain) == headerSize+p.size }
 
+// takes says whether more bytes may join the piece. News must not wait for the batch behind it: K5.
+func (p *piece) takes(bulk bool) bool { return !p.full() && !p.tried && (p.bulk || !bulk) }
+
 // Arrived implements [replica.Conn]. It counts pieces, so heartbeats add nothing.
 func (l *link) Arrived() int64 { return int64(l.expected) }
 
@@ -63,7 +66,7 @@ func (l *link) Send(f *replicapb.Frame, data []byte) {
 
 func (l *link) append(b []byte, bulk bool) {
 	for len(b) > 0 {
-		if last := len(l.queue) - 1; last < 0 || l.queue[last].full() || l.queue[last].tried {
+		if last := len(l.queue) - 1; last < 0 || !l.queue[last].takes(bulk) {
 			size := l.pace.pieceSize()
 			l.queue = append(l.queue, &piece{plain: l.Loop.Alloc(headerSize + size)[:headerSize], size: size})
 			l.queued += size
