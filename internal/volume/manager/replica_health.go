@@ -43,6 +43,8 @@ func lagText(m *v1.ReplicaMember) string {
 		return "up to date"
 	case m.Behind.AsDuration() > 0:
 		return fmt.Sprintf("behind by %s (%s)", roughly(m.Behind), layout.Bytes(m.BehindBytes))
+	case m.Role == roleNames[rolePrimary]: // news of later writes waits behind the batches
+		return "behind by at least " + layout.Bytes(m.BehindBytes)
 	}
 	return "behind by " + layout.Bytes(m.BehindBytes)
 }

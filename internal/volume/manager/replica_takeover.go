@@ -206,7 +206,7 @@ func (r replica) losses(
 		say("Site %s has newer writes. The takeover fetches them first.", a.Source)
 	} else if lag := linkTo(before, before.Primary).GetLagBytes(); lag > 0 && a.GetTime() == before.Time &&
 		a.GetReplay() == nil {
-		say("When it was last heard, site %s was %s ahead.", old, layout.Bytes(lag))
+		say("When it was last heard, site %s was at least %s ahead.", old, layout.Bytes(lag))
 	}
 	for _, site := range a.GetPassedOver() {
 		if layout.IsBunker(r.config(), site) {

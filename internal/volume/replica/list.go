@@ -90,6 +90,12 @@ func (l *link) mayReturn() bool {
 	return l.end == nil && l.activity() == 0 && l.replica.Loop.Now() < l.patientUntil
 }
 
+// These results of flushBlocker pass by themselves while the member is connected.
+const (
+	resynchronising = "it is being resynchronised"
+	flushIsLate     = "it has not answered a flush in time"
+)
+
 // flushBlocker says why a member can't take flushes now. The result is empty if the member can.
 func (l *link) flushBlocker() string {
 	switch {
@@ -106,9 +112,9 @@ func (l *link) flushBlocker() string {
 	case l.stale:
 		return "it is stale"
 	case !l.logged || l.sender != nil && l.sender.ack != nil && !l.sender.ack.Usable:
-		return "it is being resynchronised"
+		return resynchronising
 	case l.slow:
-		return "it has not answered a flush in time"
+		return flushIsLate
 	}
 	return ""
 }

@@ -19,18 +19,26 @@ const (
 	answerPatience = 3 * time.Second
 )
 
-// A slow link causes these refusals of a migration. Each comes only after a wait.
+// A slow link causes these refusals of a migration. Each comes only after a wait, so a caller may repeat it at once.
 const (
+	inPass       = resynchronising + "; repeat this when it has caught up"
+	notFollowing = "it does not follow the log yet"
+	stillCopying = "volumes are still being added or grown"
+	reconfigures = "the configuration is being changed"
 	tooFarBehind = "it is too far behind; repeat this when it has caught up"
 	notExamined  = "it has not answered whether its disks work; repeat this"
 	notReceived  = "did not receive the last writes"
 )
 
+var slowLinkRefusals = []string{
+	inPass, notFollowing, stillCopying, reconfigures, tooFarBehind, notExamined, notReceived, flushIsLate,
+}
+
 // IsSlowLink says whether a migration was refused for a cause that passes by itself. It goes by the text, since the
 // refusal may come from another site.
 func IsSlowLink(refusal error) bool {
 	says := func(cause string) bool { return strings.Contains(refusal.Error(), cause) }
-	return refusal != nil && slices.ContainsFunc([]string{tooFarBehind, notExamined, notReceived}, says)
+	return refusal != nil && slices.ContainsFunc(slowLinkRefusals, says)
 }
 
 // migrate hands the role to a member: L10.
@@ -83,20 +91,33 @@ func (r *replica) objection(l *link) string {
 		return "another site has taken over"
 	case l.conflicts():
 		return "it has or follows another Primary"
+	case l.end == nil && l.reachable(): // a Primary that has just started gives it time to connect
+		return "it is disconnected"
+	case l.isInPass():
+		return inPass
 	case l.end != nil && fitness.Verdict != fit:
 		return strings.Join(fitness.Reasons, "; ")
 	case l.flushBlocker() != "":
 		return l.flushBlocker()
 	case !l.streaming():
-		return "it does not follow the log yet"
+		return notFollowing
 	case r.head.offset-l.acked > r.unit:
 		return tooFarBehind
 	case slices.ContainsFunc(r.head.config.Volumes, copying):
-		return "volumes are still being added or grown"
+		return stillCopying
 	case r.edited() || r.starting || l.acked < r.configEnd || l.condition.GetReconfiguring():
-		return "the configuration is being changed"
+		return reconfigures
 	}
 	return ""
+}
+
+// isInPass reports whether a resynchronisation that goes on by itself is all that keeps the role from the member.
+func (l *link) isInPass() bool {
+	verdict, blocker := l.fitness().Verdict, l.flushBlocker()
+	if blocker == resynchronising {
+		return verdict == fit || verdict == goesBack
+	}
+	return blocker == "" && verdict == goesBack
 }
 
 // handOver holds writes until the member and all listed ones have the whole log, and then offers the role.

@@ -62,10 +62,7 @@ func (s *sender) waitTelling(holds func() bool) bool {
 	relisted := func() bool { return s.hasAllFlushes() != s.said.Listed }
 	untold := func() bool { return s.held() && (relisted() || r.head.offset > s.said.End) }
 	for r.wait(func() bool { return !s.alive() || untold() || !s.held() && holds() }) && s.alive() && untold() {
-		s.said = &replicapb.Batches{
-			Durable: s.said.Durable, End: r.head.offset, Flush: s.said.Flush, Listed: s.hasAllFlushes(),
-		}
-		s.say(&replicapb.Frame{Kind: &replicapb.Frame_Batches{Batches: s.said}}, nil)
+		s.tellEnd()
 		r.waitFor(time.Second, func() bool { return !s.alive() || !s.held() || relisted() })
 	}
 	return s.alive()
@@ -159,7 +156,10 @@ func (s *sender) stream(has func() bool) {
 				return
 			}
 		}
-		s.said = (&replicapb.Batches{End: r.head.offset})
+		if data != nil && r.primary() {
+			s.foretell()
+		}
+		s.said = &replicapb.Batches{End: r.head.offset}
 		if r.primary() {
 			s.said.Durable = r.durable
 			s.said.Flush = s.flushTo
@@ -168,6 +168,24 @@ func (s *sender) stream(has func() bool) {
 		s.next += int64(len(data))
 		s.say(&replicapb.Frame{Kind: &replicapb.Frame_Batches{Batches: s.said}}, data)
 	}
+}
+
+// foretell the log's end before batches go. A slow link takes long over them, and the member would call itself up to
+// date meanwhile. A synchronous member that is close is spared the frame, which would delay each flush.
+func (s *sender) foretell() {
+	r := s.replica
+	isClose := s.awaited && r.head.offset-s.acked <= r.unit/16
+	if r.head.offset > s.said.End && !isClose {
+		s.tellEnd()
+	}
+}
+
+// tellEnd of the log, and whether the member is on the list.
+func (s *sender) tellEnd() {
+	s.said = &replicapb.Batches{
+		Durable: s.said.Durable, End: s.replica.head.offset, Flush: s.said.Flush, Listed: s.hasAllFlushes(),
+	}
+	s.say(&replicapb.Frame{Kind: &replicapb.Frame_Batches{Batches: s.said}}, nil)
 }
 
 // fetch returns whole batches from the next one on, or nil if the log has overwritten or damaged that one.

@@ -36,6 +36,7 @@ func TestRoleIsAwaitedWhileTheCopyCatchesUp(t *testing.T) {
 		getsRole bool
 	}{
 		{"it is too far behind; repeat this when it has caught up", time.Hour, true},
+		{"it is being resynchronised; repeat this when it has caught up", time.Hour, true},
 		{"it has not answered whether its disks work; repeat this", time.Hour, true},
 		{"west did not receive the last writes within 900ms", time.Hour, true},
 		{"west did not receive the last writes within 900ms", time.Second, false},
