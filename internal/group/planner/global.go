@@ -95,9 +95,9 @@ type Global struct {
 	Refusal, CannotStart string
 	// CannotStop says why an offline would be refused, or would not make all nodes clear of it.
 	CannotStop string
-	// Crowded says why it would find no room if the site that has it were lost, and its other groups came first.
+	// Crowded says why it would not stay online if the site that has it were lost, and its other groups came too.
 	Crowded string
-	// Displaces are the groups that would give way to it on Target.
+	// Displaces are the groups that would give way to it on Target, and those that require them.
 	Displaces []string
 }
 
@@ -107,7 +107,7 @@ func Globals(s *statepb.State, env Env) map[string]Global {
 	for _, gr := range groups {
 		all[gr.g.GetName()] = gr.global()
 	}
-	for name, why := range crowdedAfterLoss(groups) {
+	for name, why := range crowdedAfterLoss(s, env, groups) {
 		g := all[name]
 		g.Crowded = why
 		all[name] = g

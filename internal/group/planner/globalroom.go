@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,82 +11,142 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// Global groups that each fit this site may not fit together: their loads add up, and some exclude each other.
+// Global groups that each fit this site may not fit together: their loads add up, some exclude each other, and one may
+// drive out what another requires. So they arrive in a simulation, where the planner itself places them.
 
-// Crowded says, by name, which of some global groups would find no room if they came to this site in that order.
+// Crowded says, by name, which of some global groups would not stay online if they came to this site in that order.
 func Crowded(s *statepb.State, env Env, names []string) map[string]string {
-	all := globalGroups(s, env)
-	var arrivals []*group
+	all := competitors(globalGroups(s, env))
+	var waves [][]string
 	for _, name := range names {
 		if i := slices.IndexFunc(all, func(gr *group) bool { return gr.g.GetName() == name }); i >= 0 {
-			arrivals = append(arrivals, all[i])
+			waves = append(waves, []string{name})
 			all = slices.Delete(all, i, i+1) // a group comes once, however often it is named
 		}
 	}
-	// One that gives way to a later one must leave when that comes, so it gets its place after it.
-	slices.SortStableFunc(arrivals, func(a, b *group) int { return cmp.Compare(a.depth, b.depth) })
-	return crowded(arrivals)
+	return crowded(s, env, waves...)
 }
 
 // crowdedAfterLoss loses each other site in turn. Groups that take over by themselves come before a person's.
-func crowdedAfterLoss(groups []*group) map[string]string {
-	byHolder := map[string][]*group{}
-	for _, automatic := range []bool{true, false} {
-		for _, gr := range groups {
-			holder := state.HolderOf(state.TicketValue(gr.s, gr.g.GetName()))
-			if state.IsAutomatic(gr.g) == automatic && holder != "" && holder != gr.s.GetCluster().GetName() {
-				byHolder[holder] = append(byHolder[holder], gr)
-			}
+func crowdedAfterLoss(s *statepb.State, env Env, groups []*group) map[string]string {
+	automatic, manual := map[string][]string{}, map[string][]string{}
+	for _, gr := range competitors(groups) {
+		name := gr.g.GetName()
+		holder := state.HolderOf(state.TicketValue(s, name))
+		if state.IsAutomatic(gr.g) {
+			automatic[holder] = append(automatic[holder], name)
+		} else {
+			manual[holder] = append(manual[holder], name)
 		}
 	}
 	all := map[string]string{}
-	for _, holder := range state.SortedKeys(byHolder) {
-		maps.Copy(all, crowded(byHolder[holder]))
+	for _, holder := range state.SortedKeys(s.GetSites().GetPeers()) {
+		heirs := automatic[holder]
+		for range mostRetries { // a crowded group is not taken over, so the others may land elsewhere
+			reasons := crowded(s, env, heirs)
+			if len(reasons) == 0 {
+				break
+			}
+			maps.Copy(all, reasons)
+			heirs = slices.DeleteFunc(heirs, func(name string) bool { return reasons[name] != "" })
+		}
+		if len(manual[holder]) == 0 {
+			continue
+		}
+		for name, why := range crowded(s, env, heirs, manual[holder]) {
+			if slices.Contains(manual[holder], name) {
+				all[name] = why
+			}
+		}
 	}
 	return all
 }
 
-// crowded gives each group its room in turn. It leaves out those that could not start alone, and changes nothing.
-func crowded(arrivals []*group) map[string]string {
-	var placeable []*work
-	for _, gr := range arrivals {
-		if !gr.competes() {
-			continue
-		}
-		for _, w := range gr.instances {
-			if w.home() == nil && w.chooseForOnline().to != nil {
-				placeable = append(placeable, w)
-			}
+// mostRetries bounds the simulations for one lost site, since the leader repeats them after each change of the state.
+const mostRetries = 3
+
+// competitors are the groups that could start alone, but could take another one's place or lose their own.
+func competitors(groups []*group) (found []*group) {
+	canStart := func(w *work) bool { return w.home() == nil && w.chooseForOnline().to != nil }
+	for _, gr := range groups {
+		isTied := len(gr.children)+len(gr.parents) > 0
+		needsRoom := len(gr.g.GetLoad())+len(gr.g.GetPrerequisites()) > 0
+		if (isTied || needsRoom) && slices.ContainsFunc(gr.instances, canStart) {
+			found = append(found, gr)
 		}
 	}
-	reasons := map[string]string{}
-	var before []string
-	for _, w := range placeable {
-		name, c := w.g.GetName(), w.chooseForOnline()
-		if c.to == nil {
-			others := human.Count(len(before), "other group")
-			if len(before) <= 3 {
-				others = list(before)
-			}
-			reasons[name] = fmt.Sprintf("%s finds no room beside %s: %s", name, others, c.sentence())
-			continue
-		}
-		w.claims = c.to.node
-		w.ledger.claim(w, c.to.node)
-		defer func() {
-			w.claims = ""
-			w.ledger.dropClaims(c.to.node)
-		}()
-		before = slices.Compact(append(before, name))
-	}
-	return reasons
+	return found
 }
 
-// competes says whether the group could take another one's place, or lose its own.
-func (gr *group) competes() bool {
-	excludes := slices.ContainsFunc(gr.children, dependency.offline) ||
-		slices.ContainsFunc(gr.parents, dependency.offline)
-	return excludes || len(gr.g.GetLoad()) > 0 || len(gr.g.GetPrerequisites()) > 0
+// crowded brings groups online in a copy of the state, one wave after another. It says why some do not run at the end.
+func crowded(s *statepb.State, env Env, waves ...[]string) map[string]string {
+	arrivals := slices.Concat(waves...)
+	if len(arrivals) < 2 {
+		return nil
+	}
+	m := &simulation{s: copyState(s), env: env}
+	refusals := map[string]string{}
+	for _, wave := range waves {
+		maps.Copy(refusals, m.arrive(wave))
+	}
+	var online []string
+	failures, at := map[string]string{}, m.places()
+	for _, name := range arrivals {
+		if at[name] == "" {
+			failures[name] = or(refusals[name], m.group(name, "", "", nil).GetReason())
+		} else if why := unreadyAmong(s, name, m.s.GetGroupStatus()[name]); why != "" {
+			failures[name] = why
+		} else {
+			online = append(online, name)
+		}
+	}
+	for name, why := range failures {
+		others := online
+		if len(others) == 0 {
+			others = slices.DeleteFunc(slices.Clone(arrivals), func(other string) bool { return other == name })
+		}
+		failures[name] = fmt.Sprintf("%s can't run beside %s: %s", name, fewGroups(others), why)
+	}
+	return failures
+}
+
+func fewGroups(names []string) string {
+	if len(names) > 3 {
+		return human.Count(len(names), "other group")
+	}
+	return list(names)
+}
+
+// arrive brings global groups online as if this site had got their tickets. It says why some of those onlines fail.
+func (m *simulation) arrive(names []string) (refusals map[string]string) {
+	before := m.s.GetNextOperation()
+	for _, name := range names {
+		m.s.Groups[name].ClusterList = nil
+		delete(m.s.GetSites().GetTickets(), name)
+		m.ask(&v1.Operation{Kind: opOnline, Group: name, Cause: "this site has got its ticket"})
+	}
+	settle(m.s, m.env)
+	refusals = map[string]string{}
+	for _, op := range m.s.GetOperations() {
+		if op.GetId() > before && op.GetState() == failed {
+			refusals[op.GetGroup()] = op.GetMessage()
+		}
+	}
+	return refusals
+}
+
+// unreadyAmong goes by the real drills of the nodes on which a simulation has placed a group.
+func unreadyAmong(s *statepb.State, name string, simulated *statepb.GroupStatus) string {
+	for _, node := range state.SortedKeys(simulated.GetNodes()) {
+		if simulated.Nodes[node].GetWant() != wantOnline {
+			continue
+		}
+		standby := state.Standby{Group: s.GetGroups()[name], Status: s.GetGroupStatus()[name], Node: node}
+		if why := standby.Unready(); why != "" {
+			return fmt.Sprintf("it would go to %s, which is not ready: %s", node, why)
+		}
+	}
+	return ""
 }
 
 // displaces returns the groups that would have to leave their nodes if the instance came to a node.
@@ -95,7 +154,23 @@ func (w *work) displaces(node string) (groups []string) {
 	for _, d := range w.parents {
 		for _, parent := range d.parent.instances {
 			if at := parent.home(); d.offline() && at != nil && d.matches(node, at.node) {
-				groups = append(groups, d.parent.g.GetName())
+				groups = append(groups, parent.leavesWith(at.node, 0)...)
+			}
+		}
+	}
+	return groups
+}
+
+// leavesWith returns the instance's group, and those that can't go on when it leaves a node.
+func (w *work) leavesWith(node string, depth int) []string {
+	groups := []string{w.g.GetName()}
+	for _, d := range w.parents {
+		if d.offline() || d.soft() || depth > deepest {
+			continue
+		}
+		for _, parent := range d.parent.instances {
+			if at := parent.home(); at != nil && d.matches(node, at.node) {
+				groups = append(groups, parent.leavesWith(at.node, depth+1)...)
 			}
 		}
 	}

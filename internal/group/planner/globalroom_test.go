@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,7 +13,7 @@ import (
 )
 
 // smallSite has room for one of its global groups.
-func smallSite(t *testing.T, holders map[string]string) *statepb.State {
+func smallSite(t testing.TB, holders map[string]string) *statepb.State {
 	cfg := &v1.Configuration{
 		Cluster: &v1.Cluster{Name: "west"},
 		Nodes:   []*v1.Node{{Name: "n1", Capacity: map[string]int64{"memory": 16}}},
@@ -33,7 +34,7 @@ func smallSite(t *testing.T, holders map[string]string) *statepb.State {
 		t.Fatal(err)
 	}
 	settle(s, Env{Seeded: true})
-	s.Sites = &statepb.Sites{Tickets: tickets}
+	s.Sites = &statepb.Sites{Tickets: tickets, Peers: map[string]*statepb.Site{"east": {}, "north": {}}}
 	return s
 }
 
@@ -63,7 +64,7 @@ func TestArrivalsGetRoomInTheirOrder(t *testing.T) {
 	s := smallSite(t, map[string]string{"db": "east", "mail": "north", "web": "east"})
 	got := Crowded(s, Env{Seeded: true}, []string{"mail", "unknown", "db", "mail"})
 	names := slices.Collect(maps.Keys(got))
-	if !slices.Equal(names, []string{"db"}) || !strings.HasPrefix(got["db"], "db finds no room beside mail: ") {
+	if !slices.Equal(names, []string{"db"}) || !strings.HasPrefix(got["db"], "db can't run beside mail: ") {
 		t.Error(got)
 	}
 }
@@ -79,7 +80,7 @@ func webGivesWay(t *testing.T) *statepb.State {
 
 func TestGroupsThatExcludeEachOtherDoNotBothCome(t *testing.T) {
 	s, env := webGivesWay(t), Env{Seeded: true}
-	const want = "web finds no room beside db: web gives way to db"
+	const want = "web can't run beside db: "
 	if globals := Globals(s, env); globals["db"].Crowded != "" || !strings.HasPrefix(globals["web"].Crowded, want) {
 		t.Errorf("after a loss: %+v", globals)
 	}
@@ -101,5 +102,72 @@ func TestArrivalNamesWhatGivesWay(t *testing.T) {
 	settle(s, env)
 	if got := Globals(s, env)["db"].Displaces; !slices.Equal(got, []string{"web"}) {
 		t.Errorf("db displaces %v", got)
+	}
+}
+
+// helperGivesWay is a site where app requires the local group helper, which must not run beside batch.
+func helperGivesWay(t *testing.T) *statepb.State {
+	s := smallSite(t, map[string]string{"app": "east", "batch": "east", "helper": "east"})
+	s.Nodes["n1"].Capacity = nil
+	for _, g := range s.Groups {
+		g.Load = nil
+	}
+	s.Groups["app"].DependsOn = []*v1.GroupDependency{{Group: "helper"}}
+	s.Groups["helper"].DependsOn = []*v1.GroupDependency{{Group: "batch", Category: v1.GroupDependency_OFFLINE}}
+	m := simulation{s: s, env: Env{Seeded: true}}
+	m.arrive([]string{"helper"})
+	return s
+}
+
+func TestArrivalDrivesOutWhatAnotherRequires(t *testing.T) {
+	s, env := helperGivesWay(t), Env{Seeded: true}
+	const want = "app can't run beside batch: app requires helper"
+	for _, policy := range []string{"manual", "auto"} {
+		s.Groups["app"].ClusterFailOverPolicy, s.Groups["batch"].ClusterFailOverPolicy = &policy, &policy
+		globals := Globals(s, env)
+		if globals["batch"].Crowded != "" || !strings.HasPrefix(globals["app"].Crowded, want) {
+			t.Errorf("after a loss under %s: %+v", policy, globals)
+		}
+	}
+	for _, order := range [][]string{{"app", "batch"}, {"batch", "app"}} {
+		if got := Crowded(s, env, order); len(got) != 1 || !strings.HasPrefix(got["app"], want) {
+			t.Errorf("%v: %v", order, got)
+		}
+	}
+	if len(s.Groups["app"].ClusterList) == 0 || s.Sites.Tickets["app"] == nil {
+		t.Error("the prediction has changed the state")
+	}
+}
+
+func TestArrivalNamesWhatLeavesWithTheDisplaced(t *testing.T) {
+	s, env := helperGivesWay(t), Env{Seeded: true}
+	m := simulation{s: s, env: env}
+	m.arrive([]string{"app"})
+	if got := Globals(s, env)["batch"].Displaces; !slices.Equal(got, []string{"app", "helper"}) {
+		t.Errorf("batch displaces %v", got)
+	}
+}
+
+func TestRoomOnAnUnreadyNodeDoesNotCount(t *testing.T) {
+	s := smallSite(t, map[string]string{"db": "east", "web": "east"})
+	s.Nodes["n1"].Capacity["memory"] = 24
+	s.GroupStatus["web"].Nodes["n1"].Resources["web-server"].Unready = "there is no nginx"
+	got := Crowded(s, Env{Seeded: true}, []string{"db", "web"})
+	if len(got) != 1 || !strings.HasSuffix(got["web"], "there is no nginx") {
+		t.Error(got)
+	}
+}
+
+func BenchmarkGlobalsThatCompete(b *testing.B) {
+	holders := map[string]string{}
+	for i := range state.MostTickets {
+		holders[fmt.Sprint("g", i)] = "east"
+	}
+	s := smallSite(b, holders)
+	s.Nodes["n1"].Capacity["memory"] = 12 * state.MostTickets
+	for b.Loop() {
+		if why := Globals(s, Env{Seeded: true})["g999"].Crowded; why != "" {
+			b.Fatal(why)
+		}
 	}
 }

@@ -91,13 +91,6 @@ func (l *ledger) claim(w *work, node string) {
 	}
 }
 
-// dropClaims on a node.
-func (l *ledger) dropClaims(node string) {
-	if a := l.accounts[node]; a != nil {
-		a.claims, a.sums = nil, nil
-	}
-}
-
 // without some instances that are on a node, until the returned function is called.
 func (l *ledger) without(node string, leaves func(*work) bool) (restore func()) {
 	a := l.accounts[node]

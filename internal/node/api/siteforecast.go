@@ -70,13 +70,17 @@ func (l *look) forecastSites(resp *v1.SimulateResponse, steps []*v1.SimulateStep
 		return
 	}
 	resp.SiteLosses = sites.Losses(l.State, lost...)
+	globals := planner.Globals(l.State, planner.Env{Seeded: true})
 	for _, loss := range resp.SiteLosses {
 		if loss.GetStops() && !slices.Contains(stopped, loss.GetGroup()) {
 			stopped = append(stopped, loss.GetGroup())
 		}
-		if heir := loss.GetTakenOverBy(); heir != "" {
+		heir := loss.GetTakenOverBy()
+		if heir != "" {
 			noteTakeover(resp, loss.GetGroup(), heir)
-			l.noteDisplaced(resp, loss.GetGroup(), heir)
+		}
+		if heir == l.GetCluster().GetName() {
+			noteDisplaced(resp, loss.GetGroup(), globals[loss.GetGroup()].Displaces)
 		}
 	}
 	if len(stopped) > 0 {
@@ -95,11 +99,8 @@ func noteTakeover(resp *v1.SimulateResponse, group, heir string) {
 }
 
 // noteDisplaced corrects it for the groups of this cluster that give way to one that it takes over.
-func (l *look) noteDisplaced(resp *v1.SimulateResponse, group, heir string) {
-	if heir != l.GetCluster().GetName() {
-		return
-	}
-	for _, name := range planner.Globals(l.State, planner.Env{Seeded: true})[group].Displaces {
+func noteDisplaced(resp *v1.SimulateResponse, group string, displaced []string) {
+	for _, name := range displaced {
 		resp.Verdict += ", and " + name + " must give way to it"
 		for _, g := range resp.GetGroups() {
 			if g.GetGroup() == name {
