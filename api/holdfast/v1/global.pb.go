@@ -798,7 +798,9 @@ type GroupAtSite struct {
 	// The site may serve it without the ticket, until a person elects a site.
 	Provisional bool `protobuf:"varint,9,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	// Groups that run there, and would give way to it. They go offline if no other node can take them.
-	Displaces     []string `protobuf:"bytes,10,rep,name=displaces,proto3" json:"displaces,omitempty"`
+	Displaces []string `protobuf:"bytes,10,rep,name=displaces,proto3" json:"displaces,omitempty"`
+	// Its preonline may veto a start there. No prediction and no drill runs that program.
+	MayVeto       bool `protobuf:"varint,11,opt,name=may_veto,json=mayVeto,proto3" json:"may_veto,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -901,6 +903,13 @@ func (x *GroupAtSite) GetDisplaces() []string {
 		return x.Displaces
 	}
 	return nil
+}
+
+func (x *GroupAtSite) GetMayVeto() bool {
+	if x != nil {
+		return x.MayVeto
+	}
+	return false
 }
 
 type ListGlobalRequest struct {
@@ -1767,7 +1776,7 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12.\n" +
 	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\x12\x1a\n" +
-	"\breplicas\x18\x05 \x03(\tR\breplicas\"\xa6\x02\n" +
+	"\breplicas\x18\x05 \x03(\tR\breplicas\"\xc1\x02\n" +
 	"\vGroupAtSite\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\bR\acurrent\x12\x16\n" +
@@ -1781,7 +1790,8 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\ffailed_drill\x18\b \x01(\tR\vfailedDrill\x12 \n" +
 	"\vprovisional\x18\t \x01(\bR\vprovisional\x12\x1c\n" +
 	"\tdisplaces\x18\n" +
-	" \x03(\tR\tdisplaces\"/\n" +
+	" \x03(\tR\tdisplaces\x12\x19\n" +
+	"\bmay_veto\x18\v \x01(\bR\amayVeto\"/\n" +
 	"\x11ListGlobalRequest\x12\x1a\n" +
 	"\barrivals\x18\x01 \x03(\tR\barrivals\"\xf9\x01\n" +
 	"\x12ListGlobalResponse\x12-\n" +

@@ -58,6 +58,9 @@ func warnOfTarget(w io.Writer, group string, at *v1.GroupAtSite) {
 		fmt.Fprintf(w, "warning: site %s gets the ticket, but may not be able to start %s: %s\n", at.GetSite(), group,
 			kit.OneLine(at.GetUnready()))
 	}
+	if at.GetMayVeto() {
+		fmt.Fprintf(w, "warning: at site %s, the preonline of %s may veto the start.\n", at.GetSite(), group)
+	}
 	if displaced := at.GetDisplaces(); len(displaced) > 0 {
 		fmt.Fprintf(w, "warning: at site %s, %s must give way to %s, and may stay offline.\n", at.GetSite(),
 			strings.Join(displaced, ", "), group)

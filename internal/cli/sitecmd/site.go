@@ -180,6 +180,9 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 			} else if at.GetTakesOver() {
 				ready = "yes, also by itself"
 			}
+			if at.GetMayVeto() && strings.HasPrefix(ready, "yes") {
+				ready += ", unless its preonline vetoes that"
+			}
 			if displaced := at.GetDisplaces(); len(displaced) > 0 {
 				ready += "; " + strings.Join(displaced, ", ") + " must give way to it"
 			}

@@ -118,10 +118,16 @@ func TestDrillsAreKnown(t *testing.T) {
 
 func TestDrillNeedsTheVetoProgram(t *testing.T) {
 	h := newRig(t, "sessions").Host
-	for program, isMissing := range map[string]bool{"/bin/sh": false, "/nowhere/preonline": true} {
+	lacksInterpreter := t.TempDir() + "/preonline"
+	if err := os.WriteFile(lacksInterpreter, []byte("#!/nowhere/python\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	programs := map[string]bool{"/bin/true": false, "/nowhere/preonline": true, lacksInterpreter: true}
+	mount := agent.Pending{Name: "m", Type: "Mount", Attributes: map[string]string{"MountPoint": "/nowhere"}}
+	for program, isMissing := range programs {
 		r := h.CarryOut(t.Context(), agent.Call{
 			Group: "g", Resource: "r", Type: "Phantom", Entry: agent.Action, Name: agent.DrillAction,
-			Timeout: time.Minute, VetoProgram: program,
+			Timeout: time.Minute, VetoProgram: program, Pending: []agent.Pending{mount},
 		})
 		if strings.Contains(r.Err, "would veto") != isMissing {
 			t.Errorf("%s: %q", program, r.Err)

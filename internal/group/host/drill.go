@@ -112,9 +112,9 @@ func (k *Kind) runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result
 		k.Drill(ctx, c.Attributes, d)
 	}
 	if c.VetoProgram != "" {
-		if err := Executable(c.VetoProgram); err != nil {
-			d.Missing("the group's preonline would veto the start: %v", err)
-		}
+		trigger := &Findings{Host: h} // it runs before all resources, so none can bring it along
+		trigger.Executable("the group's preonline would veto the start", c.VetoProgram)
+		d.Bad = append(d.Bad, trigger.Bad...)
 	}
 	return agent.Result{
 		Err: strings.Join(d.Bad, "; "), Output: strings.Join(append(d.good, d.unchecked...), "\n"),

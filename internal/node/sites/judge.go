@@ -43,6 +43,7 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		Stays:       g.CannotStop,
 		Crowded:     g.Crowded,
 		Displaces:   g.Displaces,
+		MayVeto:     state.MayVeto(s.GetGroups()[group]),
 		Behind:      sitesBehind(s, group),
 		FailedDrill: state.FailedDrill(s, group),
 		Provisional: t.GetProvisional(),
@@ -260,7 +261,7 @@ func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.
 	at := &v1.GroupAtSite{
 		Site: site, Current: isHere || peer.GetConnected() && news != nil, Active: news.GetActive(),
 		Nodes: news.GetNodes(), FailedDrill: news.GetFailedDrill(), Provisional: news.GetProvisional(),
-		Displaces: news.GetDisplaces(),
+		Displaces: news.GetDisplaces(), MayVeto: news.GetMayVeto(),
 	}
 	switch holder := state.HolderOf(state.TicketValue(s, group)); {
 	case holder == site:

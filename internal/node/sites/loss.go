@@ -60,12 +60,12 @@ func (f forecast) ifLost(site string) *v1.SiteLoss {
 	case heir != "" && decides:
 		loss.TakenOverBy = heir
 		loss.Outcome = fmt.Sprintf("site %s takes %s over by itself, and loses no flushed write", heir, group)
-		loss.Outcome += f.displacedAt(heir)
+		loss.Outcome += f.caveatsAt(heir)
 	case len(ready) > 0:
 		loss.Stops, loss.ReadySites = true, ready
 		loss.Outcome = fmt.Sprintf("%s stops until a person runs holdfast site takeover %[1]s at %s%s", group,
 			strings.Join(ready, " or "), noHeir)
-		loss.Outcome += f.displacedAt(ready...)
+		loss.Outcome += f.caveatsAt(ready...)
 	case len(unready) > 0:
 		loss.Stops = true
 		loss.Outcome = fmt.Sprintf("%s stops, and no other site is ready: %s", group, strings.Join(unready, "; "))
@@ -76,10 +76,14 @@ func (f forecast) ifLost(site string) *v1.SiteLoss {
 	return loss
 }
 
-// displacedAt continues an outcome with the groups that give way to this one at some sites.
-func (f forecast) displacedAt(sites ...string) (text string) {
+// caveatsAt continues an outcome with what a start at some sites depends on, and with the groups that it displaces.
+func (f forecast) caveatsAt(sites ...string) (text string) {
 	for _, site := range sites {
-		if groups := newsAt(f.s, f.g.GetName(), site, f.here).GetDisplaces(); len(groups) > 0 {
+		news := newsAt(f.s, f.g.GetName(), site, f.here)
+		if news.GetMayVeto() {
+			text += fmt.Sprintf("; at site %s, its preonline may veto the start", site)
+		}
+		if groups := news.GetDisplaces(); len(groups) > 0 {
 			text += fmt.Sprintf("; at site %s, %s must give way to it, and may stay offline", site,
 				strings.Join(groups, ", "))
 		}

@@ -555,7 +555,9 @@ type GroupNews struct {
 	// TicketReplica.behind of all its replicas.
 	Behind map[string]string `protobuf:"bytes,20,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Groups that run here, and would give way to it.
-	Displaces     []string `protobuf:"bytes,21,rep,name=displaces,proto3" json:"displaces,omitempty"`
+	Displaces []string `protobuf:"bytes,21,rep,name=displaces,proto3" json:"displaces,omitempty"`
+	// Its preonline may veto a start here.
+	MayVeto       bool `protobuf:"varint,22,opt,name=may_veto,json=mayVeto,proto3" json:"may_veto,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -735,6 +737,13 @@ func (x *GroupNews) GetDisplaces() []string {
 		return x.Displaces
 	}
 	return nil
+}
+
+func (x *GroupNews) GetMayVeto() bool {
+	if x != nil {
+		return x.MayVeto
+	}
+	return false
 }
 
 // Ticket is what this site keeps of one.
@@ -2389,7 +2398,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\barbiters\x18\x05 \x03(\tR\barbiters\x1aW\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\xfe\x05\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\x99\x06\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -2414,7 +2423,8 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\vprovisional\x18\x12 \x01(\bR\vprovisional\x12\x18\n" +
 	"\acrowded\x18\x13 \x01(\tR\acrowded\x12@\n" +
 	"\x06behind\x18\x14 \x03(\v2(.holdfast.state.v1.GroupNews.BehindEntryR\x06behind\x12\x1c\n" +
-	"\tdisplaces\x18\x15 \x03(\tR\tdisplaces\x1a9\n" +
+	"\tdisplaces\x18\x15 \x03(\tR\tdisplaces\x12\x19\n" +
+	"\bmay_veto\x18\x16 \x01(\bR\amayVeto\x1a9\n" +
 	"\vBehindEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x05\n" +
