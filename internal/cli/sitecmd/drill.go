@@ -49,7 +49,7 @@ replication go on. The exit status is 1 unless the drill passes.`,
 			if err := a.Show("site-drill/1", d, func(w io.Writer) { writeDrill(w, d) }); err != nil {
 				return err
 			}
-			if err := writePage(page, d); err != nil || d.GetState() == state.DrillPassed {
+			if err := writePage(page, nil, d); err != nil || d.GetState() == state.DrillPassed {
 				return err
 			}
 			return &kit.Exit{Status: errcode.Of(errcode.Failed).Exit}
@@ -127,31 +127,34 @@ func drillsCommand(a *kit.App) *cobra.Command {
 		ValidArgsFunction: a.Complete(kit.GroupNames),
 		Example:           "  holdfast site drills database --html drills.html",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
-			all, err := collectDrills(ctx, a, c, &v1.ListDrillsRequest{Group: kit.ArgAt(args, 0)})
+			all, warnings, err := collectDrills(ctx, a, c, &v1.ListDrillsRequest{Group: kit.ArgAt(args, 0)})
 			if err != nil {
 				return err
+			}
+			for _, warning := range warnings {
+				fmt.Fprintln(a.Err, "warning:", warning)
 			}
 			if err := a.Show("site-drills/1", all, func(w io.Writer) { writeDrills(w, all.Drills) }); err != nil {
 				return err
 			}
-			return writePage(page, all.Drills...)
+			return writePage(page, warnings, all.Drills...)
 		}),
 	})
 	c.Flags().StringVar(&page, "html", "", "also write the reports to this file")
 	return c
 }
 
-// collectDrills asks each site, since each keeps its own.
+// collectDrills asks each site, since each keeps its own. The warnings name those that did not answer.
 func collectDrills(
 	ctx context.Context, a *kit.App, c *kit.Client, q *v1.ListDrillsRequest,
-) (*v1.ListDrillsResponse, error) {
+) (_ *v1.ListDrillsResponse, warnings []string, _ error) {
 	all, err := kit.Call(ctx, c, c.Global.ListDrills, q)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	global, err := kit.Call(ctx, c, c.Global.List, &v1.ListGlobalRequest{})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, site := range global.GetSites() {
 		if site.GetLocal() {
@@ -164,11 +167,11 @@ func collectDrills(
 			theirs, err = kit.Call(ctx, there, there.Global.ListDrills, q)
 		}
 		if err != nil && kit.FailureOf(err).Code != errcode.NotFound {
-			fmt.Fprintf(a.Err, "warning: the drills of site %s are missing: %s\n", a.Site, kit.OneLine(err.Error()))
+			warnings = append(warnings, "the drills of site "+a.Site+" are missing: "+kit.OneLine(err.Error()))
 		}
 		all.Drills = append(all.Drills, theirs.GetDrills()...)
 	}
 	a.Site = ""
 	slices.SortStableFunc(all.Drills, func(x, y *v1.SiteDrill) int { return cmp.Compare(x.StartedMs, y.StartedMs) })
-	return all, nil
+	return all, warnings, nil
 }

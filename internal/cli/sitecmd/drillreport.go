@@ -81,16 +81,22 @@ func writeDrills(w io.Writer, drills []*v1.SiteDrill) {
 //go:embed drillreport.html
 var pageHead string
 
-// writePage writes the newest drill first. Without a file it does nothing.
-func writePage(file string, drills ...*v1.SiteDrill) error {
+// writePage writes the newest drill first, below the warnings. Without a file it does nothing.
+func writePage(file string, warnings []string, drills ...*v1.SiteDrill) error {
 	if file == "" {
 		return nil
 	}
 	page := bytes.NewBufferString(pageHead)
+	for _, warning := range warnings {
+		fmt.Fprintln(page, `<section class="failed">`)
+		writeElement(page, "h2", "This report is incomplete")
+		writeElement(page, "p", warning)
+		fmt.Fprintln(page, "</section>")
+	}
 	for _, d := range slices.Backward(drills) {
 		writeSection(page, d)
 	}
-	if len(drills) == 0 {
+	if len(drills)+len(warnings) == 0 {
 		writeElement(page, "p", "There has been no drill.")
 	}
 	fmt.Fprintln(page, "</html>")
