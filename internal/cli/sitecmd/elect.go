@@ -100,7 +100,8 @@ func (e *election) look(ctx context.Context) error {
 	e.here, e.holder = global.Sites[0].GetName(), g.GetHolder()
 	for _, at := range g.GetSites() {
 		switch {
-		case at.GetSite() == e.here || at.GetSite() != e.holder && !at.GetProvisional():
+		case at.GetSite() == e.here:
+		case at.GetSite() != e.holder && !at.GetProvisional() && !at.GetActive():
 		case !at.GetCurrent():
 			return refusal("if it is lost for good: holdfast site takeover "+e.group,
 				"an election needs site %s, which does not answer", at.GetSite())
@@ -155,6 +156,12 @@ func (e *election) lookAtReplica(ctx context.Context, replica string) error {
 func (e *election) carryOut(ctx context.Context) error {
 	for _, loser := range e.losers {
 		if err := e.stopAt(ctx, loser); err != nil {
+			return err
+		}
+	}
+	// After a restore of all sites none has the ticket, and any might take it once the replicas agree.
+	if e.holder == "" {
+		if _, err := kit.Call(ctx, e.c, e.c.Global.Takeover, &v1.TakeoverGroupRequest{Group: e.group}); err != nil {
 			return err
 		}
 	}
