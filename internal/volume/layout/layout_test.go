@@ -161,6 +161,10 @@ func TestChanges(t *testing.T) {
 		}
 		g, newID := group(disks...), ids()
 		for range rapid.IntRange(1, 30).Draw(t, "changes") {
+			if rapid.IntRange(0, 9).Draw(t, "relabel") == 0 { // copies that were apart may now share a host
+				disk := rapid.SampledFrom(g.Disks).Draw(t, "disk")
+				disk.Domains = rapid.SampledFrom(g.Disks).Draw(t, "like").Domains
+			}
 			before := proto.CloneOf(g)
 			var pick *recordpb.Volume
 			if len(g.Volumes) > 0 {
@@ -449,5 +453,14 @@ func TestNoRoomToGrow(t *testing.T) {
 	create(t, g, "v", 4*gib, nil)
 	if _, err := Resize(g, "v", 20*gib); !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "(a 6 GiB)") {
 		t.Errorf("grown beyond the disk: %v", err)
+	}
+}
+
+func TestCopiesThatShareADomainDoNotGrow(t *testing.T) {
+	g := group("a:10:n1", "b:10:n2")
+	create(t, g, "v", 4*gib, &recordpb.Rules{Mirrors: 2, Apart: []string{"host"}})
+	g.Disks[1].Domains = g.Disks[0].Domains
+	if _, err := Resize(g, "v", 5*gib); !errors.Is(err, errFewDisks) || !strings.Contains(err.Error(), "share a host") {
+		t.Errorf("grown: %v", err)
 	}
 }

@@ -54,6 +54,10 @@ func buckets(disks []*disk, apart []string) []*bucket {
 		for _, b := range all {
 			if b.shares(d, apart) {
 				mine.disks = append(b.disks, mine.disks...)
+				if !slices.Contains(strings.Split(b.name, " and "), mine.name) { // a disk ties two domains together
+					b.name += " and " + mine.name
+				}
+				mine.name = b.name
 			} else {
 				rest = append(rest, b)
 			}
@@ -218,6 +222,9 @@ func refusal(all []*bucket, n need, count int, apart []string) error {
 		var disks []string
 		for _, d := range b.disks {
 			disks = append(disks, fmt.Sprintf("%s %s", d.record.Name, Bytes(d.total())))
+		}
+		if len(disks) == 0 {
+			continue
 		}
 		text := strings.Join(disks, ", ")
 		if b.name != b.disks[0].record.Name {
