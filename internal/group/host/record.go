@@ -40,6 +40,8 @@ type Record struct {
 	Route FormerRoute `json:"route,omitzero"`
 	// Card that is the active one of several.
 	Card string `json:"card,omitempty"`
+	// Missed are the name servers that have not taken the last update, separated by blanks.
+	Missed string `json:"missed,omitempty"`
 	// Health of the inside of a virtual machine.
 	Health vitals.State `json:"health,omitzero"`
 }

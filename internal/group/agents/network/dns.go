@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,8 @@ var dnsSetting = host.Setting{
 	Name:        "DNS",
 	Description: "Records on a name server, set by dynamic updates. They let a service move between subnets.",
 	Notes: "Give each node its own `ResRecord` in `nodeAttributes`. The resource is online on the node that has set " +
-		"the records, until a server answers otherwise. A server that cannot be asked is no fault. Clients keep the " +
-		"old address for up to `TTL` seconds.",
+		"the records, until a server answers otherwise. A server that cannot be asked is no fault. One that has " +
+		"missed the update gets it when it answers again. Clients keep the old address for up to `TTL` seconds.",
 	Attributes: []*v1.Attribute{
 		{Name: "Domain", Kind: attr.Text, Required: true, Description: "The zone."},
 		{Name: "ResRecord", Kind: attr.Map, Required: true,
@@ -52,15 +53,12 @@ var dnsSetting = host.Setting{
 	}),
 	Look: lookDNS,
 	Up: func(ctx context.Context, r host.Subject) error {
-		var deletes, adds strings.Builder
-		for _, rr := range dnsRecords(r.Attributes) {
-			fmt.Fprintf(&deletes, "update delete %s %s\n", rr.name, rr.kind())
-			fmt.Fprintf(&adds, "update add %s %s %s %s\n", rr.name, r.Attributes["TTL"], rr.kind(), rr.value)
-		}
-		if err := updateDNS(ctx, r, deletes.String()+adds.String()); err != nil {
+		servers := attr.Words(r.Attributes["StealthMasters"])
+		missed, err := updateDNS(ctx, r, servers, replaceRecords(r))
+		if len(missed) == len(servers) { // one is enough: another may be at a site that is lost
 			return err
 		}
-		return r.MarkHere()
+		return rememberMissed(r, missed)
 	},
 	Down: func(ctx context.Context, r host.Subject) error {
 		if r.IsHere() && r.Attributes["OffDelRR"] == "true" {
@@ -68,7 +66,7 @@ var dnsSetting = host.Setting{
 			for _, rr := range dnsRecords(r.Attributes) { // with the value: those of another node stay
 				fmt.Fprintf(&deletes, "update delete %s %s %s\n", rr.name, rr.kind(), rr.value)
 			}
-			if err := updateDNS(ctx, r, deletes.String()); err != nil {
+			if _, err := updateDNS(ctx, r, attr.Words(r.Attributes["StealthMasters"]), deletes.String()); err != nil {
 				r.Note("nsupdate", err.Error()) // a record that is left must not keep the service from moving
 			}
 		}
@@ -116,40 +114,75 @@ func (r dnsRecord) is(answer dnsmessage.Resource) bool {
 	return false
 }
 
+// replaceRecords returns the updates that set all of the resource's records.
+func replaceRecords(r host.Subject) string {
+	var deletes, adds strings.Builder
+	for _, rr := range dnsRecords(r.Attributes) {
+		fmt.Fprintf(&deletes, "update delete %s %s\n", rr.name, rr.kind())
+		fmt.Fprintf(&adds, "update add %s %s %s %s\n", rr.name, r.Attributes["TTL"], rr.kind(), rr.value)
+	}
+	return deletes.String() + adds.String()
+}
+
+func rememberMissed(r host.Subject, servers []string) error {
+	return r.Save(host.Record{Stage: host.Started, Missed: strings.Join(servers, " ")})
+}
+
 func lookDNS(ctx context.Context, r host.Subject) (agent.Result, error) {
 	if !r.IsHere() {
 		return host.IsDown(host.NotHere)
 	}
-	var unheard error
+	var trouble error
 	for _, server := range attr.Words(r.Attributes["StealthMasters"]) {
-		for _, rr := range dnsRecords(r.Attributes) {
-			var m dnsmessage.Message
-			err := host.Promptly(ctx, host.CheckTime, func(ctx context.Context) (err error) {
-				m, err = dnsquery.Ask(ctx, server, rr.name, rr.t)
-				return err
-			})
-			if err == nil && !m.Authoritative {
-				err = fmt.Errorf("%s does not answer for %s with authority", server, rr.name)
-			}
-			if err != nil {
-				unheard = err
-				break
-			}
-			if !slices.ContainsFunc(m.Answers, rr.is) {
-				return host.IsFailing("%s does not have the record %s %s %s", server, rr.name, rr.kind(), rr.value)
-			}
+		lacking, err := lackingRecord(ctx, r, server)
+		hasMissed := slices.Contains(attr.Words(r.Record().Missed), server)
+		switch {
+		case err != nil:
+			trouble = err
+		case hasMissed:
+			trouble = cmp.Or(catchUp(ctx, r, server), trouble)
+		case lacking != "":
+			return host.IsFailing("%s does not have the record %s", server, lacking)
 		}
 	}
-	if unheard != nil {
-		return host.IsImpaired("%v", unheard)
+	if trouble != nil {
+		return host.IsImpaired("%v", trouble)
 	}
 	return host.IsUp()
 }
 
-// updateDNS sends one transaction to each server. One that takes it is enough: another may be at a site that is lost.
-func updateDNS(ctx context.Context, r host.Subject, updates string) error {
+// lackingRecord describes the first record that a server does not have; empty: it has all.
+func lackingRecord(ctx context.Context, r host.Subject, server string) (string, error) {
+	for _, rr := range dnsRecords(r.Attributes) {
+		var m dnsmessage.Message
+		err := host.Promptly(ctx, host.CheckTime, func(ctx context.Context) (err error) {
+			m, err = dnsquery.Ask(ctx, server, rr.name, rr.t)
+			return err
+		})
+		switch {
+		case err != nil:
+			return "", err
+		case !m.Authoritative:
+			return "", fmt.Errorf("%s does not answer for %s with authority", server, rr.name)
+		case !slices.ContainsFunc(m.Answers, rr.is):
+			return rr.name + " " + rr.kind() + " " + rr.value, nil
+		}
+	}
+	return "", nil
+}
+
+// catchUp repeats the update for a server that was away at the start. Its old records must not stop the service.
+func catchUp(ctx context.Context, r host.Subject, server string) error {
+	if _, err := updateDNS(ctx, r, []string{server}, replaceRecords(r)); err != nil {
+		return fmt.Errorf("a name server may send clients to an old address, and refuses the update: %w", err)
+	}
+	isThat := func(other string) bool { return other == server }
+	return rememberMissed(r, slices.DeleteFunc(attr.Words(r.Record().Missed), isThat))
+}
+
+// updateDNS sends one transaction to each server, and returns those that have not taken it.
+func updateDNS(ctx context.Context, r host.Subject, servers []string, updates string) (missed []string, _ error) {
 	var errs []error
-	servers := attr.Words(r.Attributes["StealthMasters"])
 	for _, server := range servers {
 		host, port, _ := net.SplitHostPort(attr.WithPort(server, "53"))
 		script := fmt.Sprintf("server %s %s\nzone %s\n%ssend\n", host, port, dnsquery.Absolute(r.Attributes["Domain"]),
@@ -159,13 +192,11 @@ func updateDNS(ctx context.Context, r host.Subject, updates string) error {
 			args = append(args, "-k", key)
 		}
 		if err := doScript(ctx, r.Place, script, "nsupdate", args...); err != nil {
+			missed = append(missed, server)
 			errs = append(errs, fmt.Errorf("%s: %w", server, err))
 		}
 	}
-	if len(errs) < len(servers) {
-		return nil
-	}
-	return errors.Join(errs...)
+	return missed, errors.Join(errs...)
 }
 
 // doScript is do with the name of a file that holds script as the last argument.

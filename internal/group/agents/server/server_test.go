@@ -234,3 +234,31 @@ func TestDNS(t *testing.T) {
 	n2.Do("DNS", agent.Offline, a2)
 	n2.WantState("DNS", a2, agenttest.Offline)
 }
+
+func TestNameServerReturnsWithOldRecords(t *testing.T) {
+	r, dir := agenttest.Alone(t, families...)
+	if r == nil {
+		return
+	}
+	named, key := startableNamed(t, dir)
+	r.Slowly("Named", agent.Online, named)
+	// The server on port 5301 is away.
+	n1 := newRig(t, "sessions")
+	a := map[string]string{"Domain": "example.test", "TSIGKeyFile": key, "ResRecord": "db=192.0.2.1",
+		"StealthMasters": "127.0.0.1:5300 127.0.0.1:5301"}
+	n1.Do("DNS", agent.Online, a)
+	r.Slowly("Named", agent.Offline, named)
+
+	returned, _ := startableNamed(t, dir)
+	config := string(agenttest.Must(os.ReadFile(returned["ConfigFile"])))
+	agenttest.WriteIn(t, dir, "conf", strings.NewReplacer("5300", "5301", `"zone"`, `"old"`).Replace(config))
+	agenttest.WriteIn(t, dir, "old", "$TTL 60\n@ SOA ns admin 1 60 60 60 60\n@ NS ns\nns A 127.0.0.1\ndb A 192.0.2.9\n")
+	returned["Address"] = "127.0.0.1:5301"
+	r.Slowly("Named", agent.Online, returned)
+	n1.WantState("DNS", a, agenttest.Online)
+	got := agenttest.RunAs(t, "root", "dig", "+short", "+tcp", "-p", "5301", "@127.0.0.1", "db.example.test")
+	if got != "192.0.2.1" {
+		t.Errorf("the server that has returned answers %s", got)
+	}
+	r.Slowly("Named", agent.Offline, returned)
+}
