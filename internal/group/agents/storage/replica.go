@@ -76,6 +76,28 @@ var replicaPrimaryKind = host.Kind{
 type replica struct {
 	v1.ReplicaServiceClient
 	group, name string
+	// unwanted says whether an online is to stop waiting. It may be nil.
+	unwanted func() bool
+}
+
+func replicaOf(client v1.ReplicaServiceClient, attributes map[string]string) replica {
+	return replica{ReplicaServiceClient: client, group: attributes["DiskGroup"], name: attributes["Replica"]}
+}
+
+var errUnwanted = errors.New("it has stopped waiting for the replica, because it is to go offline")
+
+func (r replica) isUnwanted() bool { return r.unwanted != nil && r.unwanted() }
+
+// isOrderedOffline on this node. That order is followed only after an online, which may wait minutes for another site.
+func isOrderedOffline(ctx context.Context, h *host.Host, c agent.Call) (is bool) {
+	if h.Cluster == nil {
+		return false
+	}
+	_ = h.Cluster.Read(ctx, func(s *statepb.State) { // else the online goes on waiting
+		on := s.GetGroupStatus()[c.Group].GetNodes()[h.Node]
+		is = cmp.Or(on.GetResourceWants()[c.Resource], on.GetWant()) == v1.Want_WANT_OFFLINE
+	})
+	return is
 }
 
 // runReplica serves both types. A replica runs and has its role whether or not anybody wants that, so a record says
@@ -96,7 +118,7 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 	if r, over := reachVold(ctx, h, c.Entry); over {
 		return r
 	}
-	r := replica{VolumeManager(h).replicas, c.Attributes["DiskGroup"], c.Attributes["Replica"]}
+	r := replicaOf(VolumeManager(h).replicas, c.Attributes)
 	if c.Entry == agent.Monitor {
 		return r.monitor(ctx, h, c, primary)
 	}
@@ -106,6 +128,7 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 			return host.Failed(err)
 		}
 	}
+	r.unwanted = func() bool { return isOrderedOffline(ctx, h, c) }
 	info, err := r.awaitRole(ctx, primary)
 	if err != nil {
 		return host.Passing(host.Failed(err))
@@ -115,6 +138,9 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 			return host.Failed(err)
 		}
 		err = r.bringRole(ctx, info, c.Attributes["AutoTakeover"] == "true")
+	}
+	if errors.Is(err, errUnwanted) {
+		return host.Passing(host.Failed(err))
 	}
 	if err == nil {
 		err = p.Save(host.Record{Stage: host.Started})
@@ -165,7 +191,7 @@ func (r replica) isAmbiguous(ctx context.Context, h *host.Host) bool {
 	if !unnamed {
 		return false
 	}
-	_, err := replica{r.ReplicaServiceClient, r.group, ""}.show(ctx)
+	_, err := replica{ReplicaServiceClient: r.ReplicaServiceClient, group: r.group}.show(ctx)
 	return connect.CodeOf(err) == connect.CodeInvalidArgument
 }
 
@@ -173,7 +199,7 @@ func (r replica) isAmbiguous(ctx context.Context, h *host.Host) bool {
 func monitorSharedRole(ctx context.Context, h *host.Host, a map[string]string) agent.Result {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	info, _ := replica{VolumeManager(h).replicasAtMaster, a["DiskGroup"], a["Replica"]}.show(ctx)
+	info, _ := replicaOf(VolumeManager(h).replicasAtMaster, a).show(ctx)
 	if info.GetRole() == "secondary" {
 		return host.Found(false, false, "site "+info.Primary+" has become the Primary")
 	}
@@ -199,6 +225,9 @@ func (r replica) awaitRole(ctx context.Context, settled bool) (*v1.ReplicaInfo, 
 		if err == nil && info.Role != "unknown" && !(settled && info.State == "starting") {
 			return info, nil
 		}
+		if r.isUnwanted() {
+			return nil, errUnwanted
+		}
 		if connect.CodeOf(err) == connect.CodeNotFound || !host.Rest(ctx, voldAgain) {
 			return nil, cmp.Or(PlainError(err), errors.New(info.GetSummary()))
 		}
@@ -223,6 +252,9 @@ func refuseWithoutTicket(ctx context.Context, h *host.Host, group string) (refus
 // bringRole makes this Secondary the Primary.
 func (r replica) bringRole(ctx context.Context, info *v1.ReplicaInfo, takeover bool) error {
 	err := r.migrate(ctx)
+	if errors.Is(err, errUnwanted) {
+		return err
+	}
 	if now, _ := r.show(ctx); now != nil {
 		info = now
 	}
@@ -249,6 +281,9 @@ func (r replica) migrate(ctx context.Context) error {
 		deadline, _ := ctx.Deadline()
 		if !core.IsSlowLink(err) || time.Until(deadline) < timeForOneMore {
 			return err
+		}
+		if r.isUnwanted() {
+			return errUnwanted
 		}
 	}
 }

@@ -11,6 +11,9 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/agent"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
 // reluctantPrimary refuses its role some times.
@@ -48,5 +51,47 @@ func TestRoleIsAwaitedWhileTheCopyCatchesUp(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 		cancel()
+	}
+}
+
+// Show describes a Primary that waits for another site.
+func (p *reluctantPrimary) Show(
+	context.Context, *connect.Request[v1.ShowReplicaRequest],
+) (*connect.Response[v1.ShowReplicaResponse], error) {
+	info := &v1.ReplicaInfo{Role: "primary", State: "starting"}
+	return connect.NewResponse(&v1.ShowReplicaResponse{Replica: info}), nil
+}
+
+// orderOnN1 is a cluster with one order for the group g.
+type orderOnN1 struct {
+	host.Cluster
+	on *statepb.GroupOnNode
+}
+
+func (c orderOnN1) Read(_ context.Context, read func(*statepb.State)) error {
+	nodes := map[string]*statepb.GroupOnNode{"n1": c.on}
+	read(&statepb.State{GroupStatus: map[string]*statepb.GroupStatus{"g": {Nodes: nodes}}})
+	return nil
+}
+
+func TestOfflineEndsTheWaitForTheRole(t *testing.T) {
+	const online, offline = v1.Want_WANT_ONLINE, v1.Want_WANT_OFFLINE
+	for on, ends := range map[*statepb.GroupOnNode]bool{
+		{Want: offline}: true,
+		{Want: online}:  false,
+		{Want: online, ResourceWants: map[string]v1.Want{"role": offline}}: true,
+		{Want: offline, ResourceWants: map[string]v1.Want{"role": online}}: false,
+	} {
+		h := &host.Host{Options: host.Options{Node: "n1", Cluster: orderOnN1{on: on}}}
+		r := replicaOf(&reluctantPrimary{refusals: 3, why: "it does not follow the log yet"}, nil)
+		r.unwanted = func() bool { return isOrderedOffline(t.Context(), h, agent.Call{Group: "g", Resource: "role"}) }
+		long, cancel := context.WithTimeout(t.Context(), time.Hour)
+		if err := r.migrate(long); errors.Is(err, errUnwanted) != ends {
+			t.Errorf("%v: the migration ends with %v", on, err)
+		}
+		cancel()
+		if _, err := r.awaitRole(long, true); errors.Is(err, errUnwanted) != ends {
+			t.Errorf("%v: the wait for the start ends with %v", on, err)
+		}
 	}
 }

@@ -54,7 +54,7 @@ func runReplicaSnapshot(ctx context.Context, h *host.Host, c agent.Call) agent.R
 	v := VolumeManager(h)
 	s := replicaSnapshots{
 		volumes: v, mark: "taken by resource " + c.Resource,
-		replica: replica{v.replicas, c.Attributes["DiskGroup"], c.Attributes["Replica"]},
+		replica: replicaOf(v.replicas, c.Attributes),
 	}
 	var err error
 	var record host.Record
