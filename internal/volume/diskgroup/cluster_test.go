@@ -39,7 +39,12 @@ func TestCluster(t *testing.T) {
 	_, err = w.importGroup(host("c"), ImportOptions{})
 	mustRefuse(t, err, ErrInUse, "by host b")
 	_, err = w.importGroup(host("c"), ImportOptions{Clear: true})
-	mustRefuse(t, err, ErrMissing, "the record of its cluster")
+	mustRefuse(t, err, ErrMissing, "the record of its cluster is missing")
+	mustRefuse(t, err, ErrMissing, "all disks are here")
+	w.off(true, "d1")
+	_, err = w.importGroup(host("c"), ImportOptions{Clear: true})
+	mustRefuse(t, err, ErrMissing, "also missing or damaged: d")
+	w.off(false, "d1")
 	m, err = w.importGroup(inCluster("a"), ImportOptions{})
 	if err != nil || valueOf(t, m.Config()) != "second" {
 		t.Errorf("back on the first node: %v", err)

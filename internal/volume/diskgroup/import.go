@@ -195,7 +195,7 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 	case len(l.GetCluster()) > 0 && state == recordpb.LockState_LOCK_STATE_HELD,
 		(state == recordpb.LockState_LOCK_STATE_HELD || state == recordpb.LockState_LOCK_STATE_RESERVED) && ondisk.IDOf(l.GetHost()) != h.ID:
 		if err := override(o.Clear, ErrInUse, fmt.Sprintf("by host %s (%x) since %s", l.GetHostName(), l.GetHost(), l.GetSince().AsTime().Format("2006-01-02 15:04:05")),
-			"deport it there; if that host is surely down: --clear-lock"); err != nil {
+			f.howToTake()); err != nil {
 			return nil, err
 		}
 		cleared = cmp.Or(l.GetHostName(), "unknown")
@@ -203,8 +203,8 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 	forced := len(parted) > 0 || len(f.Clones) > 0 || o.Restore != nil
 	if forced {
 		// A person has said which configuration counts.
-	} else if why := f.short(); why != "" {
-		if err := override(o.Force, ErrMissing, why, "bring the disks back; if they are gone for good: --force"); err != nil {
+	} else if why, next := f.short(); why != "" {
+		if err := override(o.Force, ErrMissing, why, next); err != nil {
 			return nil, err
 		}
 		forced = true
@@ -252,6 +252,15 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 	}
 	p.config = g
 	return p, nil
+}
+
+// howToTake a group that another host holds. A restored cluster may have a node of the same name as that host.
+func (f *Finding) howToTake() string {
+	if len(f.Lock.GetCluster()) == 0 {
+		return "deport it there; if that host is surely down: --clear-lock"
+	}
+	return "deport it in that host's cluster; if that cluster is surely down, or this one was restored from it: " +
+		"holdfast dg import " + f.Name + " --clear-lock"
 }
 
 // Bounds of a group's history, which stands in each copy of its configuration.

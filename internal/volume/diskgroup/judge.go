@@ -248,8 +248,9 @@ func (f *Finding) answers(disk ondisk.ID) bool {
 	return false
 }
 
-// short says how many copies lack for a majority; empty: none.
-func (f *Finding) short() string {
+// short says which copies lack for a majority, and what to do; empty: none.
+func (f *Finding) short() (why, next string) {
+	const bringBack = "bring the disks back; if they are gone for good: --force"
 	c := f.Config
 	sets := [][]*recordpb.Copy{c.GetCopies()}
 	if !f.Decided && len(c.GetBefore()) > 0 {
@@ -260,6 +261,9 @@ func (f *Finding) short() string {
 		if majority(copies, f.answers) {
 			continue
 		}
+		if slices.ContainsFunc(copies, f.lacksClusterRecord) {
+			return f.withoutClusterRecord()
+		}
 		var missing []string
 		for _, one := range copies {
 			if id := ondisk.IDOf(one.GetDisk()); !f.answers(id) {
@@ -267,18 +271,39 @@ func (f *Finding) short() string {
 			}
 		}
 		return fmt.Sprintf("%d of %d copies of the configuration are here, more than half are needed; missing or damaged: %s",
-			count(copies, f.answers), len(copies), strings.Join(missing, ", "))
+			count(copies, f.answers), len(copies), strings.Join(missing, ", ")), bringBack
 	}
 	if f.Ahead != 0 {
-		return fmt.Sprintf("a newer configuration, generation %d, was decided, and no disk that is here holds it", f.Ahead)
+		return fmt.Sprintf("a newer configuration, generation %d, was decided, and no disk that is here holds it",
+			f.Ahead), bringBack
 	}
-	return ""
+	return "", ""
+}
+
+func (f *Finding) lacksClusterRecord(c *recordpb.Copy) bool {
+	return c.GetVotes() > 1 && !f.answers(ondisk.IDOf(c.GetDisk()))
+}
+
+// withoutClusterRecord explains the lack of the copy that outvotes all disks. Any disk may then be the only one that
+// knows which mirrors are stale, so each missing one is named.
+func (f *Finding) withoutClusterRecord() (why, next string) {
+	why = "the record of its cluster is missing, which alone decides what configuration counts"
+	force := "if the cluster has lost the record, as after a restore: holdfast dg import " + f.Name +
+		" --clear-lock --force"
+	var missing []string
+	for _, d := range f.Config.GetDisks() {
+		if !d.GetRemoved() && !f.answers(ondisk.IDOf(d.GetId())) {
+			missing = append(missing, f.copyName(&recordpb.Copy{Disk: d.GetId()}))
+		}
+	}
+	if len(missing) == 0 {
+		return why + "; all disks are here", force
+	}
+	return why + "; also missing or damaged: " + strings.Join(missing, ", "),
+		"run holdfast disk share PATH on the node of each missing disk first, or its writes may be lost; then, " + force
 }
 
 func (f *Finding) copyName(c *recordpb.Copy) string {
-	if c.GetVotes() > 1 {
-		return "the record of its cluster"
-	}
 	if c.GetHost() != "" {
 		return "the record of host " + c.GetHost()
 	}

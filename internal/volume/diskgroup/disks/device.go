@@ -61,7 +61,7 @@ func open(path string, flags int) (*device, error) {
 	}
 	kind := st.Mode & unix.S_IFMT
 	if kind != unix.S_IFBLK && kind != unix.S_IFREG {
-		return nil, fmt.Errorf("%s is neither a block device nor a regular file", path)
+		return nil, fmt.Errorf("%s %w", path, session.ErrNoDevice)
 	}
 	if kind == unix.S_IFREG {
 		flags &^= unix.O_EXCL

@@ -44,6 +44,9 @@ type Device struct {
 // ErrHangs: a device has not answered in time. It is looked at again when it has.
 var ErrHangs = errors.New("does not answer")
 
+// ErrNoDevice: a path leads to something that can't be a disk.
+var ErrNoDevice = errors.New("is neither a block device nor a regular file")
+
 // Scan looks at all devices at once.
 func (s *Set) Scan(ctx context.Context) *Scan {
 	r := &Scan{began: s.o.Now(), works: s.works}
