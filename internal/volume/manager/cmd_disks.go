@@ -212,17 +212,13 @@ func (s diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.Sh
 	if s.cluster.ID().IsZero() {
 		return nil, errNoCluster
 	}
-	scan := s.set.Scan(ctx)
 	var paths []string
 	for _, path := range q.Paths {
 		path = s.Machine.Resolve(path)
-		i := slices.IndexFunc(scan.Devices, func(d *session.Device) bool {
-			return d.Path == path && d.Err == nil && !session.Remote(path)
-		})
-		if i < 0 {
-			return nil, refused("%s is not prepared: holdfast disk init %s", path, path)
+		d, err := s.ownDisk(ctx, path)
+		if err != nil {
+			return nil, err
 		}
-		d := scan.Devices[i]
 		if g, err := s.group(d.GroupID().String()); err == nil && !g.Shared() && !q.Stop {
 			return nil, refused("%s belongs to disk group %s, which is private to this machine", path, g.Config().Name)
 		}
@@ -234,4 +230,39 @@ func (s diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.Sh
 		paths = append(paths, path)
 	}
 	return &v1.ShareDisksResponse{}, s.cluster.share(ctx, paths, !q.Stop)
+}
+
+// ownDisk returns this machine's disk at a path. Scans find a file only once it was named, and a node that has lost
+// its state has lost those names.
+func (m *Manager) ownDisk(ctx context.Context, path string) (*session.Device, error) {
+	if !filepath.IsAbs(path) && !remote.IsURI(path) {
+		return nil, badPath(path)
+	}
+	found := m.set.LookAt(ctx, []string{path})
+	if len(found) == 1 && found[0].Err == nil {
+		if err := m.Tools.Remember([]string{path}, true); err != nil {
+			return nil, err
+		}
+	}
+	for _, d := range m.set.Scan(ctx).Devices {
+		if d.Path == path && d.Err == nil {
+			return d, nil
+		}
+	}
+	return nil, m.notScanned(ctx, path, "")
+}
+
+// notScanned says why a scan has no usable disk at a path. It advises disk init, or the alternative, only where that
+// erases no disk of a group.
+func (m *Manager) notScanned(ctx context.Context, path, alternative string) error {
+	for _, d := range m.set.LookAt(ctx, []string{path}) {
+		switch {
+		case d.Err == nil && d.Taken():
+			return refused("%s is disk %s of disk group %s: run holdfast dg import %[3]s %[1]s to use its data",
+				path, d.GetDiskName(), d.GetGroupName())
+		case d.Err != nil && !errors.Is(d.Err, fs.ErrNotExist) && !errors.Is(d.Err, session.ErrNoDevice):
+			return refused("%s can't be used: %v; holdfast inspect disk %[1]s shows what it holds", path, d.Err)
+		}
+	}
+	return refused("%s is not prepared: holdfast disk init %[1]s%s", path, alternative)
 }

@@ -108,8 +108,8 @@ func (s groupService) importFound(
 		return nil, transient{notFound("%v: %s; holdfast disk list shows what this node sees",
 			session.ErrNoGroup, q.Group)}
 	case errors.Is(err, session.ErrNoGroup):
-		return nil, notFound("%v; files and NBD servers are named the first time: holdfast dg import %s PATH...",
-			err, q.Group)
+		return nil, notFound("%v; files and NBD servers are named the first time: holdfast dg import %s PATH..., or "+
+			"for a shared group holdfast disk share PATH on the node of each disk", err, q.Group)
 	case err != nil:
 		return nil, notFound("%v", err)
 	}
@@ -167,7 +167,8 @@ func (s groupService) importOptions(
 	ours := !s.cluster.host(found).Cluster.IsZero()
 	o = diskgroup.ImportOptions{
 		Cause: s.causeRecord(byCaller(ctx, "dg import "+q.Group)), Clear: q.ClearLock, Force: q.Force,
-		Temporary: q.Temporary, Rename: q.NewName, Adopt: q.Adopt, Shared: q.Shared || ours,
+		Temporary: q.Temporary, Rename: q.NewName, Adopt: q.Adopt,
+		Shared:    q.Shared || ours || s.cluster.inherits(found),
 		Destroyed: q.Group == found.Group.String(), // who names a destroyed group by its identity means it
 	}
 	if name := cmp.Or(o.Rename, found.Name); s.lookup(name) != nil {

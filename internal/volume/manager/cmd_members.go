@@ -46,7 +46,7 @@ func (m *Manager) newDiskRecords(
 			}
 			device = d
 		default:
-			return nil, refused("%s is not prepared: holdfast disk init %s, or --init here", path, path)
+			return nil, m.notScanned(ctx, path, ", or --init here")
 		}
 		for n := 1; name == ""; n++ {
 			if next := fmt.Sprintf("%.60s%02d", group, n); !taken(next) {

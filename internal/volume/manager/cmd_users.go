@@ -236,6 +236,10 @@ func (c *cluster) findShared(ctx context.Context, name string) (*session.SharedG
 	}
 	if in == nil {
 		err := notFound("the cluster has no volume %s; holdfast volume cluster show lists them", name)
+		if full && !slices.ContainsFunc(groups, func(g *session.SharedGroup) bool { return g.Config.Name == group }) {
+			err = notFound("the cluster has no volume %s, since it has no shared disk group %s: if its disks are "+
+				"here, run holdfast dg import %[2]s", name, group)
+		}
 		if c.m.Now() < c.replayEnds {
 			err = transient{err}
 		}

@@ -171,7 +171,12 @@ func (m *Manager) noGroup(name string) error {
 	if m.awaits(name) != nil {
 		return errAwaited
 	}
-	return notFound("disk group %s is not imported here; holdfast dg list has those that could be", name)
+	return notFound("%s", notImported(name))
+}
+
+func notImported(group string) string {
+	return fmt.Sprintf("disk group %s is not imported here: run holdfast dg import %[1]s; holdfast dg list shows "+
+		"the groups that this machine sees", group)
 }
 
 // find a volume by "GROUP/VOLUME", or by its name where only one group has it.
@@ -195,6 +200,8 @@ func (m *Manager) find(name string) (*group, *recordpb.Volume, error) {
 		return nil, nil, refused("%d groups have a volume %s: write GROUP/%s", len(groups), name, name)
 	case m.awaits(groupName) != nil:
 		return nil, nil, errAwaited
+	case full && m.lookup(groupName) == nil:
+		return nil, nil, notFound("there is no volume %s on this machine, since %s", name, notImported(groupName))
 	}
 	return nil, nil, notFound("there is no volume %s on this machine; holdfast volume list shows them", name)
 }

@@ -43,6 +43,8 @@ type rig struct {
 	writes int
 	// zeroings that the data path was asked for.
 	zeroings int
+	// unnamed are files that no scan finds before somebody names them.
+	unnamed []string
 }
 
 type medium struct {
@@ -175,7 +177,10 @@ func (r *rig) must(q proto.Message) {
 	}
 }
 
-func (r *rig) Paths() []string { return slices.Sorted(maps.Keys(r.media)) }
+func (r *rig) Paths() []string {
+	all := slices.Sorted(maps.Keys(r.media))
+	return slices.DeleteFunc(all, func(path string) bool { return slices.Contains(r.unnamed, path) })
+}
 
 func (r *rig) Look(path string) *session.Device {
 	d := session.Read(path, r.media[path])

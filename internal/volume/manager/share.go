@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
@@ -123,6 +124,13 @@ func (c *cluster) shares(path string) bool {
 	return session.Remote(path) || slices.Contains(c.m.Shared, path)
 }
 
+// inherits reports whether a group becomes this cluster's with its import: another cluster had it, or this one before
+// a restore, and its disks are shared here. As one machine's own group it could not use the other nodes' disks.
+func (c *cluster) inherits(f *diskgroup.Finding) bool {
+	shared := func(d *diskgroup.Found) bool { return c.shares(d.Path) }
+	return !c.ID().IsZero() && len(f.Lock.GetCluster()) > 0 && slices.ContainsFunc(f.Disks, shared)
+}
+
 // diskRecord returns the record of a disk for a group. In a cluster it names the node that the disk fails with.
 func (c *cluster) diskRecord(d *session.Device, name string) *recordpb.Disk {
 	h := c.m.Host
@@ -173,6 +181,6 @@ func (c *cluster) notShared(disk string) error {
 	if memberOf(c.view, node) == nil {
 		return refused("node %q is not a member of the cluster: holdfast volume cluster show", node)
 	}
-	return refused("node %s does not share %s: on %[1]s run holdfast disk init %[2]s, unless it is prepared, and "+
-		"holdfast disk share %[2]s. If that is a link, write the path that holdfast disk list shows there", node, path)
+	return refused("node %s does not share %s: on %[1]s run holdfast disk share %[2]s. If that is a link, "+
+		"write the path that holdfast disk list shows there", node, path)
 }
