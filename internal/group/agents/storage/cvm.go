@@ -131,6 +131,7 @@ func runCVMVolDg(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	var faults []error
 	switch c.Entry {
 	case agent.Online:
+		defer tellWait(ctx, h, c, group)()
 		for _, name := range names {
 			q := proto.CloneOf(activations[c.Attributes["CVMActivation"]])
 			q.Volume, q.Here = group+"/"+name, true

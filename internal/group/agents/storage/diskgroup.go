@@ -133,6 +133,37 @@ func (v volumes) online(ctx context.Context, name string) agent.Result {
 	}
 }
 
+// slowOnline is how long an online lasts before it says what it waits for.
+const slowOnline = 2 * time.Second
+
+// tellWait reports what a slow online waits for, until stop is called. vold repeats a refused import by itself, and
+// answers only when the time is up.
+func tellWait(ctx context.Context, h *host.Host, c agent.Call, group string) (stop func()) {
+	ctx, stop = context.WithCancel(ctx)
+	h.Go(func() {
+		for pause := slowOnline; host.Rest(ctx, pause); pause *= 2 { // each look scans all disks
+			r, err := VolumeManager(h).groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{}))
+			if err == nil && ctx.Err() == nil {
+				h.PlaceOf(c).Progress(waitsFor(group, r.Msg.Groups))
+			}
+		}
+	})
+	return stop
+}
+
+// waitsFor says why a disk group can't be used yet, given the groups that the node sees.
+func waitsFor(group string, seen []*v1.DiskGroupInfo) string {
+	i := slices.IndexFunc(seen, func(g *v1.DiskGroupInfo) bool { return g.Name == group })
+	switch {
+	case i < 0:
+		return "waits for the disks of disk group " + group + ": start their nodes, or share them there with " +
+			"holdfast disk share PATH"
+	case !seen[i].Imported && len(seen[i].Conditions) > 0:
+		return "waits for disk group " + group + ": " + strings.Join(seen[i].Conditions, "; ")
+	}
+	return "waits for the volumes of disk group " + group + ": holdfast dg show " + group + " says why"
+}
+
 func (v volumes) unserved(ctx context.Context, name string) error {
 	all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name}))
 	if err != nil {
@@ -190,6 +221,7 @@ func runDiskGroup(ctx context.Context, h *host.Host, c agent.Call) agent.Result 
 	}
 	switch c.Entry {
 	case agent.Online:
+		defer tellWait(ctx, h, c, name)()
 		return v.online(ctx, name)
 	case agent.Offline, agent.Clean:
 		if err := v.deport(ctx, name, c.Entry == agent.Clean); err != nil {

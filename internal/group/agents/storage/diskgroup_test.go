@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"strings"
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -21,6 +22,18 @@ func TestDiskGroupIsOnlineOnceItsVolumesCanBeUsed(t *testing.T) {
 	} {
 		if why := unserved(c.volumes); (why == nil) != c.online {
 			t.Errorf("%s: %v", name, why)
+		}
+	}
+}
+
+func TestSlowOnlineNamesItsCause(t *testing.T) {
+	for want, seen := range map[string]*v1.DiskGroupInfo{
+		"holdfast disk share":   {Name: "other"},
+		"imported elsewhere":    {Name: "data", Conditions: []string{"the group is imported elsewhere"}},
+		"holdfast dg show data": {Name: "data", Imported: true},
+	} {
+		if got := waitsFor("data", []*v1.DiskGroupInfo{seen}); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
