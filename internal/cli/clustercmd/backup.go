@@ -106,6 +106,9 @@ no majority answers; --despite-points overrides that.`,
 			if err != nil {
 				return err
 			}
+			// A record outvotes the disks of its group, and one from a backup may call a stale mirror complete.
+			hadDiskGroups := len(s.DiskGroups) > 0
+			s.DiskGroups = nil
 			plan, err := identity.Restore(s, node, authority, nil)
 			if err != nil {
 				return &kit.Failure{Code: errcode.NotFound, Message: err.Error()}
@@ -134,6 +137,9 @@ no majority answers; --despite-points overrides that.`,
 				plan.Configuration.GetCluster().GetUuid())
 			fmt.Fprintf(a.Out, "  %s: move it to %s as /var/lib/holdfast; the other nodes join it with tokens\n", dir,
 				node)
+			if hadDiskGroups {
+				fmt.Fprintln(a.Out, "  then share the disks of its disk groups, and import them: docs/tasks/backup.md")
+			}
 			return nil
 		},
 	}
