@@ -24,13 +24,25 @@ func Crowded(s *statepb.State, env Env, names []string) map[string]string {
 			all = slices.Delete(all, i, i+1) // a group comes once, however often it is named
 		}
 	}
-	return crowded(s, env, waves...)
+	return crowded(s, env, owed(all), waves...)
+}
+
+// owed are the groups whose tickets this site has got, and that have yet to start. Their room is taken already.
+func owed(groups []*group) (names []string) {
+	isHeld := func(w *work) bool { return w.book.GetHeldOffline() }
+	for _, gr := range groups {
+		if state.HoldsTicket(gr.s, gr.g.GetName()) && !slices.ContainsFunc(gr.instances, isHeld) {
+			names = append(names, gr.g.GetName())
+		}
+	}
+	return names
 }
 
 // crowdedAfterLoss loses each other site in turn. Groups that take over by themselves come before a person's.
 func crowdedAfterLoss(s *statepb.State, env Env, groups []*group) map[string]string {
+	groups = competitors(groups)
 	automatic, manual := map[string][]string{}, map[string][]string{}
-	for _, gr := range competitors(groups) {
+	for _, gr := range groups {
 		name := gr.g.GetName()
 		holder := state.HolderOf(state.TicketValue(s, name))
 		if state.IsAutomatic(gr.g) {
@@ -39,25 +51,18 @@ func crowdedAfterLoss(s *statepb.State, env Env, groups []*group) map[string]str
 			manual[holder] = append(manual[holder], name)
 		}
 	}
-	all := map[string]string{}
+	all, first := map[string]string{}, owed(groups)
 	for _, holder := range state.SortedKeys(s.GetSites().GetPeers()) {
 		heirs := automatic[holder]
 		for range mostRetries { // a crowded group is not taken over, so the others may land elsewhere
-			reasons := crowded(s, env, heirs)
+			reasons := crowded(s, env, first, heirs)
 			if len(reasons) == 0 {
 				break
 			}
 			maps.Copy(all, reasons)
 			heirs = slices.DeleteFunc(heirs, func(name string) bool { return reasons[name] != "" })
 		}
-		if len(manual[holder]) == 0 {
-			continue
-		}
-		for name, why := range crowded(s, env, heirs, manual[holder]) {
-			if slices.Contains(manual[holder], name) {
-				all[name] = why
-			}
-		}
+		maps.Copy(all, crowded(s, env, slices.Concat(first, heirs), manual[holder]))
 	}
 	return all
 }
@@ -78,18 +83,22 @@ func competitors(groups []*group) (found []*group) {
 	return found
 }
 
-// crowded brings groups online in a copy of the state, one wave after another. It says why some do not run at the end.
-func crowded(s *statepb.State, env Env, waves ...[]string) map[string]string {
+// crowded brings groups online in a copy of the state: first some, then one wave after another. It says why some
+// groups of the waves do not run at the end.
+func crowded(s *statepb.State, env Env, first []string, waves ...[]string) map[string]string {
 	arrivals := slices.Concat(waves...)
-	if len(arrivals) < 2 {
+	if len(arrivals) == 0 || len(first)+len(arrivals) < 2 {
 		return nil
 	}
 	m := &simulation{s: copyState(s), env: env}
+	if len(first) > 0 {
+		m.arrive(first)
+	}
 	refusals := map[string]string{}
 	for _, wave := range waves {
 		maps.Copy(refusals, m.arrive(wave))
 	}
-	var online []string
+	online := slices.Clone(first)
 	failures, at := map[string]string{}, m.places()
 	for _, name := range arrivals {
 		if at[name] == "" {

@@ -60,6 +60,22 @@ func TestGroupsOfOneSiteShareTheRoom(t *testing.T) {
 	}
 }
 
+func TestGroupThatHasYetToStartKeepsItsRoom(t *testing.T) {
+	s, env := smallSite(t, map[string]string{"db": "east", "web": "west"}), Env{Seeded: true}
+	s.Sites.Voter = "west"
+	const want = "db can't run beside web: "
+	if got := Globals(s, env)["db"].Crowded; !strings.HasPrefix(got, want) {
+		t.Errorf("after a loss: %q", got)
+	}
+	if got := Crowded(s, env, []string{"db"})["db"]; !strings.HasPrefix(got, want) {
+		t.Errorf("in a plan: %q", got)
+	}
+	s.GroupStatus["web"].Instances = map[string]*statepb.Instance{"": {HeldOffline: true}}
+	if got := Globals(s, env)["db"].Crowded; got != "" {
+		t.Errorf("web is to stay offline: %q", got)
+	}
+}
+
 func TestArrivalsGetRoomInTheirOrder(t *testing.T) {
 	s := smallSite(t, map[string]string{"db": "east", "mail": "north", "web": "east"})
 	got := Crowded(s, Env{Seeded: true}, []string{"mail", "unknown", "db", "mail"})
