@@ -55,8 +55,20 @@ func lacksSecondSite(c *recordpb.Group, part *recordpb.Volume) bool {
 	if len(all) < 2 || len(part.Plexes) < 2 {
 		return false
 	}
-	hasNoCopy := func(site string) bool { return !hasAt(c, part, site, func(*recordpb.Plex) bool { return true }) }
-	return len(slices.DeleteFunc(all, hasNoCopy)) < 2
+	sitesUsed := 0
+	for _, site := range all {
+		copies := 0
+		for _, p := range part.Plexes {
+			if liesAt(c, p, site) {
+				copies++
+			}
+		}
+		if copies == len(part.Plexes) { // a copy that spans two sites is lost with either
+			return true
+		}
+		sitesUsed += min(copies, 1)
+	}
+	return sitesUsed < 2
 }
 
 // leaveSites at which a change takes the last copy of some volume out of service.

@@ -128,7 +128,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 		}
 	}
 	if slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool { return lacksSecondSite(c, part) }) {
-		j.say("its copies are not at two sites: give each of its disks a site with holdfast dg set-disk, " +
+		j.say("its whole copies are not at two sites: give each of its disks a site with holdfast dg set-disk, " +
 			"or move a copy with holdfast volume move")
 	}
 	j.judgeRelayout(v, live)
