@@ -106,9 +106,6 @@ no majority answers; --despite-points overrides that.`,
 			if err != nil {
 				return err
 			}
-			// A record outvotes the disks of its group, and one from a backup may call a stale mirror complete.
-			hadDiskGroups := len(s.DiskGroups) > 0
-			s.DiskGroups = nil
 			plan, err := identity.Restore(s, node, authority, nil)
 			if err != nil {
 				return &kit.Failure{Code: errcode.NotFound, Message: err.Error()}
@@ -137,7 +134,7 @@ no majority answers; --despite-points overrides that.`,
 				plan.Configuration.GetCluster().GetUuid())
 			fmt.Fprintf(a.Out, "  %s: move it to %s as /var/lib/holdfast; the other nodes join it with tokens\n", dir,
 				node)
-			if hadDiskGroups {
+			if len(s.DiskGroups) > 0 {
 				fmt.Fprintln(a.Out, "  then share the disks of its disk groups, and import them: docs/tasks/backup.md")
 			}
 			return nil

@@ -221,7 +221,7 @@ run the same groups. Switch them off, and confirm that with --others-are-down.
 
 The cluster gets a new lineage and heartbeat key. To bring an old node back, move its
 state directory aside and use a new token (holdfast node token). Add the coordination
-points again.
+points again, and import the shared disk groups.
 
 The command checks the coordination points first. It refuses if they have seen another
 node recently, if one has voted against this node, or if no majority can answer; a point
@@ -249,6 +249,10 @@ that has just started cannot. --despite-points overrides that.`,
 			}
 			fmt.Fprintln(a.Out, "start it with: systemctl start holdfast")
 			fmt.Fprintln(a.Out, "then start the groups without the other nodes: holdfast cluster seed")
+			if len(s.DiskGroups) > 0 {
+				fmt.Fprintln(a.Out, "shared disk groups wait for you, since this node's mirrors may be stale: "+
+					"holdfast dg import NAME --clear-lock says which disks are missing")
+			}
 			return nil
 		},
 	}
@@ -280,6 +284,10 @@ func othersAreGone(
 	for _, sign := range told.Signs {
 		fmt.Fprintf(a.Err, "coordination point %s has seen %s %s ago\n", sign.Point, sign.Node,
 			sign.Age.Round(time.Second))
+	}
+	for _, point := range told.Suspecting {
+		fmt.Fprintf(a.Err, "coordination point %s has sided against %s, so this node's state and mirrors may be old\n",
+			point, id.Node)
 	}
 	if despite {
 		return nil

@@ -74,6 +74,8 @@ func Anew(s *pb.State, node, lineage string) (*pb.State, error) {
 	n.Witness = nil  // its register belongs to the old lineage
 	n.Triggers = nil // nobody is left who waits for them
 	n.Sites = nil    // the lost nodes may have committed later votes
+	// A record outvotes the disks of its group. One that lacks later changes may call a stale mirror complete.
+	n.DiskGroups = nil
 	n.Clones, n.Mounted, n.Lockspaces = nil, nil, nil
 	for _, attributes := range n.NodeAttributes {
 		attributes.UntilReboot = nil

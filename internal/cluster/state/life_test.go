@@ -226,10 +226,14 @@ func TestBackupAndNewLineage(t *testing.T) {
 	if old, none, err := FromBackup(slices.Concat([]byte("holdfast-backup-1\n"), sum[:], Marshal(back))); err != nil || none != nil || Digest(old) != Digest(back) {
 		t.Errorf("an older backup: %v, %v", none, err)
 	}
+	back.DiskGroups = map[string]*pb.DiskGroupRecord{"data": {Version: 1}}
 	before := Digest(back)
 	n, err := Anew(back, "n2", "l1")
 	if err != nil || Digest(back) != before {
 		t.Fatal(err)
+	}
+	if len(n.DiskGroups) > 0 {
+		t.Error("the new lineage would serve the mirrors that an old record calls complete")
 	}
 	if m := n.View.Members; len(m) != 1 || m[0].GetNode() != "n2" || m[0].GetRaftId() <= s.NextRaftId+1000 || n.NextRaftId != m[0].GetRaftId()+1 || n.View.Epoch <= s.View.Epoch {
 		t.Errorf("view %v", n.View)

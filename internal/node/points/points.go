@@ -12,6 +12,7 @@
 package points
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -167,7 +168,7 @@ func OthersAlive(ctx context.Context, id *identity.Identity, s *statepb.State) A
 
 // othersAt one point: its last look, of which those remain that live. A disk that hangs is given up by device.Disk when its time is over.
 func othersAt(ctx context.Context, cp *v1.CoordinationPoint, id *identity.Identity, s *statepb.State, register uint64) (*witnesspb.Looked, error) {
-	raftID := state.MemberOf(s, id.Node).GetRaftId()
+	raftID := cmp.Or(state.MemberOf(s, id.Node).GetRaftId(), s.GetNextRaftId()) // a node that was stopped has none
 	p, err := Open(cp, id, s.GetNodeStatus()[id.Node].GetNumber(), raftID)
 	if err != nil {
 		return nil, err
