@@ -65,6 +65,23 @@ func (s snapshotService) Diff(ctx context.Context, q *v1.DiffSnapshotsRequest) (
 	return &v1.DiffSnapshotsResponse{Ranges: union(all, q.Offset, end), Next: end % to.Length, Size: to.Length}, nil
 }
 
+// differingBytes counts those of a snapshot in which its source may differ. It is all of them if iod can't tell.
+func (s snapshotService) differingBytes(ctx context.Context, group string, v *recordpb.Volume) (total int64) {
+	q := &v1.DiffSnapshotsRequest{Group: group, From: v.Name}
+	for {
+		m, err := s.Diff(ctx, q)
+		if err != nil {
+			return v.Length
+		}
+		for _, r := range m.Ranges {
+			total += max(0, min(r.Length, v.Length-r.Offset))
+		}
+		if q.Offset = m.Next; m.Next == 0 {
+			return total
+		}
+	}
+}
+
 // trackGrowth by zeroed space, so that diffs leave out what nobody writes there. If iod can't, they name all of it.
 func (g *group) trackGrowth(ctx context.Context, old, grown *recordpb.Volume) {
 	t := grown.Tracking

@@ -23,6 +23,11 @@ func (s snapshotService) Restore(
 		if err := r.assess(m); err != nil {
 			return err
 		}
+		for i, v := range list { // the change maps of a large volume name far more than differs
+			differ := min(r.differ[i], s.differingBytes(ctx, q.Group, v))
+			m.Bytes -= r.differ[i] - differ
+			r.differ[i] = differ
+		}
 		if name := g.replicas.lackingBlocks(r.sources, r.state); name != "" && !q.NoUndo {
 			return refused("replica %s lacks blocks, so no snapshot can keep the state before: use --no-undo", name)
 		}

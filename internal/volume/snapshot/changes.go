@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"cmp"
 	"errors"
 	"math"
 )
@@ -96,7 +97,7 @@ func (v *Volume) written(at, end int64, yield func(from, to int64) bool) error {
 // Changes is a part of what has changed in a volume.
 type Changes struct {
 	Ranges []Range
-	// Next is the offset to ask for, or 0 if these ranges are the last. Region is the bytes that are told apart.
+	// Next is the offset to ask for, or 0 if these ranges are the last. Region is the bytes that the map tells apart.
 	Next, Region int64
 }
 
@@ -134,5 +135,10 @@ func (v *Volume) listChanges(since, until uint64, offset int64, tracked Range) (
 		c.Ranges = join(c.Ranges, from, to, math.MaxInt64)
 		return true
 	})
+	if m := s.moment(since); err == nil && m != nil && !s.fill.active() { // a fill's plan is in neither cache nor log
+		var next int64
+		c.Ranges, next = s.narrow(m, c.Ranges)
+		c.Next = cmp.Or(next, c.Next)
+	}
 	return c, err
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -27,6 +28,8 @@ type fill struct {
 	plan regions
 	// left counts the regions that have not durably left the plan.
 	left int64
+	// copied counts the bytes that the steps have set out to copy, which the rate limits.
+	copied int64
 	// cursor is the region at which the background copy goes on.
 	cursor int64
 	// waiting has the writes of users that wait for their regions to be copied (S9).
@@ -83,7 +86,7 @@ func (f *fill) work() {
 		}
 		wanted := s.wanted.Fill
 		begun := s.Loop.Now()
-		left := f.left
+		copied := f.copied
 		var err error
 		switch {
 		case s.closing():
@@ -101,7 +104,7 @@ func (f *fill) work() {
 		case !wanted.Paused:
 			err = f.copy(wanted.From, f.upcoming(wanted.Rate))
 			if wanted.Rate > 0 {
-				next = begun + time.Duration(float64((left-f.left)<<f.plan.shift)/float64(wanted.Rate)*1e9)
+				next = begun + time.Duration(float64(f.copied-copied)/float64(wanted.Rate)*1e9)
 			}
 		}
 		if (err == nil) != (f.err == nil) || err == nil && f.left == 0 {
@@ -290,11 +293,12 @@ func (f *fill) copyAll(from *tablepb.Point, regions []int64) error {
 	s := f.source
 	size := int64(min(longest, s.Memory/16)) / page * page
 	var pieces []Range
-	for _, r := range regions {
-		end := min((r+1)<<f.plan.shift, s.header.FillLength)
-		for at := r << f.plan.shift; at < end; at += size {
+	for _, r := range f.rangesToCopy(from, regions) {
+		end := r.Offset + r.Length
+		for at := r.Offset; at < end; at += size {
 			pieces = join(pieces, at, min(at+size, end), size)
 		}
+		f.copied += r.Length
 	}
 	copier := func(int) (err error) {
 		for err == nil && len(pieces) > 0 {
@@ -319,12 +323,32 @@ func (f *fill) copyAll(from *tablepb.Point, regions []int64) error {
 			f.plan.put(r, 0)
 		}
 	}
-	copied := int64(len(f.plan.changes))
+	done := int64(len(f.plan.changes))
 	if err := f.plan.write(); err != nil {
 		return err
 	}
-	f.left -= copied
+	f.left -= done
 	return nil
+}
+
+// rangesToCopy of some regions. A restore from a view of this source leaves out what the view reads at home anyway.
+func (f *fill) rangesToCopy(from *tablepb.Point, regions []int64) []Range {
+	s := f.source
+	v := s.served(from.Volume)
+	isOwnView := from.Moment == 0 && v != nil && v.parent() == s && v.logEmpty()
+	var whole, unwritten []Range
+	for _, r := range slices.Sorted(slices.Values(regions)) {
+		at, end := r<<f.plan.shift, min((r+1)<<f.plan.shift, s.header.FillLength)
+		if isOwnView && s.writtenToView(v.view.Moment, at, end-at) == (changeRun{end - at, false}) {
+			unwritten = join(unwritten, at, end, math.MaxInt64)
+		} else {
+			whole = join(whole, at, end, math.MaxInt64)
+		}
+	}
+	if len(unwritten) == 0 {
+		return whole
+	}
+	return append(whole, s.narrowAll(s.moment(v.view.Moment), unwritten)...)
 }
 
 // rewrites reports whether the volume is filled from itself, so that its mirrors note the regions as written.

@@ -116,14 +116,21 @@ func (w *rewriter) differences(wanted *tablepb.Fill, length int64) (ranges []Ran
 		if err != nil {
 			return nil, err
 		}
+		var changed []Range
 		err = v.changes(p.Moment, Range{}, 0, length, func(from, to int64) bool {
-			ranges = join(ranges, from, to, length)
-			total += to - from
+			changed = join(changed, from, to, length)
 			return true
 		})
 		if err != nil {
 			return nil, err
 		}
+		if s := w.source; v == s.volume && !s.fill.active() {
+			changed = s.narrowAll(s.moment(p.Moment), changed)
+		}
+		for _, r := range changed {
+			total += r.Length
+		}
+		ranges = append(ranges, changed...)
 	}
 	add := func(from, to int64) {
 		ranges = append(ranges, Range{from, to - from})

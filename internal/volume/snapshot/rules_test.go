@@ -303,7 +303,7 @@ func TestChanges(t *testing.T) {
 		}
 	}
 	expect("v", first, Range{0, 2 * page}, Range{8 * page, 4 * page})
-	expect("v", second, Range{8 * page, 4 * page})
+	expect("v", second, Range{8 * page, 3 * page})
 	w.settle()
 	s := w.volume("s")
 	if run, changed := s.Changed(s.Bitmaps()[0], 2*page, mib/2); run != 6*page || changed {
@@ -316,7 +316,8 @@ func TestChanges(t *testing.T) {
 	}
 	w.disks["v.log"].Rot(2 * headerPages * page)
 	w.crash(true)
-	expect("v", second, Range{0, perSector * 2 * page})
+	expect("v", first, Range{0, perSector * 2 * page})
+	expect("v", second, Range{8 * page, 3 * page}) // its cache still knows
 }
 
 // S8.
@@ -412,7 +413,7 @@ func TestSourceGrows(t *testing.T) {
 	w.expect("short", short)
 	w.expect("long", long)
 	got := append(w.changes("v", first), w.changes("v", second)...)
-	if want := []Range{{3 * page, mib - 3*page}, {mib - 2*page, 2 * page}}; !slices.Equal(got, want) {
+	if want := []Range{{3 * page, mib - 3*page}, {mib - page, page}}; !slices.Equal(got, want) {
 		t.Errorf("changes %v, want %v", got, want)
 	}
 }
