@@ -11,6 +11,9 @@ import (
 // newsDelay is how long the news that more is durable waits for a batch to travel with.
 const newsDelay = 20 * time.Millisecond
 
+// gatherDelay is the longest pause between two frames of batches for an asynchronous member.
+const gatherDelay = 2 * time.Millisecond
+
 // A sender answers one Follow: with the log while that has what the member lacks, and else with a pass.
 type sender struct {
 	*link
@@ -167,7 +170,21 @@ func (s *sender) stream(has func() bool) {
 		}
 		s.next += int64(len(data))
 		s.say(&replicapb.Frame{Kind: &replicapb.Frame_Batches{Batches: s.said}}, data)
+		if data != nil {
+			s.gather()
+		}
 	}
+}
+
+// gather the next batches for a member that no request waits for. Each frame costs both sites system calls, and the
+// member a write of its log, so a frame for each small write would slow the application down.
+func (s *sender) gather() {
+	r := s.replica
+	isUrgent := func() bool {
+		isAsynchronous := r.primary() && !s.awaited && s.settings().GetSynchronous() == protectionOff
+		return !isAsynchronous || !s.alive() || r.appendHolds > 0 || r.head.offset-s.next >= r.unit/2
+	}
+	r.waitFor(gatherDelay, isUrgent)
 }
 
 // foretell the log's end before batches go. A slow link takes long over them, and the member would call itself up to
