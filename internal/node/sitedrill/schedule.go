@@ -13,6 +13,9 @@ import (
 // window is how long after its time a scheduled drill may still begin. Others may be ahead of it on its node.
 const window = 3 * time.Hour
 
+// patience is how long a scheduled drill waits for a site that could not start the group, as during its boot.
+const patience = 2 * time.Hour
+
 // Begin is the command that begins a drill.
 func Begin(d *v1.SiteDrill) *statepb.Command {
 	return command(&statepb.ChangeSites{What: &statepb.ChangeSites_BeginDrill{BeginDrill: d}})
@@ -60,6 +63,9 @@ func Due(s *statepb.State, now time.Time) *v1.SiteDrill {
 			due = due.AddDate(0, 0, -1)
 		}
 		if now.Sub(due) >= window || Newest(s, group).GetStartedMs() >= due.UnixMilli() {
+			continue
+		}
+		if now.Sub(due) < patience && planner.Globals(s, planner.Env{Seeded: true})[group].CannotStart != "" {
 			continue
 		}
 		if node := ChooseNode(s, group); state.MayDrill(s, group, node) == nil {

@@ -140,3 +140,18 @@ func TestHolderDoesNotDrill(t *testing.T) {
 		t.Error("the site that serves drills")
 	}
 }
+
+func TestScheduledDrillWaitsForItsSite(t *testing.T) {
+	s := standby(t)
+	s.Groups["db"].SiteDrillAt = new("02:00")
+	for _, on := range s.GroupStatus["db"].Nodes {
+		on.Probed = false // the nodes have only just started
+	}
+	due := time.Date(2027, 1, 1, 2, 0, 0, 0, time.UTC)
+	if sitedrill.Due(s, due.Add(time.Hour)) != nil {
+		t.Error("it begins before the site is up")
+	}
+	if sitedrill.Due(s, due.Add(2*time.Hour)) == nil {
+		t.Error("a site that stays down gets no report")
+	}
+}
