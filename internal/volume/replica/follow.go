@@ -252,18 +252,35 @@ func (s *session) take() {
 			s.primaryDurable = s.written
 			continue
 		}
-		d := s.inbox[0]
-		if d.batch == nil {
+		if s.inbox[0].batch == nil {
 			if err := s.repair(); err != nil && s.alive() {
 				s.link.close(err)
 			}
 			return
 		}
+		s.journal()
+	}
+}
+
+// journal the next batch. Short ones behind it share its write, since copying them costs less than a request.
+func (s *session) journal() {
+	var batches []*batch
+	from := s.head.offset
+	joins := func() bool {
+		if len(s.inbox) == 0 || s.inbox[0].batch == nil {
+			return false
+		}
+		return s.inbox[0].batch.end.offset-from <= s.unit/2 && s.fits(maxIndexed)
+	}
+	for len(batches) == 0 || joins() {
+		d := s.inbox[0]
 		s.inbox[0], s.inbox = delivery{}, s.inbox[1:]
 		s.waiting -= int64(len(d.data))
 		s.link.advance += int64(len(d.data))
-		s.append(d.batch)
+		s.enter(d.batch)
+		batches = append(batches, d.batch)
 	}
+	s.writeBatches(batches...)
 }
 
 // keepAcknowledging tells the sender how far this member is, and flushes what nobody else asks for.

@@ -125,12 +125,14 @@ func (r *replica) cached(offset int64) []*batch {
 	return r.cache[i:]
 }
 
-// A logWrite is a batch on its way to the log's disk.
+// A logWrite is batches on their way to the log's disk.
 type logWrite struct {
 	replica *replica
-	batch   *batch
-	left    int
-	fua     bool
+	batches []*batch
+	// joined is a copy of their data in one piece, or nil for a single batch.
+	joined []byte
+	left   int
+	fua    bool
 }
 
 // committed is the offset up to which the log is durable, and stays as it is. A Secondary may drop what it has made
@@ -142,13 +144,9 @@ func (r *replica) committed() int64 {
 	return min(r.durable, r.primaryDurable)
 }
 
-// append a batch that follows the head. Its data becomes the log's.
-func (r *replica) append(b *batch) {
+// enter a batch that follows the head. Its data becomes the log's. The caller then writes it, before it waits.
+func (r *replica) enter(b *batch) {
 	r.checkAppend(b)
-	flags := block.Flags(0)
-	if r.wanted >= b.end.offset && r.durable == b.from {
-		flags = block.FUA
-	}
 	batchHeader(b.data).stamp(r.ring().Salt, r.committed())
 	r.addBatch(b)
 	b.users = 2
@@ -157,8 +155,26 @@ func (r *replica) append(b *batch) {
 	for r.head.offset-r.cache[0].from > cacheUnits*r.unit && r.cache[0].end.offset <= r.written {
 		r.uncache(r.cache[0])
 	}
-	all := r.requests(block.Write, flags, b.from, b.data)
-	a := &logWrite{replica: r, batch: b, left: len(all), fua: flags != 0}
+}
+
+// writeBatches that follow each other to the log's disk, in one piece.
+func (r *replica) writeBatches(batches ...*batch) {
+	from, to := batches[0].from, batches[len(batches)-1].end.offset
+	a := &logWrite{replica: r, batches: batches, fua: r.wanted >= to && r.durable == from}
+	data := batches[0].data
+	if len(batches) > 1 {
+		a.joined = r.Loop.Alloc(int(to - from))
+		for _, b := range batches {
+			copy(a.joined[b.from-from:], b.data)
+		}
+		data = a.joined
+	}
+	flags := block.Flags(0)
+	if a.fua {
+		flags = block.FUA
+	}
+	all := r.requests(block.Write, flags, from, data)
+	a.left = len(all)
 	r.workers++
 	for _, q := range all {
 		q.Owner = a
@@ -168,7 +184,7 @@ func (r *replica) append(b *batch) {
 
 // Completed implements [block.Owner].
 func (a *logWrite) Completed(q *block.Request) {
-	r, b := a.replica, a.batch
+	r := a.replica
 	defer r.Wake()
 	if q.Err != nil {
 		r.logWriteFailed = true
@@ -179,16 +195,22 @@ func (a *logWrite) Completed(q *block.Request) {
 		return
 	}
 	r.workers--
-	r.release(b)
+	if a.joined != nil {
+		r.Loop.Free(a.joined)
+	}
+	for _, b := range a.batches {
+		b.written = true
+		r.release(b)
+	}
 	if r.closing() {
 		return
 	}
-	for b.written = true; len(r.writing) > 0 && r.writing[0].written; {
+	for len(r.writing) > 0 && r.writing[0].written {
 		r.written = r.writing[0].end.offset
 		r.writing = trim(r.writing, r.writing[0])
 	}
 	if a.fua {
-		r.durable = max(r.durable, b.end.offset)
+		r.durable = max(r.durable, a.batches[len(a.batches)-1].end.offset)
 	}
 	r.answer()
 }

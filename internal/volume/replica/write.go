@@ -299,7 +299,8 @@ func (r *replica) seal(b *batch, e *logContext, writes int64) {
 	encodeBatch(b, r.head.sum)
 	r.ages.note(b.from, r.Loop.Now())
 	r.overrun(b.end.offset)
-	r.append(b)
+	r.enter(b)
+	r.writeBatches(b)
 }
 
 // refuseOps ends all requests that have no answer.
