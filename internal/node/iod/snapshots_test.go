@@ -65,7 +65,7 @@ func TestSnapshotSurvivesKills(t *testing.T) {
 	do(b, b.Export, &iodpb.ExportRequest{Volume: view.Volume, How: &iodpb.ExportRequest_NbdSocket{NbdSocket: socket}})
 	b.io("nbd+unix:///?socket="+socket.Path, "read -P 1 0 16M", "write -P 3 15M 1M")
 	changes := do(b, b.Changes, &iodpb.ChangesRequest{Volume: volumeID, Since: moment.Moment})
-	if len(changes.Ranges) != 1 || changes.Ranges[0].Length != 9<<20+changes.Region {
+	if len(changes.Ranges) != 1 || changes.Ranges[0].Length != 9<<20+4<<10 {
 		t.Errorf("changes: %v", changes)
 	}
 
