@@ -21,6 +21,8 @@ type timed struct {
 	perByte  float64 // ns
 	flush    time.Duration
 	free     []*delay
+	// sums is where the pages of checksums begin, or 0. They read as valid, like those of a volume in use.
+	sums int64
 }
 
 type delay struct {
@@ -32,6 +34,10 @@ type delay struct {
 func (d *timed) Info() block.Info { return block.Info{Size: d.size, BlockSize: 4096} }
 
 func (d *timed) Submit(r *block.Request) {
+	for at := 0; r.Op == block.Read && d.sums > 0 && r.Offset >= d.sums && at < len(r.Data); at += page {
+		p := sumPage{number: (r.Offset + int64(at) - d.sums) / page, sums: &sumSaid{}}
+		p.encode(r.Data[at:], ID{15: 1})
+	}
 	first := 0
 	for i, at := range d.channels {
 		if at < d.channels[first] {
@@ -97,7 +103,8 @@ func timedMirror(tb testing.TB, regions int64, region uint32, bare bool) (*Volum
 	v := New(Config{Loop: loop, Event: func(Event) {}, Disk: func(id ID) block.Device {
 		if disks[id] == nil {
 			disks[id] = &timed{loop: loop, size: 2 * size, channels: make([]time.Duration, 8),
-				latency: 80 * time.Microsecond, perByte: 0.5, flush: 100 * time.Microsecond}
+				latency: 80 * time.Microsecond, perByte: 0.5, flush: 100 * time.Microsecond,
+				sums: size + size/2 + sumsJournal}
 		}
 		return disks[id]
 	}})
@@ -129,8 +136,8 @@ func timedMirror(tb testing.TB, regions int64, region uint32, bare bool) (*Volum
 	return v, loop
 }
 
-// throughput of random writes per second of virtual time, after so many writes.
-func throughput(v *Volume, loop *volsim.Loop, depth, after int) float64 {
+// throughput of random writes per second of virtual time: of so many, after so many others.
+func throughput(v *Volume, loop *volsim.Loop, depth, after, writes int) float64 {
 	done, r := 0, rand.New(rand.NewPCG(1, 1))
 	cpu := &timed{loop: loop, channels: make([]time.Duration, 1), latency: 5 * time.Microsecond}
 	for range depth {
@@ -138,86 +145,93 @@ func throughput(v *Volume, loop *volsim.Loop, depth, after int) float64 {
 		w.Op, w.Length, w.Data, w.Owner = block.Write, 4096, make([]byte, 4096), w
 		w.Completed(nil)
 	}
-	loop.RunUntil(func() bool { return done >= after }, time.Minute)
-	done = 0
-	loop.RunFor(time.Second)
-	return float64(done)
+	loop.RunUntil(func() bool { return done >= after }, time.Hour)
+	began := loop.Now()
+	loop.RunUntil(func() bool { return done >= after+writes }, time.Hour)
+	return float64(writes) / (loop.Now() - began).Seconds()
 }
 
-// kept is the share of its throughput that a mirror keeps with maps and checksums.
-func kept(tb testing.TB, regions int64, region uint32, depth, after int) float64 {
-	full, fullLoop := timedMirror(tb, regions, region, false)
-	bare, bareLoop := timedMirror(tb, regions, region, true)
-	return throughput(full, fullLoop, depth, after) / throughput(bare, bareLoop, depth, depth)
-}
-
-// TestCostOfTheMap: random writes over 16 times the usual budget of dirty regions keep 85 % of their throughput.
+// TestCostOfTheMap: random writes over 256 GiB keep 85 % of their throughput with maps and checksums. The cache of
+// checksums is small, so that several passes of the journal count.
 func TestCostOfTheMap(t *testing.T) {
 	for _, depth := range []int{1, 32} {
-		if share := kept(t, 65536, region, depth, 6000); share < 0.85 {
+		bare, bareLoop := timedMirror(t, 1024, 1<<20, true)
+		full, fullLoop := timedMirror(t, 256<<10, 1<<20, false)
+		full.Sums.notes.limit = 64 << 10
+		share := throughput(full, fullLoop, depth, 6000, 120_000) / throughput(bare, bareLoop, depth, depth, 5000)
+		if share < 0.85 {
 			t.Errorf("depth %d: the mirror keeps %.2f", depth, share)
+		}
+		if c := full.Sums; c.used > c.limit+runPages || len(c.notes.chunks)*notesPerChunk > 2*c.notes.limit {
+			t.Errorf("depth %d: %d pages and %d chunks of notes are in memory", depth, c.used, len(c.notes.chunks))
 		}
 	}
 }
 
+// BenchmarkCostOfTheMap reports the share of its random writes over 1 GiB that a mirror keeps over a larger area.
 func BenchmarkCostOfTheMap(b *testing.B) {
-	for _, gib := range []int64{16, 60, 256} {
+	for _, gib := range []int64{60, 256, 4 << 10} {
 		for _, depth := range []int{1, 32} {
 			b.Run(fmt.Sprintf("%dGiB/depth=%d", gib, depth), func(b *testing.B) {
+				region := uint32(max(1<<20, gib<<10))
 				for b.Loop() {
-					b.ReportMetric(kept(b, gib<<10, 1<<20, depth, 40000), "kept")
+					small, smallLoop := timedMirror(b, 1024, 1<<20, false)
+					large, largeLoop := timedMirror(b, gib<<30/int64(region), region, false)
+					rate := throughput(large, largeLoop, depth, 40_000, 3_000_000)
+					b.ReportMetric(rate/throughput(small, smallLoop, depth, 40_000, 100_000), "kept")
 				}
 			})
 		}
 	}
 }
 
-// TestStopWithAWideBudget leaves nothing to recover, and waits for no sweep.
-func TestStopWithAWideBudget(t *testing.T) {
+// TestStopWithOpenZones leaves nothing to recover, and waits for no sweep.
+func TestStopWithOpenZones(t *testing.T) {
 	v, loop := timedMirror(t, 16384, region, false)
-	throughput(v, loop, 2, 6000)
+	throughput(v, loop, 2, 6000, 6000)
 	d, ended := &v.mirrors[0].dirty, errors.New("it does not end")
-	wide := d.wide
+	open := d.zones.count[zoneOpen]
 	v.Stop(func(err error) { ended = err })
-	if loop.RunFor(time.Second); !wide || ended != nil || d.used != 0 {
-		t.Errorf("wide %t: %v, with %d dirty regions", wide, ended, d.used)
+	if loop.RunFor(time.Second); open == 0 || ended != nil || d.any() {
+		t.Errorf("%d open zones: %v, with %d dirty regions", open, ended, d.cost())
 	}
 }
 
-// TestBudget of dirty regions: only the load that gains from a wide one gets it, and only while it lasts.
+// TestBudget of dirty regions: only the load that gains from zones gets them, and only where and while it lasts.
 func TestBudget(t *testing.T) {
-	const usual, most, regions = 4096, 4096 + 65536, 1 << 18
+	const usual, regions = 4096, 1 << 18
 	r := rand.New(rand.NewPCG(1, 1))
 	for name, c := range map[string]struct {
 		region func(i int64) int64
 		pause  time.Duration
-		most   int
-		wide   bool // in the end
+		most   int64
 	}{
-		"random":        {func(int64) int64 { return r.Int64N(20480) }, 0, 20480, true},
-		"in order":      {func(i int64) int64 { return i }, 0, usual, false},
-		"slow":          {func(int64) int64 { return r.Int64N(20480) }, 2 * time.Millisecond, usual, false},
-		"too far apart": {func(int64) int64 { return r.Int64N(regions) }, 0, usual, false},
-		"outgrown":      {func(i int64) int64 { return r.Int64N(min(20480+i/6000*regions, regions)) }, 0, most, false},
+		"random":     {func(int64) int64 { return r.Int64N(20480) }, 0, 20480 + usual},
+		"everywhere": {func(int64) int64 { return r.Int64N(regions) }, 0, regions},
+		"in order":   {func(i int64) int64 { return i }, 0, usual},
+		"slow":       {func(int64) int64 { return r.Int64N(20480) }, 2 * time.Millisecond, usual},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v, loop := timedMirror(t, regions, region, false)
 			b, d, data := &bench{t: t, loop: loop, volume: v}, &v.mirrors[0].dirty, make([]byte, page)
 			for i := range int64(16000) {
 				b.must(block.Write, c.region(i)*region, data)
-				if loop.RunFor(c.pause); d.used > c.most {
-					t.Fatalf("%d regions are dirty after %d writes", d.used, i)
+				if loop.RunFor(c.pause); d.cost() > c.most {
+					t.Fatalf("%d regions are dirty after %d writes", d.cost(), i)
 				}
 			}
-			if d.used > usual != c.wide {
-				t.Errorf("%d regions are dirty", d.used)
+			if c.most > usual && d.cost() < c.most-usual {
+				t.Errorf("only %d regions are dirty", d.cost())
 			}
-			for range 124 { // a light load does not keep it wide
-				b.must(block.Write, 0, data)
-				loop.RunFor(time.Second / 2)
+			for i := range int64(620) { // a light load keeps no zone open
+				b.must(block.Write, c.region(i)*region, data)
+				loop.RunFor(time.Second / 10)
 			}
-			if loop.RunFor(2 * idle); d.used != 0 {
-				t.Errorf("%d regions are dirty a minute later", d.used)
+			if d.zones.dirty() != 0 {
+				t.Errorf("%d zones are dirty a minute later", d.zones.dirty())
+			}
+			if loop.RunFor(2 * idle); d.any() {
+				t.Errorf("%d regions stay dirty", d.cost())
 			}
 		})
 	}

@@ -11,6 +11,22 @@ func (b bitmap) has(i int64) bool { return b[i>>6]&(1<<(i&63)) != 0 }
 func (b bitmap) set(i int64)      { b[i>>6] |= 1 << (i & 63) }
 func (b bitmap) clear(i int64)    { b[i>>6] &^= 1 << (i & 63) }
 
+// setRange sets the bits from one up to, and without, another.
+func (b bitmap) setRange(from, to int64) {
+	for ; from < to; from = (from | 63) + 1 {
+		b[from>>6] |= wordMask(from, to)
+	}
+}
+
+func (b bitmap) clearRange(from, to int64) {
+	for ; from < to; from = (from | 63) + 1 {
+		b[from>>6] &^= wordMask(from, to)
+	}
+}
+
+// wordMask has the bits of a range that lie in the word of its first bit.
+func wordMask(from, to int64) uint64 { return (1<<min(to-from, 64) - 1) << (from & 63) }
+
 // fill the first n bits.
 func (b bitmap) fill(n int64) {
 	for i := range b {

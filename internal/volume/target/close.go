@@ -70,7 +70,7 @@ func closeAll(c *core, all []*mirror, done func(error)) {
 			cleanMaps(left[1:])
 		}
 		rest := func() {
-			if m.dirty.used > 0 {
+			if m.dirty.any() {
 				m.dirty.clean()
 				return
 			}

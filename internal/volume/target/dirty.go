@@ -6,16 +6,14 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// dirty knows the regions of a mirror that may differ after a crash now. Their
-// number is bounded: it is what a crash costs. A region stays dirty for a while
-// after its last write, so that the next one there needs no write of the map.
+// dirty knows the regions of a mirror that may differ after a crash now. They are what a crash costs, so their
+// number is bounded, except in zones. A region stays dirty for a while after its last write, so that the next one there
+// needs no write of the map.
 type dirty struct {
 	m *mirror
-	// usual is how many regions may be dirty while the budget is not wide.
+	// usual is how many regions may be dirty outside of zones.
 	usual int
-	spread
-	// zones is scratch memory for fits.
-	zones bitmap
+	zones zones
 	// slotOf has, for each region, 1 plus the index of its slot, or 0 if the region is clean.
 	slotOf []int32
 	// slots has room for all regions, or for as many as the budget allows.
@@ -42,7 +40,6 @@ type dirty struct {
 	leaving   []int32
 	timer     block.Timer
 	lastWrite time.Duration
-	lastStamp uint64
 }
 
 type slot struct {
@@ -67,6 +64,7 @@ func (d *dirty) init(m *mirror, usual int) {
 	d.m, d.usual = m, usual
 	d.oldest, d.newest = none, none
 	d.epoch = 1
+	d.zones.d = d
 	d.timer.Fire = d.tick
 	d.resize(m.regions)
 }
@@ -79,11 +77,11 @@ func (d *dirty) take(first, last int64) bool {
 			want++
 		}
 	}
-	if want > 0 && d.used+want > d.limit() {
+	if want > 0 && d.used+want > d.usual {
 		return false
 	}
 	if d.used == 0 {
-		d.spread = spread{since: d.m.core.Loop.Now()}
+		d.zones.jumps, d.zones.since = 0, d.m.core.Loop.Now()
 	}
 	for r := first; r <= last; r++ {
 		i := d.slotOf[r] - 1
@@ -96,7 +94,7 @@ func (d *dirty) take(first, last int64) bool {
 		d.slots[i].writes++
 	}
 	if want > 0 {
-		d.missed(first)
+		d.zones.missed(first)
 	}
 	return true
 }
@@ -110,6 +108,14 @@ func (d *dirty) add(region int64) int32 {
 	d.slots[i] = slot{region: region, older: none, newer: none}
 	d.m.maps.pending = append(d.m.maps.pending, uint32(region))
 	return i
+}
+
+// remove a region from the dirty ones.
+func (d *dirty) remove(i int32) {
+	d.unlink(i)
+	d.slotOf[d.slots[i].region] = 0
+	d.unused = append(d.unused, i)
+	d.used--
 }
 
 func (d *dirty) link(i int32) {
@@ -154,43 +160,52 @@ func (d *dirty) put(first, last int64) {
 		s.writes--
 		s.stamp = d.epoch
 	}
-	d.lastWrite = d.m.core.Loop.Now()
-	d.lastStamp = d.epoch
-	if d.timer.Index == 0 {
-		d.m.core.Loop.Set(&d.timer, d.lastWrite+idle)
-	}
+	d.wrote()
 	if d.nearlyFull() {
 		d.clean()
 	}
 }
 
-// mark the dirty regions in b.
-func (d *dirty) mark(b bitmap) {
+// wrote is called when a write has ended.
+func (d *dirty) wrote() {
+	d.lastWrite = d.m.core.Loop.Now()
+	if d.timer.Index == 0 {
+		d.m.core.Loop.Set(&d.timer, d.lastWrite+idle)
+	}
+}
+
+// any reports whether the maps call something dirty.
+func (d *dirty) any() bool { return d.used > 0 || d.zones.dirty() > 0 }
+
+// cost is about how many regions a crash would put in recovery.
+func (d *dirty) cost() int64 { return min(int64(d.used+d.zones.dirty()<<d.zones.shift), d.m.regions) }
+
+// written returns the regions that have been written since they were clean.
+func (d *dirty) written() bitmap {
+	b := d.zones.written.resized(d.m.regions)
 	for i := d.oldest; i != none; i = d.slots[i].newer {
 		b.set(d.slots[i].region)
 	}
+	return b
 }
 
-// beside counts the dirty regions that are not in b.
-func (d *dirty) beside(b bitmap) (n int64) {
-	for i := d.oldest; i != none; i = d.slots[i].newer {
-		if !b.has(d.slots[i].region) {
-			n++
-		}
-	}
-	return n
+// beside counts the written regions that are not in b.
+func (d *dirty) beside(b bitmap) int64 {
+	written := d.written()
+	written.andNot(b)
+	return written.count()
 }
 
 // nearlyFull reports whether writes wait for a slot, or few slots are left.
-func (d *dirty) nearlyFull() bool { return d.slotWaiters.any() || d.limit()-d.used < d.usual/8 }
+func (d *dirty) nearlyFull() bool { return d.slotWaiters.any() || d.usual-d.used < d.usual/8 }
 
 func (d *dirty) quiet() bool { return d.m.core.Loop.Now() >= d.lastWrite+idle }
 
 func (d *dirty) tick() {
-	if d.used == 0 {
+	if !d.any() {
 		return
 	}
-	if d.sweepDue() || d.quiet() && (!d.wide || d.lastStamp >= d.flushed) {
+	if d.zones.sweepDue() || d.zones.count[zoneClosed] > 0 || d.quiet() && d.used > 0 {
 		d.clean()
 	}
 	if d.quiet() {
@@ -203,15 +218,21 @@ func (d *dirty) tick() {
 // clean begins with a flush of all plexes. What was written before it can be
 // forgotten afterwards (M5).
 func (d *dirty) clean() {
-	if d.cleaning || d.m.suspended || d.m.failing() || d.used == 0 {
+	m := d.m
+	if d.nearlyFull() && m.maps.closing == nil && !m.suspended && !d.zones.opening() {
+		d.zones.widen()
+	}
+	if d.cleaning || m.suspended || m.failing() || !d.any() {
 		return
 	}
-	if d.nearlyFull() && d.m.maps.closing == nil && d.adapt() {
-		d.slotWaiters.resume()
-		return
+	if d.nearlyFull() && m.maps.closing == nil && d.zones.opening() {
+		return // that frees slots
+	}
+	if d.zones.sweepDue() && m.sums != nil && m.sums.postponed.count > 0 {
+		m.sums.journal.whole = true // now, since no write in an open zone waits for it
 	}
 	d.cleaning = true
-	d.m.flushPlexes(d)
+	m.flushPlexes(d)
 }
 
 // flushEnded implements flusher.
@@ -226,15 +247,27 @@ func (d *dirty) flushEnded(err error) {
 		return
 	}
 	d.m.copy.durable()
-	before, keep := d.forgettable()
+	keep := d.usual / 2
+	switch {
+	case d.m.maps.closing != nil:
+		d.zones.closeAll()
+		keep = 0
+	case d.zones.sweepDue():
+		d.zones.sweep()
+		keep = 0
+	case d.quiet():
+		keep = 0
+	}
+	d.zones.leave()
 	d.leaving = d.leaving[:0]
 	for i := d.oldest; i != none && d.used-len(d.leaving) > keep; i = d.slots[i].newer {
-		if s := &d.slots[i]; s.writes == 0 && s.stamp < before {
+		if s := &d.slots[i]; s.writes == 0 && s.stamp < d.flushed {
 			s.leaving = true
 			d.leaving = append(d.leaving, i)
+			d.leaveMissing(s.region)
 		}
 	}
-	if len(d.leaving) == 0 {
+	if !d.anyLeaving() {
 		d.cleaning = false
 		if d.m.copy.news {
 			d.m.copy.kick()
@@ -244,19 +277,20 @@ func (d *dirty) flushEnded(err error) {
 		}
 		return
 	}
-	// What is not in service lacks them from now on: the maps no longer say so otherwise.
-	for _, p := range d.m.plexes {
-		if p.inService() {
-			continue
-		}
-		if lack := d.m.missing[p.number]; lack != nil {
-			for _, i := range d.leaving {
-				lack.set(d.slots[i].region)
-			}
-		}
-	}
 	d.m.maps.due = true
 	d.m.maps.kick()
+}
+
+func (d *dirty) anyLeaving() bool { return len(d.leaving)+d.zones.count[zoneLeaving] > 0 }
+
+// leaveMissing notes that the plexes out of service lack a region that becomes clean: the maps no longer say so
+// otherwise.
+func (d *dirty) leaveMissing(region int64) {
+	for _, p := range d.m.plexes {
+		if lack := d.m.missing[p.number]; lack != nil && !p.inService() {
+			lack.set(region)
+		}
+	}
 }
 
 // hasIdleRegion reports whether a flush would let some region become clean.
@@ -279,14 +313,11 @@ func (d *dirty) cleaned() {
 			d.m.maps.pending = append(d.m.maps.pending, uint32(s.region))
 			continue
 		}
-		d.unlink(i)
-		d.slotOf[s.region] = 0
-		d.unused = append(d.unused, i)
-		d.used--
+		d.remove(i)
 	}
-	if len(d.leaving) > 0 { // else the image was not this cycle's
+	if d.anyLeaving() { // else the image was not this cycle's
 		d.leaving, d.cleaning = d.leaving[:0], false
-		d.wide = d.wide && d.used > d.usual/2
+		d.zones.cleaned()
 	}
 	d.resume()
 }
@@ -304,22 +335,15 @@ func (d *dirty) resize(regions int64) {
 	for i := d.oldest; i != none; {
 		s, next := d.slots[i], d.slots[i].newer
 		if s.region >= regions {
-			d.unlink(i)
-			d.unused = append(d.unused, i)
-			d.used--
+			d.remove(i)
 		}
 		i = next
 	}
 	slotOf := make([]int32, regions)
 	copy(slotOf, d.slotOf)
-	d.zones = newBitmap(regions/d.zone() + 1)
 	d.slotOf = slotOf
-	d.grow()
-}
-
-// grow the slots to what the budget needs.
-func (d *dirty) grow() {
-	if more := min(d.limit(), len(d.slotOf)) - len(d.slots); more > 0 {
+	d.zones.resize(regions)
+	if more := min(d.usual, len(d.slotOf)) - len(d.slots); more > 0 {
 		for i := len(d.slots) + more - 1; i >= len(d.slots); i-- {
 			d.unused = append(d.unused, int32(i))
 		}

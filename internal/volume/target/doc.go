@@ -19,7 +19,7 @@
 //
 //	M1  Two reads agree. Where plexes may differ, what was read is durable on all of them before it is returned.
 //	M2  Overlapping writes are done one after the other, on all plexes; a read waits for the writes that it overlaps.
-//	M3  A region is dirty in every map in force before any plex is written there.
+//	M3  A region is dirty in every map in force, alone or with its zone, before any plex is written there.
 //	M4  A plex that has failed a request gets no more. The mirror acknowledges no write or flush until a table says that
 //	    the plex is DETACHED.
 //	M5  A region becomes clean only after a flush of all plexes that began after its last write. After a crash, one

@@ -181,8 +181,9 @@ func (f *flush) legsDone() {
 // markDirtyForRecovery puts all dirty regions in recovery: no plex is known to have anything since the last good flush,
 // nor to have the same (M6).
 func (m *mirror) markDirtyForRecovery() {
-	for i := m.dirty.oldest; i != none; i = m.dirty.slots[i].newer {
-		m.markForRecovery(m.dirty.slots[i].region, m.dirty.slots[i].region)
+	written := m.dirty.written()
+	for r := written.next(0); r >= 0; r = written.next(r + 1) {
+		m.markForRecovery(r, r)
 	}
 }
 

@@ -1,7 +1,6 @@
 package target
 
 import (
-	"slices"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
@@ -24,9 +23,12 @@ type journal struct {
 	waiting []func(error)
 
 	// A run over the pages.
-	wanted []int64
-	at     int64
-	// sent lists the pages that are written and not durable yet. They stay pinned in memory.
+	wanted bitmap
+	// at is the first page that the run has not come to.
+	at int64
+	// urgent lists pages that go first, because the cache is short of room.
+	urgent []int64
+	// sent lists the pages that the pass has begun, and that are not durable yet. They stay pinned in memory.
 	sent []int64
 	// flushFailures has each plex's flushFailures from before these pages were sent.
 	flushFailures [maxPlexes]int
@@ -48,7 +50,7 @@ type journalLeg struct {
 	plex *plex
 }
 
-// journalBuffer is what is written at a time.
+// journalBuffer is how much of the journal is written at a time.
 const journalBuffer = 64 * page
 
 func (j *journal) init(s *sums) {
@@ -83,7 +85,7 @@ func (j *journal) run() {
 	}
 	j.then = nil
 	pages := (len(s.changed) + journalPage - 1) / journalPage
-	if !j.whole && !j.all && j.next+pages <= sumsJournal/page && s.cache.stale < s.cache.limit/2 {
+	if !j.whole && !j.all && j.next+pages <= sumsJournal/page && !s.cache.halfStale() {
 		j.entries, s.changed = s.changed, j.entries[:0]
 		j.append(end)
 		return
@@ -91,8 +93,8 @@ func (j *journal) run() {
 	all := j.all
 	j.whole, j.all = false, false
 	s.changed = s.changed[:0]
-	j.at = 0
-	j.pages(all, func(err error) {
+	j.want(all)
+	j.pages(func(err error) {
 		if err != nil {
 			j.all = j.all || all
 			end(err)
@@ -123,6 +125,9 @@ func (j *journal) run() {
 	})
 }
 
+// interrupted reports whether a change of tables has ended the run.
+func (j *journal) interrupted() bool { return j.s.m.suspended || j.round != j.s.m.copy.round }
+
 func (j *journal) room() {
 	if j.buffer == nil {
 		j.buffer = j.s.m.core.Loop.Alloc(journalBuffer)
@@ -152,145 +157,6 @@ func (j *journal) append(end func(error)) {
 	})
 }
 
-// pages from j.at on that have changed are written in their places. Until a flush has made them durable they stay in
-// memory, and count as changed.
-func (j *journal) pages(all bool, end func(error)) {
-	s := j.s
-	if j.at == 0 {
-		j.wanted = j.wanted[:0]
-		for n := range s.overlay {
-			j.wanted = append(j.wanted, n)
-		}
-		for n, p := range s.pages {
-			if p.stale {
-				j.wanted = append(j.wanted, n)
-			}
-		}
-		if all {
-			j.wanted = j.wanted[:0]
-			for n := range (s.m.size + page*sumsPerPage - 1) / (page * sumsPerPage) {
-				j.wanted = append(j.wanted, n)
-			}
-		}
-		slices.Sort(j.wanted)
-		j.wanted = slices.Compact(j.wanted)
-		j.mark()
-	}
-	if int(j.at) == len(j.wanted) || len(j.sent) >= max(journalBuffer/page, s.cache.limit/8) {
-		j.send(false, func(p *plex) {
-			j.leg(p, 0, nil)
-			j.legs[len(j.legs)-1].Op = block.Flush
-		}, func(err error) {
-			j.unpin(err == nil)
-			if err != nil || int(j.at) == len(j.wanted) {
-				end(err)
-				return
-			}
-			j.mark()
-			j.pages(all, end)
-		})
-		return
-	}
-	some := j.wanted[j.at:min(int(j.at)+journalBuffer/page, len(j.wanted))]
-	t := &pageWait{j: j, pages: some}
-	t.proceed = func() {
-		j.at += int64(len(some))
-		j.room()
-		for i, n := range some {
-			p := s.pages[n]
-			p.encode(j.buffer[i*page:], s.m.id)
-			p.sent = true
-		}
-		j.sent = append(j.sent, some...)
-		j.send(false, func(p *plex) { j.places(p, some) }, func(err error) {
-			if err != nil {
-				j.unpin(false)
-				end(err)
-				return
-			}
-			j.pages(all, end)
-		})
-	}
-	t.fail = func(err error) {
-		j.unpin(false)
-		end(err)
-	}
-	t.resume()
-}
-
-// places of pages on a plex: of those that it lacks.
-func (j *journal) places(p *plex, some []int64) {
-	lacks := func(n int64) bool { return j.s.pages[n].stale || j.s.m.summed&(1<<p.number) == 0 }
-	for i := 0; i < len(some); {
-		if !lacks(some[i]) {
-			i++
-			continue
-		}
-		k := i + 1
-		for k < len(some) && some[k] == some[k-1]+1 && lacks(some[k]) {
-			k++
-		}
-		j.leg(p, sumsJournal+some[i]*page, j.buffer[i*page:k*page])
-		i = k
-	}
-}
-
-// mark the plexes before pages are sent: if one fails a flush until they are durable, it may have forgotten them.
-func (j *journal) mark() {
-	for _, p := range j.s.m.plexes {
-		j.flushFailures[p.number] = p.flushFailures
-	}
-}
-
-// unpin the pages that were sent. If they are durable the disks have them, as far as they have not changed since.
-func (j *journal) unpin(durable bool) {
-	for _, n := range j.sent {
-		p := j.s.pages[n]
-		p.pins--
-		if durable && p.sent {
-			p.markClean()
-		}
-	}
-	j.sent = j.sent[:0]
-}
-
-// pageWait waits until some pages are in memory.
-type pageWait struct {
-	j       *journal
-	pages   []int64
-	proceed func()
-	fail    func(error)
-}
-
-func (t *pageWait) resume() {
-	s := t.j.s
-	if s.m.suspended || t.j.round != s.m.copy.round {
-		t.fail(errSuspended)
-		return
-	}
-	for i, n := range t.pages {
-		p := s.pages[n]
-		if p == nil || p.unchecked {
-			p = s.fetch(n)
-		}
-		if p.load != nil {
-			for _, ahead := range t.pages[i+1:] {
-				if s.pages[ahead] == nil {
-					s.fetch(ahead)
-				}
-			}
-			p.waiting.add(t)
-			return
-		}
-	}
-	for _, n := range t.pages {
-		s.pages[n].pins++
-	}
-	t.proceed()
-}
-
-func (t *pageWait) abandon(err error) { t.fail(err) }
-
 func (j *journal) leg(p *plex, at int64, data []byte) {
 	j.legs = append(j.legs, journalLeg{j: j, plex: p})
 	l := &j.legs[len(j.legs)-1]
@@ -304,7 +170,7 @@ func (j *journal) leg(p *plex, at int64, data []byte) {
 // send what each adds for a plex to all plexes in service, and go on with then.
 func (j *journal) send(fua bool, each func(p *plex), then func(error)) {
 	m := j.s.m
-	if m.suspended || j.round != m.copy.round {
+	if j.interrupted() {
 		then(errSuspended)
 		return
 	}

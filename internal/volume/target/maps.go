@@ -207,6 +207,7 @@ func (m *mirror) snapshot() *image {
 			active.set(s.region)
 		}
 	}
+	m.dirty.zones.send(active)
 	put := func(i int, b bitmap) {
 		if b != nil && !b.empty() {
 			im.planes[i] = b
@@ -315,7 +316,7 @@ func (s *segment) logged() {
 		}
 	}
 	s.flight = 0
-	if w.closing != nil && w.m.dirty.used == 0 && !w.due {
+	if w.closing != nil && !w.m.dirty.any() && !w.due {
 		closing := w.closing
 		w.closing = nil
 		closing(nil)
@@ -340,10 +341,14 @@ func (w *mapWriter) imaged() {
 			w.had[p.number] = w.seq
 		}
 	}
+	if w.then == nil {
+		w.m.dirty.zones.open()
+	}
 	w.m.dirty.cleaned()
 	if then := w.then; then != nil {
 		w.then = nil
-		w.due = w.due || w.repairs.noted != w.repairs.made // it is not decided yet that these maps count
+		// It is not decided yet that these maps count.
+		w.due = w.due || w.repairs.noted != w.repairs.made || w.m.dirty.zones.opening()
 		then(nil)
 		return
 	}

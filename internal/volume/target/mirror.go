@@ -248,7 +248,7 @@ func (m *mirror) markUnflushedMissing(number uint32) {
 		lack = newBitmap(m.regions)
 		m.missing[number] = lack
 	}
-	m.dirty.mark(lack)
+	lack.or(m.dirty.written())
 	lack.or(m.recovery)
 	lack.andNot(m.unwritten)
 }
@@ -319,7 +319,7 @@ func (m *mirror) refuse(err error) {
 }
 
 func (m *mirror) state() MirrorState {
-	s := MirrorState{ID: m.id, Regions: m.regions, Dirty: int64(m.dirty.used), Healed: m.healed,
+	s := MirrorState{ID: m.id, Regions: m.regions, Dirty: m.dirty.cost(), Healed: m.healed,
 		Lost: int64(len(m.damage)), Damaged: m.damage.ranges(toldDamage), Scrub: m.scrub.state}
 	s.Recovering = (m.recovery.count() - m.unwritten.count()) << m.shift
 	for _, p := range m.plexes {

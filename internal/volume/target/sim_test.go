@@ -229,8 +229,10 @@ func (w *world) boot() {
 			},
 		},
 	)
-	if w.seed%7 < 4 { // some budgets hold the whole load, some are outgrown
-		w.volume.SpreadRegions, w.volume.sweep = 24+12*int(w.seed%7), 20*time.Millisecond
+	w.volume.fineOnly = w.seed%7 >= 4
+	w.volume.sweep = 5 * time.Millisecond << (2 * (w.seed % 7)) // the shortest closes most zones, the longest few
+	if w.seed%3 == 0 {
+		w.volume.Sums.notes.limit = 8
 	}
 	if w.size == wide {
 		w.volume.Sums.limit = 1
@@ -480,7 +482,8 @@ func (w *world) crash(power bool) {
 	// already; what counts is the one that was decided.
 	forgot := false
 	for _, m := range w.volume.mirrors {
-		w.seen[fmt.Sprintf("crash.spread.%t", m.dirty.wide)]++
+		w.seen[fmt.Sprintf("crash.zones.%t", m.dirty.zones.count[zoneOpen] > 0)]++
+		w.seen[fmt.Sprintf("crash.notes.%t", m.sums != nil && m.sums.postponed.count > 0)]++
 		unreadable := slices.ContainsFunc(w.trouble, func(t trouble) bool { return t.reads > 0 })
 		failing := slices.ContainsFunc(w.table.Root.GetMirror().Plexes, func(p *tablepb.Plex) bool {
 			return p.State == tablepb.PlexState_PLEX_STATE_ACTIVE && m.missing[p.Number] != nil
@@ -683,7 +686,7 @@ func TestMirrorUnderChaos(t *testing.T) {
 		"fault.read", "fault.write", "fault.flush", "ok.flush", "hang",
 		"start.away", "start.returning", "start.new", "start.reused", "start.old", "forgotten", "scrub",
 		"start.upgrade",
-		"crash.spread.true", "crash.spread.false"} {
+		"crash.zones.true", "crash.zones.false", "crash.notes.true"} {
 		if seen[k] == 0 {
 			t.Errorf("%s has never happened: the simulation proves nothing about it", k)
 		}

@@ -11,8 +11,10 @@ import (
 // not sure who has them all, it asks everybody, and has their data decide.
 type sumLoad struct {
 	block.Request
-	s       *sums
-	p       *sumPage
+	s *sums
+	p *sumPage
+	// run reads for this load and its neighbours, or is nil.
+	run     *sumRun
 	plex    *plex
 	tried   uint32
 	until   time.Duration
@@ -55,20 +57,15 @@ func (l *sumLoad) next() {
 	l.plex = l.source()
 	if l.plex != nil {
 		l.tried |= 1 << l.plex.number
-		if l.Data == nil {
-			l.Data = m.core.Loop.Alloc(page)
-		}
 		l.until = 0
 		if l.found || l.source() != nil {
 			l.until = m.deadline()
 		}
-		l.Op = block.Read
-		l.Offset = sumsJournal + l.p.number*page
-		l.Length = page
-		l.Owner = l
-		l.Until = &l.until
-		m.core.busy++
-		l.plex.sums.Submit(&l.Request)
+		if l.run != nil {
+			l.run.waiting = append(l.run.waiting, l)
+		} else {
+			l.readAlone()
+		}
 		return
 	}
 	if l.found {
@@ -84,19 +81,40 @@ func (l *sumLoad) next() {
 	l.end()
 }
 
+// readAlone reads the page from l.plex with a request of its own.
+func (l *sumLoad) readAlone() {
+	m := l.s.m
+	l.run = nil
+	if l.Data == nil {
+		l.Data = m.core.Loop.Alloc(page)
+	}
+	l.Op = block.Read
+	l.Offset = sumsJournal + l.p.number*page
+	l.Length = page
+	l.Owner = l
+	l.Until = &l.until
+	m.core.busy++
+	l.plex.sums.Submit(&l.Request)
+}
+
 // Completed implements [block.Owner].
 func (l *sumLoad) Completed(*block.Request) {
+	l.answered(l.Data, l.Err)
+	l.s.m.core.release()
+}
+
+// answered is called with what l.plex has in the page's place.
+func (l *sumLoad) answered(data []byte, err error) {
 	m := l.s.m
 	bit := uint32(1) << l.plex.number
 	into := l.p
-	defer m.core.release()
 	if l.found {
 		into = &sumPage{number: l.p.number, sums: new(sumSaid)}
 	}
 	switch {
-	case l.Err != nil:
-		m.failIfGone(l.plex, l.Err)
-	case !into.decode(l.Data, m.id):
+	case err != nil:
+		m.failIfGone(l.plex, err)
+	case !into.decode(data, m.id):
 		l.damaged = true
 		own := func(e sumEntry) bool { return e.from&bit != 0 }
 		if !l.s.unsure || !slices.ContainsFunc(l.s.overlay[l.p.number], own) {
@@ -113,7 +131,7 @@ func (l *sumLoad) Completed(*block.Request) {
 		l.blind = l.blind || !l.found && m.summed&bit == 0
 		l.found, l.said = true, append(l.said, *into.sums)
 	}
-	l.blind = l.blind || l.s.unsure && l.plex.inService() && (l.Err != nil || l.s.unread&bit != 0)
+	l.blind = l.blind || l.s.unsure && l.plex.inService() && (err != nil || l.s.unread&bit != 0)
 	l.next()
 }
 
@@ -131,6 +149,7 @@ func (l *sumLoad) end() {
 	if l.Data != nil {
 		s.m.core.Loop.Free(l.Data)
 	}
+	s.postponed.show(p)
 	if l.damaged || len(s.overlay[p.number]) > 0 {
 		p.changed()
 	}

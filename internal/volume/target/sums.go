@@ -20,9 +20,10 @@ type sums struct {
 	// changed lists the checksums that were set since the journal was written.
 	changed []sumEntry
 	// overlay is what the journal of the last process says of pages that are not in memory yet.
-	overlay map[int64][]sumEntry
-	journal journal
-	zero    uint32
+	overlay   map[int64][]sumEntry
+	postponed postponed
+	journal   journal
+	zero      uint32
 	// unsure is true if an older program has written the maps, which could say of a plex that it had all checksums when
 	// it had not. The mirror then compares what the plexes say until all have the same.
 	unsure bool
@@ -68,6 +69,7 @@ type SumCache struct {
 	// The list by last use.
 	oldest, newest *sumPage
 	spare          *sumPage
+	notes          noteStore
 }
 
 // mostWaiting entries of journals are kept in memory after a start: 2 MiB.
@@ -76,8 +78,10 @@ const mostWaiting = 1 << 17
 // sumPageSize is what a page costs, bytes.
 const sumPageSize = 4096 + 160
 
-// NewSumCache of so many bytes. What is in use at one time can need more.
-func NewSumCache(bytes int) *SumCache { return &SumCache{limit: max(bytes/sumPageSize, 64)} }
+// NewSumCache of so many bytes for pages, and half as many for notes. What is in use at one time can need more.
+func NewSumCache(bytes int) *SumCache {
+	return &SumCache{limit: max(bytes/sumPageSize, 64), notes: noteStore{limit: bytes / 2 / sumNoteSize}}
+}
 
 // errSuspended ends work of a mirror's own that goes on under the next table.
 var errSuspended = errors.New("the table is being changed")
@@ -86,6 +90,7 @@ var errChecksum = errors.Join(block.ErrIO, errors.New("no plex has data that mat
 
 func (s *sums) init(m *mirror) {
 	s.m, s.cache = m, m.core.Sums
+	s.postponed.store = &s.cache.notes
 	s.relief.Fire = func() {
 		if !s.journal.running && !s.m.suspended {
 			s.journal.whole = true
@@ -97,6 +102,9 @@ func (s *sums) init(m *mirror) {
 	s.zero = sumOf(make([]byte, page))
 	s.journal.init(s)
 }
+
+// pageCount is the number of pages that the mirror's checksums take.
+func (s *sums) pageCount() int64 { return (s.m.size + page*sumsPerPage - 1) / (page * sumsPerPage) }
 
 func sumOf(b []byte) uint32 { return max(crc32.Checksum(b, castagnoli), 1) }
 
@@ -133,11 +141,14 @@ func (s *sums) ensure(from, to int64, who step) bool {
 
 func (s *sums) release(from, to int64) {
 	for n := from / page / sumsPerPage; n <= (to-1)/page/sumsPerPage; n++ {
-		p := s.pages[n]
-		p.pins--
-		if p.unread && p.pins == 0 && p.load == nil {
-			s.cache.drop(p)
-		}
+		s.pages[n].unpin()
+	}
+}
+
+func (p *sumPage) unpin() {
+	p.pins--
+	if p.unread && p.pins == 0 && p.load == nil {
+		p.of.cache.drop(p)
 	}
 }
 
@@ -172,20 +183,25 @@ func (c *SumCache) unlink(p *sumPage) {
 	}
 }
 
-// room for one more page. If nothing can go because the disks lack it, they are given it soon.
+// room for one more page. If many can't go because the disks lack them, the disks get them soon.
 func (c *SumCache) room() {
 	p := c.oldest
 	for looked := 0; c.used >= c.limit && p != nil && looked < 64; looked++ {
 		next := p.newer
 		switch {
 		case p.stale:
-			p.of.relieve()
+			c.touch(p) // it must not hide the pages that can go
+			if c.halfStale() {
+				p.of.relieve()
+			}
 		case p.load == nil && p.pins == 0:
 			c.drop(p)
 		}
 		p = next
 	}
 }
+
+func (c *SumCache) halfStale() bool { return c.stale >= c.limit/2 }
 
 func (c *SumCache) drop(p *sumPage) {
 	c.unlink(p)
@@ -206,6 +222,7 @@ func (s *sums) relieve() {
 // close gives the pages of a closed mirror back to the cache. Those that somebody still uses stay.
 func (s *sums) close() {
 	s.m.core.Loop.Stop(&s.relief)
+	s.postponed.forgetAll()
 	for n, entries := range s.overlay {
 		s.cache.waiting -= len(entries)
 		delete(s.overlay, n)
@@ -222,6 +239,7 @@ func (s *sums) close() {
 // changed notes that the page is newer than its place on the disks.
 func (p *sumPage) changed() {
 	p.sent, p.unread = false, false
+	p.of.postponed.forget(p.number)
 	if !p.stale {
 		p.stale = true
 		p.of.cache.stale++
@@ -242,6 +260,13 @@ func (s *sums) fetch(n int64) *sumPage {
 		s.recheck(p)
 		return p
 	}
+	p := s.admit(n)
+	p.load.next()
+	return p
+}
+
+// admit a page to the cache. The caller begins its load.
+func (s *sums) admit(n int64) *sumPage {
 	c := s.cache
 	c.room()
 	p := c.spare
@@ -259,7 +284,6 @@ func (s *sums) fetch(n int64) *sumPage {
 	c.used++
 	c.link(p)
 	p.load = &sumLoad{s: s, p: p}
-	p.load.next()
 	return p
 }
 
@@ -290,6 +314,11 @@ func (s *sums) set(b int64, sum uint32) {
 	}
 	p.sums[b%sumsPerPage] = sum
 	p.changed()
+	s.journalLater(b, sum)
+}
+
+// journalLater notes a checksum for the next run of the journal. One that is too long writes the pages instead.
+func (s *sums) journalLater(b int64, sum uint32) {
 	if len(s.changed) <= journalEntries {
 		s.changed = append(s.changed, sumEntry{block: b, sum: sum})
 	}

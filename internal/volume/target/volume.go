@@ -1,7 +1,6 @@
 package target
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -44,10 +43,9 @@ type Config struct {
 	// Epoch is the time of day, since 1970, when the loop's clock was 0. Maps that can't be read are older than it
 	// says.
 	Epoch time.Duration
-	// DirtyRegions is how many regions of one mirror may be dirty at a time: what a crash costs. The default is 4,096.
+	// DirtyRegions is how many regions of one mirror may be dirty at a time, unless fast random writes need more. The
+	// default is 4,096.
 	DirtyRegions int
-	// SpreadRegions is how many more may be dirty while fast random writes need them. If both are 0, it is 65,536.
-	SpreadRegions int
 }
 
 // core is what the targets of one volume share.
@@ -61,7 +59,10 @@ type core struct {
 	// idle is called once when busy reaches 0.
 	idle   func()
 	splits *split
-	sweep  time.Duration // see spread
+	// sweep is the time between two sweeps of zones.
+	sweep time.Duration
+	// fineOnly keeps all zones clean, so that a simulation can spend its time on the slots.
+	fineOnly bool
 	// changes counts the writes that were acknowledged.
 	changes uint64
 	// flushed counts those of them that a user's flush has covered, or whose possible loss is recorded.
@@ -191,7 +192,6 @@ func (q *opQueue) pop() *op {
 func New(config Config) *Volume {
 	if config.DirtyRegions == 0 {
 		config.DirtyRegions = 4096
-		config.SpreadRegions = cmp.Or(config.SpreadRegions, 65536)
 	}
 	if config.Sums == nil {
 		config.Sums = NewSumCache(24 << 20)

@@ -21,8 +21,12 @@ type write struct {
 	// last is its last region.
 	last  int64
 	stage stage
-	legs  []writeLeg
-	left  int
+	// inZone is true if the piece holds zones instead of slots.
+	inZone bool
+	// postponed is true if the piece leaves notes of its checksums, and so holds no pages of them.
+	postponed bool
+	legs      []writeLeg
+	left      int
 	// reached has a bit for each plex that has taken the piece.
 	reached uint32
 	// missed has a bit for each plex that has failed it.
@@ -102,7 +106,7 @@ func (m *mirror) maxRequestRegions() int64 { return int64(m.dirty.usual) / 4 }
 
 func (w *write) locked() {
 	w.stage = wantsSlots
-	if w.m.dirty.slotWaiters.any() { // nobody overtakes them
+	if w.m.dirty.slotWaiters.any() && !w.m.dirty.zones.cover(w.first, w.last) { // nobody takes their slots
 		w.m.wait(&w.m.dirty.slotWaiters, w)
 		return
 	}
@@ -114,7 +118,10 @@ func (w *write) resume() {
 	m := w.m
 	switch w.stage {
 	case wantsSlots:
-		if !m.dirty.take(w.first, w.last) {
+		w.inZone = m.dirty.zones.cover(w.first, w.last)
+		if w.inZone {
+			m.dirty.zones.take(w.first, w.last)
+		} else if !m.dirty.take(w.first, w.last) {
 			m.wait(&m.dirty.slotWaiters, w)
 			m.dirty.clean()
 			return
@@ -122,7 +129,7 @@ func (w *write) resume() {
 		w.stage = wantsMap
 		fallthrough
 	case wantsMap:
-		if !m.dirty.durable(w.first, w.last) { // 4
+		if !w.inZone && !m.dirty.durable(w.first, w.last) { // 4
 			m.wait(&m.maps.waiting, w)
 			m.maps.kick()
 			return
@@ -130,7 +137,8 @@ func (w *write) resume() {
 		w.stage = wantsSums
 		fallthrough
 	case wantsSums:
-		if m.sums != nil && !m.sums.ensure(w.from, w.to, w) {
+		w.postponed = w.inZone && m.sums != nil && m.sums.mayPostpone(w.from, w.to)
+		if m.sums != nil && !w.postponed && !m.sums.ensure(w.from, w.to, w) {
 			return
 		}
 		w.stage = wantsRest
@@ -266,8 +274,12 @@ func (w *write) legsDone() {
 		if w.user.Data != nil {
 			data = w.user.Data[w.from-w.user.Offset : w.to-w.user.Offset]
 		}
-		m.sums.write(w.from, w.to, data)
-		w.sumEnds(data)
+		if w.postponed {
+			m.sums.postpone(w.from, w.to, data)
+		} else {
+			m.sums.write(w.from, w.to, data)
+			w.sumEnds(data)
+		}
 	}
 	if w.missed == 0 {
 		m.copy.covered(w.from, w.to)
@@ -312,11 +324,15 @@ func (m *mirror) markForRecovery(first, last int64) {
 // done with this piece (9, 10).
 func (w *write) done(err error) {
 	m := w.m
-	if m.sums != nil && w.stage > wantsSums {
+	if m.sums != nil && w.stage > wantsSums && !w.postponed {
 		m.sums.release(w.from, w.to)
 	}
 	w.forgetEnds()
-	m.dirty.put(w.first, w.last)
+	if w.inZone {
+		m.dirty.zones.put(w.first, w.last)
+	} else {
+		m.dirty.put(w.first, w.last)
+	}
 	m.lock.release(w)
 	if err == nil && w.to < w.user.End() {
 		w.piece(w.to)
