@@ -103,6 +103,9 @@ func (t *transfer) proceed() {
 		t.end(d.ended)
 	case t.tries == maxTries:
 		t.end(t.err)
+	case t.user.Op == block.Status && len(d.strays) > 0: // a stray may yet fill a hole
+		t.user.Extents = append(t.user.Extents, block.Extent{Length: min(t.user.Length, block.Unsure)})
+		t.end(nil)
 	case p != nil && t.verdict == 0 && !t.blocked():
 		t.send(p)
 	case t.overdue():

@@ -42,6 +42,7 @@ type Disk struct {
 	// What the kernel can't do here, learnt from its answers.
 	noZeroRange, noPunch, noDiscard bool
 
+	seeker     seeker
 	discarding sync.Mutex
 	counters   block.Counters
 }
@@ -142,9 +143,7 @@ func (d *Disk) Submit(r *block.Request) {
 	case block.Zero:
 		d.zero(r)
 	case block.Status:
-		// What a file system knows about holes is behind locks that writers hold: the loop can't wait for it.
-		r.Extents = append(r.Extents, block.Extent{Length: r.Length})
-		d.loop.Complete(r, nil)
+		d.status(r)
 	default:
 		d.loop.Complete(r, fmt.Errorf("%s: %w: %s", d.path, block.ErrInvalid, r.Op))
 	}
@@ -297,6 +296,9 @@ func (t *transfer) end(err error) {
 	}
 	d.habit.wrote = !d.shared && d.flight == 1 && err == nil && r != nil && r.Op == block.Write &&
 		r.Flags&block.FUA == 0
+	if r != nil && r.Op == block.Zero {
+		d.seeker.zeroed(r)
+	}
 	took := d.loop.Now() - t.begun
 	if t.given {
 		t.given = false

@@ -128,6 +128,7 @@ func inspect(fd int, options DiskOptions) (block.Info, error) {
 		info.FastZero = property(&stat, "queue/write_zeroes_max_bytes") > "0"
 	} else {
 		info.Size, info.BlockSize = int64(stat.Size), max(512, int(stat.Dio_offset_align))
+		info.Sparse = knowsHoles(fd)
 		// Beyond the end there is nothing to lose: only whether the file system can do it is seen.
 		info.FastZero = !info.ReadOnly && unix.Fallocate(fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, info.Size+1<<20, 4096) == nil
 	}

@@ -85,6 +85,20 @@ func (b bitmap) next(i int64) int64 {
 	return -1
 }
 
+// nextClear returns the first bit from i on that is not set. It may lie beyond the end.
+func (b bitmap) nextClear(i int64) int64 {
+	for w := i >> 6; w < int64(len(b)); w++ {
+		word := ^b[w]
+		if w == i>>6 {
+			word &^= 1<<(i&63) - 1
+		}
+		if word != 0 {
+			return w<<6 + int64(bits.TrailingZeros64(word))
+		}
+	}
+	return int64(len(b)) << 6
+}
+
 // resized copy for n bits; new ones are 0.
 func (b bitmap) resized(n int64) bitmap {
 	c := newBitmap(n)

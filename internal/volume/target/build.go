@@ -110,13 +110,13 @@ func (b *builder) target(t *tablepb.Target, depth int) (block.Device, error) {
 	case *tablepb.Target_Relayout:
 		return b.relayout(kind.Relayout, info, depth)
 	case *tablepb.Target_Zero:
-		info.ReadOnly = true
+		info.ReadOnly, info.Sparse = true, true
 		return &zero{core: &b.volume.core, info: info}, nil
 	case *tablepb.Target_View:
 		if depth > 0 {
 			return nil, errors.New("a view must be the whole volume, not a part of it")
 		}
-		info.FastZero = false
+		info.FastZero, info.Sparse = false, true
 		return &zero{core: &b.volume.core, info: info}, nil // the layer serves it; only the last flush comes here
 	case *tablepb.Target_Missing:
 		reason := kind.Missing.GetReason()
@@ -155,6 +155,7 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 	info.Remote = have.Remote
 	info.Ordered = have.Ordered
 	info.FastZero = have.FastZero
+	info.Sparse = have.Sparse
 	return &extent{id: id, disk: disk, offset: e.Offset, info: info}, nil
 }
 
@@ -176,6 +177,7 @@ func (b *builder) parts(of []*tablepb.Target, info *block.Info, depth int) ([]bl
 		info.Remote = info.Remote || have.Remote
 		info.Ordered = info.Ordered && have.Ordered
 		info.FastZero = info.FastZero && have.FastZero
+		info.Sparse = info.Sparse || have.Sparse
 	}
 	return parts, nil
 }

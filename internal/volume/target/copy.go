@@ -46,6 +46,7 @@ type copier struct {
 	news bool
 
 	disputes disputes
+	ahead    lookout
 
 	// rests is true if there was nothing to copy.
 	rests bool
@@ -118,6 +119,7 @@ func (c *copier) init(m *mirror) {
 func (c *copier) reset() {
 	c.region = none
 	c.round++
+	c.ahead.forget()
 	c.open = c.open[:0]
 	c.copied = c.copied[:0]
 	c.failed = c.failed[:0]
@@ -190,7 +192,7 @@ func (c *copier) start() {
 	if m.suspended || m.refusal != nil || m.maps.closing != nil || m.conf.GetCopyPaused() || !m.readable() {
 		return
 	}
-	if c.disputes.open > 0 {
+	if c.disputes.open > 0 || c.ahead.busy {
 		return // its end kicks
 	}
 	if now < c.next {
@@ -206,6 +208,7 @@ func (c *copier) start() {
 			r := c.find()
 			if r == none {
 				c.rests = c.busy == 0
+				c.ahead.forget()
 				break
 			}
 			if c.rests {
@@ -218,13 +221,19 @@ func (c *copier) start() {
 			c.given.set(r)
 			c.open = append(c.open, openRegion{region: r})
 		}
+		if !c.atData() {
+			if c.ahead.busy {
+				return
+			}
+			continue
+		}
 		i := slices.IndexFunc(c.jobs[:], func(j copyJob) bool { return !j.busy })
 		j := &c.jobs[i]
 		end := min((c.region+1)<<m.shift, m.size)
 		j.round, j.began = c.round, now
 		j.region = c.region
 		j.from = c.at
-		j.to = min(c.at+copyPiece, end)
+		j.to = c.ahead.dataEnd(c.at, min(c.at+copyPiece, end))
 		o := &c.open[len(c.open)-1]
 		o.left++
 		c.at = j.to
@@ -449,19 +458,26 @@ func (j *copyJob) end(ok bool) {
 		o := &c.open[i]
 		o.left--
 		o.failed = o.failed || !ok
-		if o.left == 0 && o.all {
-			if o.failed {
-				c.failed = append(c.failed, o.region)
-			} else {
-				c.copied = append(c.copied, copiedRegion{o.region, c.m.dirty.epoch})
-			}
-			c.open = slices.Delete(c.open, i, i+1)
-		}
+		c.closeRegion(i)
 	}
 	if len(c.copied) > 0 && (c.bytes >= copyFlush || c.m.core.Loop.Now() >= c.flushed+copyOften) {
 		c.persistProgress()
 	}
 	c.kick()
+}
+
+// closeRegion takes an entry out of open, if all its pieces have ended.
+func (c *copier) closeRegion(i int) {
+	o := c.open[i]
+	if o.left > 0 || !o.all {
+		return
+	}
+	if o.failed {
+		c.failed = append(c.failed, o.region)
+	} else {
+		c.copied = append(c.copied, copiedRegion{o.region, c.m.dirty.epoch})
+	}
+	c.open = slices.Delete(c.open, i, i+1)
 }
 
 // persistProgress makes durable what was copied: first the data, then the checksums, then the maps.
@@ -476,18 +492,22 @@ func (c *copier) persistProgress() {
 	if len(c.copied) == 0 && !c.flush && !c.summing && c.m.unsummed() {
 		// A plex that has come back has old checksums.
 		c.summing = true
-		c.m.sums.journal.all = true
-		c.m.sums.journal.persist(func(err error) {
-			c.summing = false
-			c.later(err)
-			c.kick()
-		})
+		c.m.findBlankPages(c.writeAllSums)
 		return
 	}
 	if c.news && !c.flush && len(c.copied) == 0 {
 		c.m.maps.due = true
 		c.m.maps.kick()
 	}
+}
+
+func (c *copier) writeAllSums() {
+	c.m.sums.journal.all = true
+	c.m.sums.journal.persist(func(err error) {
+		c.summing = false
+		c.later(err)
+		c.kick()
+	})
 }
 
 // unsummed reports whether some plex in service does not have all checksums, or it is not sure that all have the same.
@@ -530,7 +550,7 @@ func (c *copier) later(err error) {
 
 // durable records that the regions copied before the last flush are alike on the media.
 func (c *copier) durable() {
-	m := c.m
+	m, some := c.m, false
 	c.copied = slices.DeleteFunc(c.copied, func(r copiedRegion) bool {
 		if r.stamp >= m.dirty.flushed {
 			return false
@@ -539,15 +559,17 @@ func (c *copier) durable() {
 		for _, p := range m.plexes {
 			if lack := m.missing[p.number]; p.inService() && lack != nil {
 				lack.clear(r.region)
-				if p.active() && lack.empty() {
-					m.missing[p.number] = nil
-				}
 			}
 		}
 		c.given.clear(r.region)
-		c.news = true
+		c.news, some = true, true
 		return true
 	})
+	for _, p := range m.plexes {
+		if lack := m.missing[p.number]; some && p.active() && lack != nil && lack.empty() {
+			m.missing[p.number] = nil
+		}
+	}
 }
 
 // noted is called when the maps have a new image. It reports the plexes that are ready.
@@ -586,6 +608,7 @@ func (c *copier) covered(from, to int64) {
 
 // again has a region copied once more: its plexes may differ, whatever was copied there.
 func (c *copier) again(region int64) {
+	c.ahead.forget()
 	if !c.given.has(region) {
 		return
 	}

@@ -93,6 +93,9 @@ func TestPromises(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			blocktest.All(t, func(t *testing.T) *blocktest.Bench {
 				b := newBench(t, 1, 4, 4<<20, 512)
+				for _, d := range b.disks {
+					d.Thin()
+				}
 				b.load(tableOf(layout()))
 				var bench func() *blocktest.Bench
 				bench = func() *blocktest.Bench {

@@ -35,4 +35,6 @@
 //	    data that fails its checksum.
 //	M10 Where the mirror's checksums can't tell which copy is right, a layer with its own checksums chooses. A scrub
 //	    never overwrites a copy on a guess.
+//	M11 A hole of a mirror is one on all plexes in service, and its checksum is that of zeroes or unknown. Copies,
+//	    scrubs and discards pass over nothing else.
 package target

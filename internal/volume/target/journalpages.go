@@ -24,7 +24,7 @@ func (j *journal) want(all bool) {
 	j.urgent = nil
 	j.wanted = s.postponed.pages.resized(s.pageCount())
 	if all {
-		j.wanted.fill(s.pageCount())
+		s.m.markUnblank(j.wanted)
 	}
 	add := func(n int64) {
 		if n < s.pageCount() {

@@ -29,6 +29,11 @@ type mirror struct {
 	copy  copier
 	scrub scrub
 
+	settler settler
+	blank   blankPages
+	// discards counts those that are under way.
+	discards int
+
 	// recovery has the regions in which the plexes may differ.
 	recovery bitmap
 	// unwritten has the regions that nobody has written yet. It is a subset of recovery.
@@ -162,9 +167,6 @@ func (d *mirrored) Submit(r *block.Request) { d.m.submit(r) }
 
 func (m *mirror) submit(r *block.Request) {
 	switch most := m.maxRequestRegions(); {
-	case r.Op == block.Status:
-		m.status(r)
-		return
 	case r.Op == block.Read && m.partial(r.Offset, r.End()):
 		m.readParts(r)
 		return
@@ -173,11 +175,15 @@ func (m *mirror) submit(r *block.Request) {
 		return
 	}
 	m.inFlight++
-	switch r.Op {
-	case block.Read:
+	switch {
+	case r.Op == block.Read:
 		m.read(r)
-	case block.Flush:
+	case r.Op == block.Flush:
 		m.flush(r)
+	case r.Op == block.Status:
+		(&mirrorStatus{m, r}).resume()
+	case m.isDiscard(r):
+		m.discard(r)
 	default:
 		m.write(r)
 	}
@@ -292,6 +298,7 @@ func (m *mirror) resume() {
 	m.maps.kick()
 	m.copy.kick()
 	m.scrub.kick(0)
+	m.settler.kick(m)
 	if m.sums != nil && m.sums.cache.waiting > mostWaiting && len(m.sums.overlay) > 0 {
 		m.sums.relieve()
 	}
@@ -342,16 +349,6 @@ func (m *mirror) state() MirrorState {
 		s.Plexes = append(s.Plexes, progress)
 	}
 	return s
-}
-
-func (m *mirror) status(r *block.Request) {
-	// What is not known to be alike has no kind yet.
-	if p := m.choose(r.Offset, r.Length, 0); p != nil && !m.inRecovery(r.Offset, r.End()) && !m.suspended {
-		p.data.Submit(r)
-		return
-	}
-	r.Extents = append(r.Extents, block.Extent{Length: r.Length})
-	m.core.Loop.Complete(r, nil)
 }
 
 // inRecovery reports whether the plexes may differ in a part of the range.

@@ -20,6 +20,8 @@ type model struct {
 	reading []int // when reads in flight began: they may still find what was there then
 	// past is the blocks as they were when the disk first forgot something during such a read.
 	past map[int][]history
+	// manyZeroes: they overlap in time, and a read does not tell which of them it has seen.
+	manyZeroes bool
 }
 
 // history of a block: writes of which one is the last.
@@ -200,6 +202,14 @@ func (h history) find(begun int, value uint64) int {
 	})
 }
 
+// mayBeVolatile reports whether a read may have got its value from a write that is not durable.
+func (m *model) mayBeVolatile(h history, begun int, value uint64) bool {
+	return slices.ContainsFunc(h, func(v version) bool {
+		replaces := func(w version) bool { return w.ok && w.begun > v.ended && w.ended < begun }
+		return v.value == value && !v.media && !m.durable(v) && !slices.ContainsFunc(h, replaces)
+	})
+}
+
 func (m *model) see(i, begun, now int, value uint64) error {
 	h := m.blocks[i]
 	if past := m.past[begun]; past != nil && past[i].find(begun, value) >= 0 {
@@ -222,7 +232,7 @@ func (m *model) see(i, begun, now int, value uint64) error {
 	seen.value, seen.wild = value, false
 	media := !slices.ContainsFunc(h, func(v version) bool { return !v.media })
 	// A write that has failed is not durable because it was to be.
-	seen.fua = media || m.durable(h[j])
+	seen.fua = media || m.durable(h[j]) && !(m.manyZeroes && m.mayBeVolatile(h, begun, value))
 	seen.onlyRead = seen.onlyRead || !seen.ok || seen.ended <= m.answer
 	seen.begun, seen.ended, seen.ok = now, now, true
 	if media {

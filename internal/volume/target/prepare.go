@@ -81,7 +81,7 @@ func (b *builder) mirror(conf *tablepb.Mirror, info block.Info, depth int) (bloc
 }
 
 func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
-	info.FastZero, info.ReadOnly = true, true
+	info.FastZero, info.ReadOnly, info.Sparse = true, true, true
 	seen, active := uint32(0), 0
 	for _, t := range plan.conf.GetPlexes() {
 		if t.GetNumber() >= maxPlexes || seen&(1<<t.GetNumber()) != 0 {
@@ -117,6 +117,7 @@ func (b *builder) plexes(plan *mirrorPlan, info *block.Info, depth int) error {
 		info.ReadOnly = info.ReadOnly && (have.ReadOnly || !p.active())
 		info.Rotating = info.Rotating || have.Rotating
 		info.FastZero = info.FastZero && have.FastZero
+		info.Sparse = info.Sparse && have.Sparse
 		if plan.conf.GetChecksums() {
 			if p.sums, err = b.target(t.GetSums(), depth+1); err != nil {
 				return fmt.Errorf("checksums of plex %d: %w", p.number, err)

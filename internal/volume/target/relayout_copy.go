@@ -34,6 +34,7 @@ type windowCopier struct {
 	err     error
 
 	disputes disputes
+	scout    scout
 	meter
 }
 
@@ -51,6 +52,8 @@ type windowJob struct {
 	began           time.Duration
 	buffer          []byte
 	choice          block.Choice
+	// empty counts the first bytes that the source has called a hole.
+	empty int64
 }
 
 func (c *windowCopier) init(r *relayout) {
@@ -110,12 +113,16 @@ func (c *windowCopier) start() {
 			c.kick()
 			return
 		case c.next < end:
-			from, to := c.next, min(c.next+copyPiece, end)
+			from := c.next
+			op, to, ok := c.plan(from, end)
+			if !ok {
+				return // the scout kicks
+			}
 			c.next = to
-			if r.conf.CopyRate > 0 {
+			if r.conf.CopyRate > 0 && op == block.Read {
 				c.notBefore = now + time.Duration(to-from)*time.Second/time.Duration(r.conf.CopyRate)
 			}
-			c.launch(block.Read, from, to)
+			c.launch(op, from, to)
 		case c.busy == 0:
 			// It takes turns with users' flushes: one of those could get the error for what was copied.
 			c.launch(block.Flush, r.info.Size, math.MaxInt64)
@@ -128,7 +135,7 @@ func (c *windowCopier) start() {
 // writesInPieces reports whether some write has not locked all of its range yet. A read waits for all others that it
 // overlaps (M2).
 func (m *mirror) writesInPieces() bool {
-	return slices.ContainsFunc(m.lock.entries, func(e lockEntry) bool {
+	return m.discards > 0 || slices.ContainsFunc(m.lock.entries, func(e lockEntry) bool {
 		w, ok := e.holder.(*write)
 		return ok && w.to < w.user.End()
 	})
@@ -161,6 +168,11 @@ func (j *windowJob) resume() {
 	case !r.admits(j):
 	case j.Op == block.Flush:
 		r.send(1-j.source, &j.Request)
+	case j.Op == block.Status:
+		j.askSource()
+	case j.Op == block.Zero:
+		j.Offset, j.Length = j.from, j.to-j.from
+		r.send(1-j.source, &j.Request)
 	case j.Op == block.Read:
 		if j.buffer == nil {
 			j.buffer = r.volume.Loop.Alloc(copyPiece)
@@ -188,6 +200,8 @@ func (j *windowJob) Completed(*block.Request) {
 		v.recordPossibleLoss(j.Err) // users have written there, too
 	}
 	switch {
+	case j.Op == block.Status:
+		j.heard()
 	case j.Op != block.Read || j.Err != nil:
 		j.end(j.Err)
 	case j.choice.Copies > 1 && j.choice.Mode == block.ReadAny:

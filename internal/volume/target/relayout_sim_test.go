@@ -49,6 +49,11 @@ type relayoutWorld struct {
 }
 
 func newRelayoutWorld(t testing.TB, seed uint64, from, to string, turns int) *relayoutWorld {
+	return newRelayoutWorldWith(t, seed, from, to, turns, func(*world) {})
+}
+
+// newRelayoutWorldWith calls prepare before the volume starts.
+func newRelayoutWorldWith(t testing.TB, seed uint64, from, to string, turns int, prepare func(*world)) *relayoutWorld {
 	w := &relayoutWorld{from: from, to: to, turns: turns, world: &world{
 		t: t, seed: seed, rand: rand.New(rand.NewPCG(seed, 9)), seen: map[string]int{}, model: newModel(simBlocks),
 		size: relaidSize, loop: volsim.NewLoop(time.Hour), trouble: make([]trouble, 2*shapeDisks), sums: true,
@@ -69,6 +74,7 @@ func newRelayoutWorld(t testing.TB, seed uint64, from, to string, turns int) *re
 		d.Put(bytes.Repeat([]byte{byte(0xe0 + i)}, relaidSize), 0)
 		w.disks = append(w.disks, d)
 	}
+	prepare(w.world)
 	w.boot()
 	u := w.users[0]
 	u.Op, u.Flags, u.Data = block.Write, block.FUA, make([]byte, relaidSize)
@@ -284,21 +290,25 @@ func TestRelayoutUnderChaos(t *testing.T) {
 	for seed := range fixedseed.Seeds(max(30, 3*len(shapes)*len(shapes))) {
 		n := uint64(len(shapes))
 		w := newRelayoutWorld(t, seed, shapes[seed%n], shapes[seed/n%n], int(seed/n/n%3))
-		for !w.live(4, func() bool { return w.rand.IntN(150) == 0 }) {
-			clear(w.trouble)
-			if luck := w.rand.IntN(8); luck < 2 {
-				w.crash(luck == 0)
-			} else if luck < 5 {
-				w.trouble[1+2*w.rand.IntN(shapeDisks)].writes = 1
-			}
-		}
-		clear(w.trouble)
-		w.readAll()
-		w.crash(true)
-		w.readAll()
+		w.liveInChaos()
 		failures += w.seen["target.PlexFailed"]
 	}
 	if failures == 0 {
 		t.Error("no plex has failed")
 	}
+}
+
+func (w *relayoutWorld) liveInChaos() {
+	for !w.live(4, func() bool { return w.rand.IntN(150) == 0 }) {
+		clear(w.trouble)
+		if luck := w.rand.IntN(8); luck < 2 {
+			w.crash(luck == 0)
+		} else if luck < 5 {
+			w.trouble[1+2*w.rand.IntN(shapeDisks)].writes = 1
+		}
+	}
+	clear(w.trouble)
+	w.readAll()
+	w.crash(true)
+	w.readAll()
 }

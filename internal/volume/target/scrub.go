@@ -26,6 +26,10 @@ type scrub struct {
 	since time.Duration
 	mark  int64
 
+	// ahead holds for the round of the copier that is noted here.
+	ahead lookout
+	round int
+
 	from, to int64
 	pinned   bool
 	wrong    []wrongBlock
@@ -86,6 +90,7 @@ func (s *scrub) begin() {
 	s.asked = false
 	s.stopped = false
 	s.to = s.next
+	s.ahead.forget()
 	s.reviewed, s.settled = false, nil
 	s.since, s.mark = s.m.core.Loop.Now(), s.to
 	s.state = ScrubState{Running: true}
@@ -100,7 +105,7 @@ func (s *scrub) kick(after time.Duration) {
 // start with the next piece.
 func (s *scrub) start() {
 	m := s.m
-	if s.busy || s.reviewing || m.suspended {
+	if s.busy || s.reviewing || s.ahead.busy || m.suspended {
 		return // resume kicks
 	}
 	if s.asked {
@@ -119,10 +124,13 @@ func (s *scrub) start() {
 		s.legs = nil
 		return
 	}
+	if !s.atData() {
+		return
+	}
 	s.busy, s.begun = true, m.core.Loop.Now()
 	s.from = s.to
 	// To the end of the region, because of what is said of it; with whole blocks, for the checksums.
-	s.to = min(s.from+scrubPiece, (s.from>>m.shift+1)<<m.shift, m.size)
+	s.to = s.ahead.dataEnd(s.from, min(s.from+scrubPiece, (s.from>>m.shift+1)<<m.shift, m.size))
 	if m.lock.acquire(s.from, s.to, s, false) {
 		s.locked()
 	}

@@ -55,6 +55,7 @@ type world struct {
 	last      bool          // the last plex in service may fail a flush
 	owed      bool          // it has, and no user knows
 	old       []oldDisk
+	thin      bool // the disks have holes
 
 	users   []*user
 	history *accessLog // nil: not wanted
@@ -403,10 +404,13 @@ func (u *user) ask() {
 	default:
 		u.Op, u.Data = block.Flush, nil
 	}
+	if w.thin {
+		u.thinOut()
+	}
 	switch u.Op {
 	case block.Write, block.Zero:
 		if w.rand.IntN(8) == 0 {
-			u.Flags = block.FUA
+			u.Flags |= block.FUA
 		}
 		w.stamp++
 		stamp := w.stamp << 16
@@ -419,7 +423,7 @@ func (u *user) ask() {
 		for i := 0; i < len(u.Data); i += 8 {
 			binary.LittleEndian.PutUint64(u.Data[i:], stamp+uint64(u.first+i/simBlock))
 		}
-	case block.Read:
+	case block.Read, block.Status:
 		u.begun = w.model.ask()
 	default:
 		u.begun = w.model.tick()
@@ -450,6 +454,8 @@ func (u *user) Completed(*block.Request) {
 	switch u.Op {
 	case block.Write, block.Zero:
 		w.model.end(u.first, u.n, u.begun, u.Err == nil, u.Flags&block.FUA != 0)
+	case block.Status:
+		u.judgeHoles()
 	case block.Read:
 		defer w.model.answered(u.begun)
 		if errors.Is(u.Err, errChecksum) {

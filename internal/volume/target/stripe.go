@@ -27,9 +27,7 @@ func (s *stripe) Submit(r *block.Request) {
 	first := r.Offset >> s.shift
 	last := (r.End() - 1) >> s.shift
 	if first != last && r.Op == block.Status {
-		// Unit by unit it would take for ever. That it is data is always true.
-		r.Extents = append(r.Extents, block.Extent{Length: r.Length})
-		s.core.Loop.Complete(r, nil)
+		s.status(r)
 		return
 	}
 	if first == last {

@@ -77,7 +77,7 @@ func (t *transfer) giveBack() {
 		return
 	}
 	own := *r
-	own.Owner, own.Until = nil, nil
+	own.Owner, own.Until, own.Extents = nil, nil, nil
 	if own.Op == block.Write {
 		own.Data = append([]byte(nil), r.Data...)
 	} else if own.Op == block.Read {
@@ -235,7 +235,7 @@ func (d *Disk) apply(t *transfer) {
 			d.keep(b)
 		}
 	case block.Status:
-		r.Extents = append(r.Extents, block.Extent{Length: r.Length})
+		d.status(r)
 	}
 }
 

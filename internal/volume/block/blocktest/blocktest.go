@@ -1,4 +1,4 @@
-// Package blocktest tries the promises B1 to B6 of package block on any device:
+// Package blocktest tries the promises B1 to B6 and B8 of package block on any device:
 // on virtual disks in virtual time as well as on real ones.
 package blocktest
 
@@ -271,26 +271,49 @@ func zeroes(t *testing.T, d *tester) {
 	}
 }
 
+// status: B8, and a sparse device tells its holes.
 func status(t *testing.T, d *tester) {
 	length := min(d.size, 1<<20)
 	d.good(d.op(block.Zero, block.Unmap, 0, length))
 	d.good(d.write(0, 8*d.block, 5*d.block))
-	for at := int64(0); at < length; {
-		s := d.op(block.Status, 0, at, length-at)
+	if i := d.Device.Info(); d.holes(0, length).Bytes() == 0 && i.Sparse && i.FastZero {
+		t.Error("a sparse device tells no hole")
+	}
+	for range 40 {
+		from := d.rand.Int64N(length / d.block)
+		n := 1 + d.rand.Int64N(min(length/d.block-from, 64))
+		change := d.op(block.Zero, block.Unmap, from*d.block, n*d.block)
+		if d.rand.IntN(2) == 0 {
+			change = d.write(0, from*d.block, n*d.block)
+		}
+		d.good(change, d.op(block.Status, 0, 0, length)) // what it hears meanwhile must not be kept
+		d.release(change)
+		d.holes(d.rand.Int64N(from+1)*d.block, length)
+	}
+}
+
+// holes between two offsets, each of which is read.
+func (d *tester) holes(from, to int64) (holes block.Spans) {
+	for at := from; at < to; {
+		s := d.op(block.Status, 0, at, to-at)
 		d.good(s)
 		if len(s.Extents) == 0 {
-			t.Fatalf("nothing is said about %d bytes at %d", s.Length, at)
+			d.t.Fatalf("nothing is said about %d bytes at %d", to-at, at)
 		}
 		for _, e := range s.Extents {
-			if e.Length <= 0 || e.Length%d.block != 0 || e.Length > length-at {
-				t.Fatalf("an extent of %d bytes at %d of %d", e.Length, at, length)
+			if e.Length <= 0 || e.Length%d.block != 0 || e.Length > to-at {
+				d.t.Fatalf("an extent of %d bytes at %d of %d", e.Length, at, to)
 			}
 			if e.Zero && !bytes.Equal(d.read(at, e.Length), make([]byte, e.Length)) {
-				t.Fatalf("%d bytes at %d are said to be zeroes", e.Length, at)
+				d.t.Fatalf("B8: %d bytes at %d are said to be zeroes", e.Length, at)
+			}
+			if e.Zero {
+				holes = holes.With(at, at+e.Length)
 			}
 			at += e.Length
 		}
 	}
+	return holes
 }
 
 // durable: B4 and B5, on devices that can crash.
