@@ -29,7 +29,7 @@
 //	M7  Before a table is decided, the maps of all its ACTIVE plexes say what that table needs. An unreadable map may be
 //	    the newest, so the mirror then assumes that every region may differ.
 //	M8  A returning plex lacks the regions that were dirty or in recovery when it left, those written since, and those
-//	    that its own map names.
+//	    that its own map calls dirty or missing.
 //	M9  A checksum on the disks may be older than its block only while the block's region is dirty or in recovery. There
 //	    a mismatch is no error: the mirror prefers a plex that matches, and else takes any. Elsewhere it never returns
 //	    data that fails its checksum.

@@ -370,3 +370,32 @@ func TestWrittenDuringAFailedFlush(t *testing.T) {
 		t.Errorf("told twice: %v", err)
 	}
 }
+
+// TestOldDiskAfterARefusedStart still lacks everything, though that start has given it a new map.
+func TestOldDiskAfterARefusedStart(t *testing.T) {
+	b, table := mirrorBench(t)
+	old := b.disks[diskID(1)].Save()
+	want := pattern(mirrorSize, 7)
+	b.must(block.Write, 0, want)
+	b.loop.RunFor(5 * time.Second)
+	table = next(table, active, detached)
+	b.load(table)
+	b.loop.RunFor(5 * time.Second)
+
+	b.crash(true)
+	b.disks[diskID(1)].PutBack(old)
+	b.disk(0).fails(maps)
+	table = next(table, active, returning)
+	if b.prepare(table) == nil {
+		t.Fatal("the mirror starts without its only whole plex")
+	}
+	b.crash(true)
+	b.disk(0).fails(nil)
+	b.load(table)
+	if !b.loop.RunUntil(func() bool { return count[PlexReady](b) > 0 }, time.Hour) {
+		t.Fatal("the plex does not become ready")
+	}
+	if !bytes.Equal(b.disks[diskID(1)].Bytes()[:mirrorSize], want) {
+		t.Error("the plex is ready with old data")
+	}
+}

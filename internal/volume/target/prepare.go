@@ -295,6 +295,7 @@ func (p *mirrorPlan) apply(found []foundMap) error {
 		if f.image != nil {
 			m.maps.seq = max(m.maps.seq, f.image.seq)
 		}
+		m.believeOwnLack(f)
 		m.mergeReturningMap(f)
 	}
 	m.forgetRemovedPlexes()

@@ -73,6 +73,7 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 	}
 	for _, f := range found {
 		n := f.plex.number
+		m.believeOwnLack(f)
 		if f.image != nil && truth.copying[n] == locationHash(f.plex.table) && f.image.seq >= truth.had[n] {
 			continue // it was on its way back already, and this was taken into account then
 		}
@@ -81,6 +82,32 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 		}
 	}
 	return nil
+}
+
+// believeOwnLack adds what a returning plex lacks by its own word. A table may have found its disk to be an old copy, and
+// written that to its map alone before it was given up. That map then no longer looks old.
+func (m *mirror) believeOwnLack(f foundMap) {
+	lack := m.missing[f.plex.number]
+	if f.image == nil || lack == nil || f.plex.state == tablepb.PlexState_PLEX_STATE_ACTIVE {
+		return
+	}
+	own := f.image.planes[f.plex.number].resized(m.regions)
+	lack.or(own)
+	for r := own.next(0); r >= 0; r = own.next(r + 1) {
+		if m.unwritten.has(r) { // somebody may have read it, and must read the same from every plex
+			m.unwritten.clear(r)
+			m.markMissingElsewhere(r)
+		}
+	}
+}
+
+// markMissingElsewhere notes that all plexes but the ACTIVE ones lack a region.
+func (m *mirror) markMissingElsewhere(region int64) {
+	for _, p := range m.plexes {
+		if lack := m.missing[p.number]; lack != nil && p.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
+			lack.set(region)
+		}
+	}
 }
 
 // mergeReturningMap adds to what a returning plex lacks by its own map (M8): what was dirty when it left, and what it

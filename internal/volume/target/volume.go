@@ -312,7 +312,9 @@ func (o *op) Completed(*block.Request) {
 		v.bypassing--
 	}
 	if r.Op == block.Flush {
-		v.flushed = max(v.flushed, o.covers)
+		if err != nil || v.flushErr == nil { // one that only reports an earlier loss says nothing about later writes
+			v.flushed = max(v.flushed, o.covers)
+		}
 		if err == nil {
 			err, v.flushErr = v.flushErr, nil
 		} else if v.refusal == nil {
