@@ -21,6 +21,11 @@ type Disk struct {
 	// sequence of the block device behind the descriptor: another one of its name has another.
 	sequence string
 
+	// inMemory is true for a file on a tmpfs.
+	inMemory bool
+	// handedOver counts the calls on their way that the loop does not make itself.
+	handedOver int
+
 	flight int // system calls on their way
 	// given are writes on their way whose requests were given back, late the requests that must not overtake them.
 	given []span
@@ -193,6 +198,7 @@ func (t *transfer) begin(kind opKind) {
 	if t.disk.revoked {
 		t.fd = -1
 	}
+	t.route()
 	t.disk.loop.machine.start(&t.op)
 }
 
@@ -219,6 +225,9 @@ func (t *transfer) rest() {
 // ended implements [ender].
 func (t *transfer) ended(_ *op, res int) {
 	d, r := t.disk, t.r
+	if !t.inline {
+		d.handedOver--
+	}
 	if r == nil && d.flushing != t { // it was given back
 		t.end(nil)
 		return

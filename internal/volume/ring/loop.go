@@ -79,6 +79,8 @@ type op struct {
 	owner  ender
 	kind   opKind
 	ofDisk bool
+	// inline: the call never waits, so the loop may make it itself.
+	inline bool
 	// pinned: the call does not need the address of its memory any more.
 	pinned bool
 	flags  uint32 // of the kind

@@ -32,7 +32,7 @@ func (l *Loop) Open(ctx context.Context, path string, options DiskOptions) (*Dis
 	if err != nil {
 		return nil, err
 	}
-	d := &Disk{loop: l, path: path, fd: fd}
+	d := &Disk{loop: l, path: path, fd: fd, inMemory: isInMemory(fd)}
 	if d.info, err = inspect(fd, options); err != nil {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("%s: %w", path, err)

@@ -108,11 +108,13 @@ type uring struct {
 	tail                    uint32 // of the submissions
 	submitted               uint32 // up to here
 
-	ops      []*op    // on their way
-	free     []uint32 // places in ops
-	argument waitArgument
-	timeout  unix.Timespec
-	idle     bool // nothing has come for a while
+	ops  []*op    // on their way
+	free []uint32 // places in ops
+	// inline has the calls that the next wait makes itself.
+	inline, spareInline []*op
+	argument            waitArgument
+	timeout             unix.Timespec
+	idle                bool // nothing has come for a while
 
 	memory  *arena
 	fixed   bool // memory is registered
@@ -286,6 +288,10 @@ func (u *uring) wake() {
 func (u *uring) ended(o *op, res int) { u.start(o) }
 
 func (u *uring) start(o *op) {
+	if o.inline {
+		u.inline = append(u.inline, o)
+		return
+	}
 	slot := uint32(len(u.ops))
 	if n := len(u.free); n > 0 {
 		slot, u.free = u.free[n-1], u.free[:n-1]
@@ -359,7 +365,8 @@ type cancelled struct{}
 func (cancelled) ended(*op, int) {}
 
 func (u *uring) wait(limit time.Duration) {
-	if u.reap() {
+	called := u.callInline()
+	if u.reap() || called {
 		limit = 0
 	}
 	spin := &u.forClients
