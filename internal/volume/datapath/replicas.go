@@ -15,7 +15,8 @@ import (
 )
 
 func (p *Path) newReplicas() *replica.Host {
-	c := replica.Config{Loop: p.Loop, Random: p.Random, Date: p.Date, Room: p.room, Expired: p.Expired}
+	c := replica.Config{Loop: p.Loop, Random: p.Random, Date: p.Date, Room: p.room, Expired: p.Expired,
+		SpareCache: int64(p.Memory)}
 	if c.Random == nil {
 		c.Random = rand.New(rand.NewPCG(1, uint64(p.Loop.Now()))).Uint64
 	}

@@ -190,10 +190,10 @@ func (r *replica) applyRound(round []*batch) error {
 	}()
 	changes, release, err := r.load(round)
 	defer release()
-	for len(changes) > 0 && err == nil && !r.closing() {
-		var wave []change
-		wave, changes = nextWave(changes)
-		err = r.writeWave(wave)
+	for _, wave := range waves(changes) {
+		if err == nil && !r.closing() {
+			err = r.writeWave(wave)
+		}
 	}
 	return err
 }
@@ -229,7 +229,7 @@ func (r *replica) load(round []*batch) (changes []change, release func(), _ erro
 		volume, length uint32
 		offset         int64
 	}
-	seen := map[extent]bool{}
+	seen := make(map[extent]bool, len(round))
 	for _, b := range slices.Backward(round) {
 		data := b.data
 		if b.from < to {
@@ -267,18 +267,43 @@ func (r *replica) dropped(number uint32) bool {
 // nextWave takes changes up to the first that overlaps another, and sorts them by place: L1.
 func nextWave(changes []change) (wave, rest []change) {
 	for n, c := range changes {
-		i, _ := slices.BinarySearchFunc(wave, c, func(a, b change) int {
-			return cmp.Or(cmp.Compare(a.volume, b.volume), cmp.Compare(a.offset, b.offset))
-		})
-		overlapsPrevious := i > 0 && wave[i-1].volume == c.volume && wave[i-1].end() > c.offset
-		overlapsNext := i < len(wave) && wave[i].volume == c.volume && c.end() > wave[i].offset
-		if overlapsPrevious || overlapsNext {
+		i, _ := slices.BinarySearchFunc(wave, c, byPlace)
+		if i > 0 && wave[i-1].reaches(c) || i < len(wave) && c.reaches(wave[i]) {
 			return wave, changes[n:]
 		}
 		wave = slices.Insert(wave, i, c)
 	}
 	return wave, nil
 }
+
+// waves divides changes into lists that may be written at once. Usually one sort shows that they are one.
+func waves(changes []change) (all [][]change) {
+	sorted := slices.Clone(changes)
+	slices.SortFunc(sorted, byPlace)
+	overlaps := false
+	for i := 1; i < len(sorted); i++ {
+		overlaps = overlaps || sorted[i-1].reaches(sorted[i])
+	}
+	if !overlaps {
+		return append(all, sorted)
+	}
+	for len(changes) > 0 {
+		var wave []change
+		wave, changes = nextWave(changes)
+		all = append(all, wave)
+	}
+	return all
+}
+
+func byPlace(a, b change) int {
+	if a.volume != b.volume {
+		return cmp.Compare(a.volume, b.volume)
+	}
+	return cmp.Compare(a.offset, b.offset)
+}
+
+// reaches reports whether a change overlaps one that does not begin before it.
+func (c change) reaches(next change) bool { return c.volume == next.volume && c.end() > next.offset }
 
 func (r *replica) writeWave(wave []change) (first error) {
 	t := transfer{host: r.Host}

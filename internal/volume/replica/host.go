@@ -36,6 +36,8 @@ type Config struct {
 	Room func(volume ID, bytes int64) bool
 	// Expired reports whether this node's deadline for a global group's ticket has passed. It may be nil.
 	Expired func(ticket string) bool
+	// SpareCache is how many bytes of their logs busy replicas may keep in memory together, beyond their own 8 MiB.
+	SpareCache int64
 }
 
 // A Host is the volumes of one loop. Requests of users run as callbacks; all that has many steps runs in fibers.
@@ -47,6 +49,8 @@ type Host struct {
 	rescues map[uint64]*rescue
 	// unit is the longest batch. Buffers and windows are multiples of it, so simulations can shrink them all.
 	unit int64
+	// inCaches counts the bytes of all logs that memory has.
+	inCaches int64
 }
 
 // NewHost without volumes.

@@ -276,6 +276,13 @@ func (s *site) use() {
 	if s.open(); s.reign == nil || s.flying >= 6 || !s.leads() || s.core().header.Term != s.term {
 		return
 	}
+	if w.loop.Now() < s.commitsUntil {
+		return
+	}
+	if w.commits && w.rand.IntN(10) == 0 {
+		s.commit(3 * habitual)
+		return
+	}
 	volumes := s.table.Config.Volumes
 	v := volumes[w.rand.IntN(len(volumes))]
 	length := int64(1+w.rand.IntN([]int{2, 16, 16, 160}[w.rand.IntN(4)])) * sector

@@ -101,6 +101,7 @@ func (r *replica) removeBatch(b *batch) {
 
 func (r *replica) uncache(b *batch) {
 	r.cache = trim(r.cache, b)
+	r.inCaches -= b.end.offset - b.from
 	r.release(b)
 }
 
@@ -152,9 +153,19 @@ func (r *replica) enter(b *batch) {
 	b.users = 2
 	r.cache = append(r.cache, b)
 	r.writing = append(r.writing, b)
-	for r.head.offset-r.cache[0].from > cacheUnits*r.unit && r.cache[0].end.offset <= r.written {
+	r.inCaches += b.end.offset - b.from
+	for r.cacheIsFull() && r.cache[0].end.offset <= r.written {
 		r.uncache(r.cache[0])
 	}
+}
+
+// cacheIsFull reports whether the oldest batch must leave memory. A replica may borrow the host's spare cache while that
+// saves it from reading its log back.
+func (r *replica) cacheIsFull() bool {
+	own := cacheUnits * r.unit
+	most := own + r.SpareCache/MaxData*r.unit
+	mayBorrow := r.inCaches <= most && r.head.offset-r.applied.offset <= most
+	return r.head.offset-r.cache[0].from > own && !mayBorrow
 }
 
 // writeBatches that follow each other to the log's disk, in one piece.
@@ -185,7 +196,11 @@ func (r *replica) writeBatches(batches ...*batch) {
 // Completed implements [block.Owner].
 func (a *logWrite) Completed(q *block.Request) {
 	r := a.replica
-	defer r.Wake()
+	if r.primary() {
+		r.moveOn()
+	} else {
+		r.Wake()
+	}
 	if q.Err != nil {
 		r.logWriteFailed = true
 		r.fail(fmt.Errorf("the log can't be written: %w", q.Err))
@@ -218,9 +233,11 @@ func (a *logWrite) Completed(q *block.Request) {
 // requestFlush asks for the log to be durable up to an offset.
 func (r *replica) requestFlush(offset int64) { r.wanted = max(r.wanted, offset) }
 
+func (r *replica) flushIsDue() bool { return r.wanted > r.durable && r.written > r.durable }
+
 // keepFlushing the log for whoever wants that. All who ask during one flush share the next.
 func (r *replica) keepFlushing() {
-	for r.wait(func() bool { return r.wanted > r.durable && r.written > r.durable }) {
+	for r.wait(r.flushIsDue) {
 		_ = r.flushLog() // a failure closes the log
 	}
 }
@@ -245,6 +262,8 @@ func (r *replica) flushLog() error {
 // makeDurable waits until the log is durable up to an offset. It returns false if the log is closing.
 func (r *replica) makeDurable(offset int64) bool {
 	r.requestFlush(offset)
+	r.logAwaiters++
+	defer func() { r.logAwaiters-- }()
 	return r.wait(func() bool { return r.durable >= offset })
 }
 

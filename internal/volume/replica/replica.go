@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -57,6 +58,8 @@ type replica struct {
 	survey *replicapb.Survey
 	// surveyWanted is the number of the last request for a new survey.
 	surveyWanted uint64
+	// moving fires when requests or the log's disk have given a Primary something to do.
+	moving       block.Timer
 	applications []*application
 	rate         meter
 	// freeAttempts keeps unused attempts, so that a read allocates nothing.
@@ -104,6 +107,8 @@ type logState struct {
 	written int64
 	// wanted is the offset that somebody waits for durable to reach.
 	wanted int64
+	// logAwaiters counts the fibers that wait for durable to move.
+	logAwaiters int
 	// flushes is held during a flush of the log, so that no two overlap.
 	flushes fiber.Lock
 

@@ -11,7 +11,7 @@ import (
 // newsDelay is how long the news that more is durable waits for a batch to travel with.
 const newsDelay = 20 * time.Millisecond
 
-// gatherDelay is the longest pause between two frames of batches for an asynchronous member.
+// gatherDelay is the longest pause between two frames of batches, while no flush waits for them.
 const gatherDelay = 2 * time.Millisecond
 
 // A sender answers one Follow: with the log while that has what the member lacks, and else with a pass.
@@ -140,7 +140,7 @@ func (s *sender) stream(has func() bool) {
 		return s.next < r.head.offset && inWindow && s.next+r.unit <= s.sendLimit()
 	}
 	urgent := func() bool {
-		return !has() || batches() || r.primary() && (s.flushTo > s.said.Flush || s.hasAllFlushes() != s.said.Listed)
+		return !has() || batches() || r.primary() && (s.flushIsUntold() || s.hasAllFlushes() != s.said.Listed)
 	}
 	news := func() bool {
 		return urgent() || r.primary() && (r.durable > s.said.Durable || r.head.offset > s.said.End)
@@ -176,13 +176,19 @@ func (s *sender) stream(has func() bool) {
 	}
 }
 
-// gather the next batches for a member that no request waits for. Each frame costs both sites system calls, and the
-// member a write of its log, so a frame for each small write would slow the application down.
+// flushIsUntold reports whether somebody waits for a flush of which the member has not heard.
+func (s *sender) flushIsUntold() bool { return s.flushTo > s.said.Flush }
+
+// gather the next batches while no request waits for them. Each frame costs both sites system calls, and the member a
+// write of its log, so a frame for each small write would slow the application down.
 func (s *sender) gather() {
 	r := s.replica
+	enough := r.unit / 2
+	if s.awaited {
+		enough = r.unit / 8 // the next flush waits until that is sent
+	}
 	isUrgent := func() bool {
-		isAsynchronous := r.primary() && !s.awaited && s.settings().GetSynchronous() == protectionOff
-		return !isAsynchronous || !s.alive() || r.appendHolds > 0 || r.head.offset-s.next >= r.unit/2
+		return !r.primary() || !s.alive() || s.flushIsUntold() || r.appendHolds > 0 || r.head.offset-s.next >= enough
 	}
 	r.waitFor(gatherDelay, isUrgent)
 }
@@ -209,7 +215,7 @@ func (s *sender) tellEnd() {
 func (s *sender) fetch(buffer []byte) []byte {
 	r, n := s.replica, 0
 	if cached := r.cached(s.next); cached != nil {
-		if len(cached) == 1 {
+		if len(cached) == 1 || len(cached[0].data) > len(buffer)/2 { // copying would cost more than another frame
 			return cached[0].data
 		}
 		for i := 0; i < len(cached) && n+len(cached[i].data) <= len(buffer); i++ {

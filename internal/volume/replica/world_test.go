@@ -38,7 +38,10 @@ type world struct {
 	sites []*site
 	wires []*wire
 	judge
-	trace []string
+	trace      []string
+	spareCache int64
+	// commits is true if users often write and flush in turn.
+	commits bool
 	// champion has made the last takeover; nil: another one may be under way.
 	champion *site
 }
@@ -63,6 +66,8 @@ type site struct {
 	// full: its disk group has no room for another volume, or a longer one.
 	full   bool
 	events []string
+	// commitsUntil is how long other users leave a run of commits alone.
+	commitsUntil time.Duration
 	clients
 	ailments
 }
@@ -82,6 +87,10 @@ func TestMain(m *testing.M) {
 
 func newWorld(t testing.TB, seed uint64, o options) *world {
 	w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 15)), loop: volsim.NewLoop(time.Second)}
+	w.commits = seed%4 == 3
+	if seed%3 == 2 { // the other worlds read their logs back more often
+		w.spareCache = 32 * MaxData
+	}
 	c := &replicapb.Config{
 		Id: bytes.Repeat([]byte{7}, 16), Name: "db", Term: 1, Version: 1, MapPages: 1,
 		LogSize: logStart + cmp.Or(o.log, 1<<20), Volumes: []*replicapb.Volume{testVolume(1), testVolume(2)},
@@ -248,7 +257,8 @@ func (s *site) start() {
 	w := s.w
 	s.memory = &memory{Loop: s.loop, t: w.t, taken: map[*byte]int{}}
 	s.host = NewHost(Config{
-		Loop: s.memory, Random: w.rand.Uint64, Changed: func(ID, *replicapb.Table) {},
+		SpareCache: w.spareCache,
+		Loop:       s.memory, Random: w.rand.Uint64, Changed: func(ID, *replicapb.Table) {},
 		Date: func() time.Time { return time.Unix(w.rand.Int64N(1<<32), 0) }, // a clock that jumps all the time
 		Room: func(id ID, _ int64) bool {
 			if s.volumes[id[0]].closed != nil {

@@ -13,8 +13,9 @@ import (
 const (
 	// sealedAtOnce batches are on their way to the disk. What comes meanwhile shares the next one.
 	sealedAtOnce = 4
-	// backlogUnits is how far a Primary's volumes may fall behind its log.
-	backlogUnits = 64
+	// backlogUnits is how far a Primary's volumes may fall behind its log. Memory usually has that much, so that
+	// nothing is read back.
+	backlogUnits = 36
 )
 
 // A writer is the part of a replica that only a Primary uses.
@@ -55,8 +56,11 @@ type writer struct {
 	additions int
 	// throttle is why writes wait or fail.
 	throttle throttle
-	ages     ages
-	pledger  pledger
+	// wokenAt is where the log's disk was when the fibers were last woken for it.
+	wokenAt int64
+	habit   habit
+	ages    ages
+	pledger pledger
 }
 
 // An op is a write, a zeroing or a flush.
@@ -69,6 +73,8 @@ type op struct {
 	sealed int64
 	// end is the offset that the log must reach before the request is answered.
 	end int64
+	// flushExpected is true if a flush will probably follow the write.
+	flushExpected bool
 }
 
 // A pendingNote is a control record that is not in a batch yet.
@@ -98,7 +104,7 @@ func (r *replica) write(v *Volume, q *block.Request) {
 	} else {
 		o = &op{}
 	}
-	*o = (op{user: q, volume: v, number: v.number()})
+	*o = (op{user: q, volume: v, number: v.number(), flushExpected: r.habit.next(q.Op)})
 	if q.Op == block.Flush {
 		o.end = r.acknowledged
 		r.flushing = append(r.flushing, o)
@@ -107,7 +113,7 @@ func (r *replica) write(v *Volume, q *block.Request) {
 	} else {
 		r.queue = append(r.queue, o)
 	}
-	r.Wake()
+	r.moveOn()
 }
 
 // needsFlush reports whether a write is answered only when it is durable.
@@ -186,7 +192,7 @@ func (r *replica) keepSealing() {
 	// Notes are not throttled by links: a pause or an epoch must get through to end that.
 	noteDue := func() bool { return len(r.notes) > 0 && r.notes[0].end == nil && r.fits(2*maxIndexed) }
 	writeDue := func() bool {
-		if len(r.queue) == 0 || r.starting || r.appendHolds > 0 || r.collides(r.queue[0]) {
+		if !r.writeIsNext() {
 			return false
 		}
 		t := r.strictestThrottle()
@@ -211,6 +217,11 @@ func (r *replica) keepSealing() {
 			r.requestFlushEverywhere(r.head.offset)
 		}
 	}
+}
+
+// writeIsNext reports whether a write waits that only a throttle or a lack of room can hold up.
+func (r *replica) writeIsNext() bool {
+	return len(r.queue) > 0 && !r.starting && r.appendHolds == 0 && !r.collides(r.queue[0])
 }
 
 // hasRoom bounds the backlog, so that a start has little to read. A takeover may begin with far more.
@@ -282,7 +293,7 @@ func (r *replica) sealWrites() {
 			copy(e.in(b.data), o.user.Data[e.offset-o.user.Offset:])
 		}
 		o.end = r.head.offset + size
-		if i < whole && r.needsFlush(o) {
+		if i < whole && (o.flushExpected || r.needsFlush(o)) {
 			r.requestFlushEverywhere(o.end)
 		}
 	}

@@ -45,6 +45,13 @@ func (f *Fibers) Wake() {
 	}
 }
 
+// WakeWithin is Wake for a change that can wait so long.
+func (f *Fibers) WakeWithin(d time.Duration) {
+	if at := f.loop.Now() + d; !f.woken && (f.timer.Index == 0 || f.timer.At > at) {
+		f.loop.Set(&f.timer, at)
+	}
+}
+
 // Spawn starts a fiber.
 func (f *Fibers) Spawn(run func()) {
 	f.scheduler.Go(run)
