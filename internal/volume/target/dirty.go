@@ -50,6 +50,8 @@ type slot struct {
 	logged bool
 	// leaving is true if the next image leaves the region out. A new write then waits until it is logged again.
 	leaving bool
+	// expected is true while nobody has written the region: it is dirty for a writer that comes near.
+	expected bool
 	// stamp is the epoch in which the region's last write ended.
 	stamp        uint64
 	older, newer int32
@@ -83,6 +85,7 @@ func (d *dirty) take(first, last int64) bool {
 	if d.used == 0 {
 		d.zones.jumps, d.zones.since = 0, d.m.core.Loop.Now()
 	}
+	isFirst := want > 0 || d.slots[d.slotOf[last]-1].expected
 	for r := first; r <= last; r++ {
 		i := d.slotOf[r] - 1
 		if i < 0 {
@@ -92,6 +95,10 @@ func (d *dirty) take(first, last int64) bool {
 		}
 		d.link(i)
 		d.slots[i].writes++
+		d.slots[i].expected = false
+	}
+	if isFirst {
+		d.expectMore(first, last)
 	}
 	if want > 0 {
 		d.zones.missed(first)
@@ -184,7 +191,9 @@ func (d *dirty) cost() int64 { return min(int64(d.used+d.zones.dirty()<<d.zones.
 func (d *dirty) written() bitmap {
 	b := d.zones.written.resized(d.m.regions)
 	for i := d.oldest; i != none; i = d.slots[i].newer {
-		b.set(d.slots[i].region)
+		if s := &d.slots[i]; !s.expected {
+			b.set(s.region)
+		}
 	}
 	return b
 }
@@ -264,7 +273,9 @@ func (d *dirty) flushEnded(err error) {
 		if s := &d.slots[i]; s.writes == 0 && s.stamp < d.flushed {
 			s.leaving = true
 			d.leaving = append(d.leaving, i)
-			d.leaveMissing(s.region)
+			if !s.expected {
+				d.leaveMissing(s.region)
+			}
 		}
 	}
 	if !d.anyLeaving() {

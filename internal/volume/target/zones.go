@@ -238,7 +238,9 @@ func (z *zones) open() {
 	for i := d.oldest; i != none; {
 		s := d.slots[i]
 		if x := &z.all[s.region>>z.shift]; x.state == zoneOpen && s.writes == 0 && !s.leaving {
-			z.written.set(s.region)
+			if !s.expected {
+				z.written.set(s.region)
+			}
 			x.stamp = max(x.stamp, s.stamp)
 			d.remove(i)
 		}
