@@ -50,6 +50,10 @@ const (
 	DiskServiceIdentifyProcedure = "/holdfast.v1.DiskService/Identify"
 	// DiskServiceShareProcedure is the fully-qualified name of the DiskService's Share RPC.
 	DiskServiceShareProcedure = "/holdfast.v1.DiskService/Share"
+	// DiskServiceResizeProcedure is the fully-qualified name of the DiskService's Resize RPC.
+	DiskServiceResizeProcedure = "/holdfast.v1.DiskService/Resize"
+	// DiskServiceMeasureProcedure is the fully-qualified name of the DiskService's Measure RPC.
+	DiskServiceMeasureProcedure = "/holdfast.v1.DiskService/Measure"
 	// DiskGroupServiceListProcedure is the fully-qualified name of the DiskGroupService's List RPC.
 	DiskGroupServiceListProcedure = "/holdfast.v1.DiskGroupService/List"
 	// DiskGroupServiceShowProcedure is the fully-qualified name of the DiskGroupService's Show RPC.
@@ -151,6 +155,10 @@ type DiskServiceClient interface {
 	Identify(context.Context, *connect.Request[IdentifyDiskRequest]) (*connect.Response[IdentifyDiskResponse], error)
 	// Share disks of this machine with the other nodes of its cluster.
 	Share(context.Context, *connect.Request[ShareDisksRequest]) (*connect.Response[ShareDisksResponse], error)
+	// Resize gives a disk group the space by which one of its disks has grown. It can be repeated.
+	Resize(context.Context, *connect.Request[ResizeDiskRequest]) (*connect.Response[ResizeDiskResponse], error)
+	// Measure has this node read the size of a disk again. The master of a shared group asks each node.
+	Measure(context.Context, *connect.Request[MeasureDiskRequest]) (*connect.Response[MeasureDiskResponse], error)
 }
 
 // NewDiskServiceClient constructs a client for the holdfast.v1.DiskService service. By default, it
@@ -195,6 +203,18 @@ func NewDiskServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(diskServiceMethods.ByName("Share")),
 			connect.WithClientOptions(opts...),
 		),
+		resize: connect.NewClient[ResizeDiskRequest, ResizeDiskResponse](
+			httpClient,
+			baseURL+DiskServiceResizeProcedure,
+			connect.WithSchema(diskServiceMethods.ByName("Resize")),
+			connect.WithClientOptions(opts...),
+		),
+		measure: connect.NewClient[MeasureDiskRequest, MeasureDiskResponse](
+			httpClient,
+			baseURL+DiskServiceMeasureProcedure,
+			connect.WithSchema(diskServiceMethods.ByName("Measure")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -205,6 +225,8 @@ type diskServiceClient struct {
 	clear    *connect.Client[ClearDiskRequest, ClearDiskResponse]
 	identify *connect.Client[IdentifyDiskRequest, IdentifyDiskResponse]
 	share    *connect.Client[ShareDisksRequest, ShareDisksResponse]
+	resize   *connect.Client[ResizeDiskRequest, ResizeDiskResponse]
+	measure  *connect.Client[MeasureDiskRequest, MeasureDiskResponse]
 }
 
 // List calls holdfast.v1.DiskService.List.
@@ -232,6 +254,16 @@ func (c *diskServiceClient) Share(ctx context.Context, req *connect.Request[Shar
 	return c.share.CallUnary(ctx, req)
 }
 
+// Resize calls holdfast.v1.DiskService.Resize.
+func (c *diskServiceClient) Resize(ctx context.Context, req *connect.Request[ResizeDiskRequest]) (*connect.Response[ResizeDiskResponse], error) {
+	return c.resize.CallUnary(ctx, req)
+}
+
+// Measure calls holdfast.v1.DiskService.Measure.
+func (c *diskServiceClient) Measure(ctx context.Context, req *connect.Request[MeasureDiskRequest]) (*connect.Response[MeasureDiskResponse], error) {
+	return c.measure.CallUnary(ctx, req)
+}
+
 // DiskServiceHandler is an implementation of the holdfast.v1.DiskService service.
 type DiskServiceHandler interface {
 	// List devices that hold disks of groups, are prepared, or could be.
@@ -244,6 +276,10 @@ type DiskServiceHandler interface {
 	Identify(context.Context, *connect.Request[IdentifyDiskRequest]) (*connect.Response[IdentifyDiskResponse], error)
 	// Share disks of this machine with the other nodes of its cluster.
 	Share(context.Context, *connect.Request[ShareDisksRequest]) (*connect.Response[ShareDisksResponse], error)
+	// Resize gives a disk group the space by which one of its disks has grown. It can be repeated.
+	Resize(context.Context, *connect.Request[ResizeDiskRequest]) (*connect.Response[ResizeDiskResponse], error)
+	// Measure has this node read the size of a disk again. The master of a shared group asks each node.
+	Measure(context.Context, *connect.Request[MeasureDiskRequest]) (*connect.Response[MeasureDiskResponse], error)
 }
 
 // NewDiskServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -284,6 +320,18 @@ func NewDiskServiceHandler(svc DiskServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(diskServiceMethods.ByName("Share")),
 		connect.WithHandlerOptions(opts...),
 	)
+	diskServiceResizeHandler := connect.NewUnaryHandler(
+		DiskServiceResizeProcedure,
+		svc.Resize,
+		connect.WithSchema(diskServiceMethods.ByName("Resize")),
+		connect.WithHandlerOptions(opts...),
+	)
+	diskServiceMeasureHandler := connect.NewUnaryHandler(
+		DiskServiceMeasureProcedure,
+		svc.Measure,
+		connect.WithSchema(diskServiceMethods.ByName("Measure")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.DiskService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case DiskServiceListProcedure:
@@ -296,6 +344,10 @@ func NewDiskServiceHandler(svc DiskServiceHandler, opts ...connect.HandlerOption
 			diskServiceIdentifyHandler.ServeHTTP(w, r)
 		case DiskServiceShareProcedure:
 			diskServiceShareHandler.ServeHTTP(w, r)
+		case DiskServiceResizeProcedure:
+			diskServiceResizeHandler.ServeHTTP(w, r)
+		case DiskServiceMeasureProcedure:
+			diskServiceMeasureHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -323,6 +375,14 @@ func (UnimplementedDiskServiceHandler) Identify(context.Context, *connect.Reques
 
 func (UnimplementedDiskServiceHandler) Share(context.Context, *connect.Request[ShareDisksRequest]) (*connect.Response[ShareDisksResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.DiskService.Share is not implemented"))
+}
+
+func (UnimplementedDiskServiceHandler) Resize(context.Context, *connect.Request[ResizeDiskRequest]) (*connect.Response[ResizeDiskResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.DiskService.Resize is not implemented"))
+}
+
+func (UnimplementedDiskServiceHandler) Measure(context.Context, *connect.Request[MeasureDiskRequest]) (*connect.Response[MeasureDiskResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.DiskService.Measure is not implemented"))
 }
 
 // DiskGroupServiceClient is a client for the holdfast.v1.DiskGroupService service.

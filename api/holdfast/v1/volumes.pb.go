@@ -159,6 +159,210 @@ func (VolumeState) EnumDescriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{1}
 }
 
+type ResizeDiskRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Disk          string                 `protobuf:"bytes,2,opt,name=disk,proto3" json:"disk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResizeDiskRequest) Reset() {
+	*x = ResizeDiskRequest{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResizeDiskRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResizeDiskRequest) ProtoMessage() {}
+
+func (x *ResizeDiskRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResizeDiskRequest.ProtoReflect.Descriptor instead.
+func (*ResizeDiskRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *ResizeDiskRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ResizeDiskRequest) GetDisk() string {
+	if x != nil {
+		return x.Disk
+	}
+	return ""
+}
+
+type ResizeDiskResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Disk  *DiskInfo              `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	// Bytes that the group has gained. 0: the device has not grown.
+	Added         int64 `protobuf:"varint,2,opt,name=added,proto3" json:"added,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResizeDiskResponse) Reset() {
+	*x = ResizeDiskResponse{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResizeDiskResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResizeDiskResponse) ProtoMessage() {}
+
+func (x *ResizeDiskResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResizeDiskResponse.ProtoReflect.Descriptor instead.
+func (*ResizeDiskResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ResizeDiskResponse) GetDisk() *DiskInfo {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+func (x *ResizeDiskResponse) GetAdded() int64 {
+	if x != nil {
+		return x.Added
+	}
+	return 0
+}
+
+type MeasureDiskRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its identity, 16 bytes.
+	Disk          []byte `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MeasureDiskRequest) Reset() {
+	*x = MeasureDiskRequest{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeasureDiskRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeasureDiskRequest) ProtoMessage() {}
+
+func (x *MeasureDiskRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeasureDiskRequest.ProtoReflect.Descriptor instead.
+func (*MeasureDiskRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *MeasureDiskRequest) GetDisk() []byte {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+type MeasureDiskResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes, by each device through which this node reaches the disk.
+	Sizes map[string]int64 `protobuf:"bytes,1,rep,name=sizes,proto3" json:"sizes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Bytes that this node's data path can use. 0: it does not have the disk open.
+	Usable        int64 `protobuf:"varint,2,opt,name=usable,proto3" json:"usable,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MeasureDiskResponse) Reset() {
+	*x = MeasureDiskResponse{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeasureDiskResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeasureDiskResponse) ProtoMessage() {}
+
+func (x *MeasureDiskResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeasureDiskResponse.ProtoReflect.Descriptor instead.
+func (*MeasureDiskResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *MeasureDiskResponse) GetSizes() map[string]int64 {
+	if x != nil {
+		return x.Sizes
+	}
+	return nil
+}
+
+func (x *MeasureDiskResponse) GetUsable() int64 {
+	if x != nil {
+		return x.Usable
+	}
+	return 0
+}
+
 type ShareDisksRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Paths []string               `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
@@ -170,7 +374,7 @@ type ShareDisksRequest struct {
 
 func (x *ShareDisksRequest) Reset() {
 	*x = ShareDisksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -182,7 +386,7 @@ func (x *ShareDisksRequest) String() string {
 func (*ShareDisksRequest) ProtoMessage() {}
 
 func (x *ShareDisksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -195,7 +399,7 @@ func (x *ShareDisksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareDisksRequest.ProtoReflect.Descriptor instead.
 func (*ShareDisksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{0}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ShareDisksRequest) GetPaths() []string {
@@ -220,7 +424,7 @@ type ShareDisksResponse struct {
 
 func (x *ShareDisksResponse) Reset() {
 	*x = ShareDisksResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -232,7 +436,7 @@ func (x *ShareDisksResponse) String() string {
 func (*ShareDisksResponse) ProtoMessage() {}
 
 func (x *ShareDisksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -245,7 +449,7 @@ func (x *ShareDisksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareDisksResponse.ProtoReflect.Descriptor instead.
 func (*ShareDisksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{5}
 }
 
 type ListDisksRequest struct {
@@ -256,7 +460,7 @@ type ListDisksRequest struct {
 
 func (x *ListDisksRequest) Reset() {
 	*x = ListDisksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -268,7 +472,7 @@ func (x *ListDisksRequest) String() string {
 func (*ListDisksRequest) ProtoMessage() {}
 
 func (x *ListDisksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -281,7 +485,7 @@ func (x *ListDisksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDisksRequest.ProtoReflect.Descriptor instead.
 func (*ListDisksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{6}
 }
 
 type ListDisksResponse struct {
@@ -294,7 +498,7 @@ type ListDisksResponse struct {
 
 func (x *ListDisksResponse) Reset() {
 	*x = ListDisksResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -306,7 +510,7 @@ func (x *ListDisksResponse) String() string {
 func (*ListDisksResponse) ProtoMessage() {}
 
 func (x *ListDisksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -319,7 +523,7 @@ func (x *ListDisksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDisksResponse.ProtoReflect.Descriptor instead.
 func (*ListDisksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListDisksResponse) GetDisks() []*DiskInfo {
@@ -354,14 +558,16 @@ type DiskInfo struct {
 	// Of the machine that has its group imported, if that is another one.
 	ImportedBy string `protobuf:"bytes,14,opt,name=imported_by,json=importedBy,proto3" json:"imported_by,omitempty"`
 	// Other nodes of the cluster can use it.
-	Shared        bool `protobuf:"varint,15,opt,name=shared,proto3" json:"shared,omitempty"`
+	Shared bool `protobuf:"varint,15,opt,name=shared,proto3" json:"shared,omitempty"`
+	// Bytes by which the device has grown, and that its group does not have yet.
+	Grown         int64 `protobuf:"varint,70,opt,name=grown,proto3" json:"grown,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -373,7 +579,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -386,7 +592,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DiskInfo) GetPath() string {
@@ -494,6 +700,13 @@ func (x *DiskInfo) GetShared() bool {
 	return false
 }
 
+func (x *DiskInfo) GetGrown() int64 {
+	if x != nil {
+		return x.Grown
+	}
+	return 0
+}
+
 type InitDiskRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Paths []string               `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
@@ -507,7 +720,7 @@ type InitDiskRequest struct {
 
 func (x *InitDiskRequest) Reset() {
 	*x = InitDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -519,7 +732,7 @@ func (x *InitDiskRequest) String() string {
 func (*InitDiskRequest) ProtoMessage() {}
 
 func (x *InitDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -532,7 +745,7 @@ func (x *InitDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitDiskRequest.ProtoReflect.Descriptor instead.
 func (*InitDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *InitDiskRequest) GetPaths() []string {
@@ -565,7 +778,7 @@ type InitDiskResponse struct {
 
 func (x *InitDiskResponse) Reset() {
 	*x = InitDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +790,7 @@ func (x *InitDiskResponse) String() string {
 func (*InitDiskResponse) ProtoMessage() {}
 
 func (x *InitDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +803,7 @@ func (x *InitDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitDiskResponse.ProtoReflect.Descriptor instead.
 func (*InitDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *InitDiskResponse) GetDisks() []*DiskInfo {
@@ -610,7 +823,7 @@ type ClearDiskRequest struct {
 
 func (x *ClearDiskRequest) Reset() {
 	*x = ClearDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -622,7 +835,7 @@ func (x *ClearDiskRequest) String() string {
 func (*ClearDiskRequest) ProtoMessage() {}
 
 func (x *ClearDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -635,7 +848,7 @@ func (x *ClearDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearDiskRequest.ProtoReflect.Descriptor instead.
 func (*ClearDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ClearDiskRequest) GetPath() string {
@@ -660,7 +873,7 @@ type ClearDiskResponse struct {
 
 func (x *ClearDiskResponse) Reset() {
 	*x = ClearDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -672,7 +885,7 @@ func (x *ClearDiskResponse) String() string {
 func (*ClearDiskResponse) ProtoMessage() {}
 
 func (x *ClearDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -685,7 +898,7 @@ func (x *ClearDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearDiskResponse.ProtoReflect.Descriptor instead.
 func (*ClearDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 type IdentifyDiskRequest struct {
@@ -697,7 +910,7 @@ type IdentifyDiskRequest struct {
 
 func (x *IdentifyDiskRequest) Reset() {
 	*x = IdentifyDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +922,7 @@ func (x *IdentifyDiskRequest) String() string {
 func (*IdentifyDiskRequest) ProtoMessage() {}
 
 func (x *IdentifyDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +935,7 @@ func (x *IdentifyDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyDiskRequest.ProtoReflect.Descriptor instead.
 func (*IdentifyDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *IdentifyDiskRequest) GetPath() string {
@@ -741,7 +954,7 @@ type IdentifyDiskResponse struct {
 
 func (x *IdentifyDiskResponse) Reset() {
 	*x = IdentifyDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -753,7 +966,7 @@ func (x *IdentifyDiskResponse) String() string {
 func (*IdentifyDiskResponse) ProtoMessage() {}
 
 func (x *IdentifyDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -766,7 +979,7 @@ func (x *IdentifyDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IdentifyDiskResponse.ProtoReflect.Descriptor instead.
 func (*IdentifyDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *IdentifyDiskResponse) GetDisk() *DiskInfo {
@@ -809,7 +1022,7 @@ type DiskGroupInfo struct {
 
 func (x *DiskGroupInfo) Reset() {
 	*x = DiskGroupInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +1034,7 @@ func (x *DiskGroupInfo) String() string {
 func (*DiskGroupInfo) ProtoMessage() {}
 
 func (x *DiskGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +1047,7 @@ func (x *DiskGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupInfo.ProtoReflect.Descriptor instead.
 func (*DiskGroupInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DiskGroupInfo) GetName() string {
@@ -966,7 +1179,7 @@ type ListDiskGroupsRequest struct {
 
 func (x *ListDiskGroupsRequest) Reset() {
 	*x = ListDiskGroupsRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -978,7 +1191,7 @@ func (x *ListDiskGroupsRequest) String() string {
 func (*ListDiskGroupsRequest) ProtoMessage() {}
 
 func (x *ListDiskGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -991,7 +1204,7 @@ func (x *ListDiskGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDiskGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListDiskGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListDiskGroupsRequest) GetImported() bool {
@@ -1012,7 +1225,7 @@ type ListDiskGroupsResponse struct {
 
 func (x *ListDiskGroupsResponse) Reset() {
 	*x = ListDiskGroupsResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1237,7 @@ func (x *ListDiskGroupsResponse) String() string {
 func (*ListDiskGroupsResponse) ProtoMessage() {}
 
 func (x *ListDiskGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1250,7 @@ func (x *ListDiskGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDiskGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListDiskGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListDiskGroupsResponse) GetGroups() []*DiskGroupInfo {
@@ -1065,7 +1278,7 @@ type ShowDiskGroupRequest struct {
 
 func (x *ShowDiskGroupRequest) Reset() {
 	*x = ShowDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1290,7 @@ func (x *ShowDiskGroupRequest) String() string {
 func (*ShowDiskGroupRequest) ProtoMessage() {}
 
 func (x *ShowDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1303,7 @@ func (x *ShowDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*ShowDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ShowDiskGroupRequest) GetName() string {
@@ -1121,7 +1334,7 @@ type ShowDiskGroupResponse struct {
 
 func (x *ShowDiskGroupResponse) Reset() {
 	*x = ShowDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1346,7 @@ func (x *ShowDiskGroupResponse) String() string {
 func (*ShowDiskGroupResponse) ProtoMessage() {}
 
 func (x *ShowDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,7 +1359,7 @@ func (x *ShowDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*ShowDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ShowDiskGroupResponse) GetGroup() *DiskGroupInfo {
@@ -1197,7 +1410,7 @@ type VolumeTree struct {
 
 func (x *VolumeTree) Reset() {
 	*x = VolumeTree{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1209,7 +1422,7 @@ func (x *VolumeTree) String() string {
 func (*VolumeTree) ProtoMessage() {}
 
 func (x *VolumeTree) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1222,7 +1435,7 @@ func (x *VolumeTree) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTree.ProtoReflect.Descriptor instead.
 func (*VolumeTree) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VolumeTree) GetName() string {
@@ -1265,7 +1478,7 @@ type PlexTree struct {
 
 func (x *PlexTree) Reset() {
 	*x = PlexTree{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1490,7 @@ func (x *PlexTree) String() string {
 func (*PlexTree) ProtoMessage() {}
 
 func (x *PlexTree) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1503,7 @@ func (x *PlexTree) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexTree.ProtoReflect.Descriptor instead.
 func (*PlexTree) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PlexTree) GetNumber() uint32 {
@@ -1338,7 +1551,7 @@ type PlexPiece struct {
 
 func (x *PlexPiece) Reset() {
 	*x = PlexPiece{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1563,7 @@ func (x *PlexPiece) String() string {
 func (*PlexPiece) ProtoMessage() {}
 
 func (x *PlexPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1576,7 @@ func (x *PlexPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexPiece.ProtoReflect.Descriptor instead.
 func (*PlexPiece) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PlexPiece) GetColumn() uint32 {
@@ -1419,7 +1632,7 @@ type DiskMap struct {
 
 func (x *DiskMap) Reset() {
 	*x = DiskMap{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1644,7 @@ func (x *DiskMap) String() string {
 func (*DiskMap) ProtoMessage() {}
 
 func (x *DiskMap) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1657,7 @@ func (x *DiskMap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskMap.ProtoReflect.Descriptor instead.
 func (*DiskMap) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DiskMap) GetDisk() string {
@@ -1476,7 +1689,7 @@ type DiskUse struct {
 
 func (x *DiskUse) Reset() {
 	*x = DiskUse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1488,7 +1701,7 @@ func (x *DiskUse) String() string {
 func (*DiskUse) ProtoMessage() {}
 
 func (x *DiskUse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1501,7 +1714,7 @@ func (x *DiskUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskUse.ProtoReflect.Descriptor instead.
 func (*DiskUse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *DiskUse) GetOffset() int64 {
@@ -1556,7 +1769,7 @@ type CreateDiskGroupRequest struct {
 
 func (x *CreateDiskGroupRequest) Reset() {
 	*x = CreateDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1781,7 @@ func (x *CreateDiskGroupRequest) String() string {
 func (*CreateDiskGroupRequest) ProtoMessage() {}
 
 func (x *CreateDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1794,7 @@ func (x *CreateDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*CreateDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *CreateDiskGroupRequest) GetName() string {
@@ -1628,7 +1841,7 @@ type CreateDiskGroupResponse struct {
 
 func (x *CreateDiskGroupResponse) Reset() {
 	*x = CreateDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1640,7 +1853,7 @@ func (x *CreateDiskGroupResponse) String() string {
 func (*CreateDiskGroupResponse) ProtoMessage() {}
 
 func (x *CreateDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1653,7 +1866,7 @@ func (x *CreateDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*CreateDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CreateDiskGroupResponse) GetGroup() *DiskGroupInfo {
@@ -1693,7 +1906,7 @@ type ImportDiskGroupRequest struct {
 
 func (x *ImportDiskGroupRequest) Reset() {
 	*x = ImportDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1705,7 +1918,7 @@ func (x *ImportDiskGroupRequest) String() string {
 func (*ImportDiskGroupRequest) ProtoMessage() {}
 
 func (x *ImportDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1718,7 +1931,7 @@ func (x *ImportDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*ImportDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ImportDiskGroupRequest) GetGroup() string {
@@ -1807,7 +2020,7 @@ type ImportDiskGroupResponse struct {
 
 func (x *ImportDiskGroupResponse) Reset() {
 	*x = ImportDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1819,7 +2032,7 @@ func (x *ImportDiskGroupResponse) String() string {
 func (*ImportDiskGroupResponse) ProtoMessage() {}
 
 func (x *ImportDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1832,7 +2045,7 @@ func (x *ImportDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*ImportDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{24}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ImportDiskGroupResponse) GetGroup() *DiskGroupInfo {
@@ -1856,7 +2069,7 @@ type DeportDiskGroupRequest struct {
 
 func (x *DeportDiskGroupRequest) Reset() {
 	*x = DeportDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1868,7 +2081,7 @@ func (x *DeportDiskGroupRequest) String() string {
 func (*DeportDiskGroupRequest) ProtoMessage() {}
 
 func (x *DeportDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1881,7 +2094,7 @@ func (x *DeportDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeportDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*DeportDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{25}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeportDiskGroupRequest) GetName() string {
@@ -1920,7 +2133,7 @@ type DeportDiskGroupResponse struct {
 
 func (x *DeportDiskGroupResponse) Reset() {
 	*x = DeportDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1932,7 +2145,7 @@ func (x *DeportDiskGroupResponse) String() string {
 func (*DeportDiskGroupResponse) ProtoMessage() {}
 
 func (x *DeportDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1945,7 +2158,7 @@ func (x *DeportDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeportDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*DeportDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{26}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{30}
 }
 
 type DestroyDiskGroupRequest struct {
@@ -1959,7 +2172,7 @@ type DestroyDiskGroupRequest struct {
 
 func (x *DestroyDiskGroupRequest) Reset() {
 	*x = DestroyDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1971,7 +2184,7 @@ func (x *DestroyDiskGroupRequest) String() string {
 func (*DestroyDiskGroupRequest) ProtoMessage() {}
 
 func (x *DestroyDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1984,7 +2197,7 @@ func (x *DestroyDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*DestroyDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{27}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *DestroyDiskGroupRequest) GetName() string {
@@ -2009,7 +2222,7 @@ type DestroyDiskGroupResponse struct {
 
 func (x *DestroyDiskGroupResponse) Reset() {
 	*x = DestroyDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2021,7 +2234,7 @@ func (x *DestroyDiskGroupResponse) String() string {
 func (*DestroyDiskGroupResponse) ProtoMessage() {}
 
 func (x *DestroyDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2034,7 +2247,7 @@ func (x *DestroyDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*DestroyDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{28}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{32}
 }
 
 type RenameDiskGroupRequest struct {
@@ -2047,7 +2260,7 @@ type RenameDiskGroupRequest struct {
 
 func (x *RenameDiskGroupRequest) Reset() {
 	*x = RenameDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2272,7 @@ func (x *RenameDiskGroupRequest) String() string {
 func (*RenameDiskGroupRequest) ProtoMessage() {}
 
 func (x *RenameDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2285,7 @@ func (x *RenameDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*RenameDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{29}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *RenameDiskGroupRequest) GetName() string {
@@ -2097,7 +2310,7 @@ type RenameDiskGroupResponse struct {
 
 func (x *RenameDiskGroupResponse) Reset() {
 	*x = RenameDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2322,7 @@ func (x *RenameDiskGroupResponse) String() string {
 func (*RenameDiskGroupResponse) ProtoMessage() {}
 
 func (x *RenameDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2335,7 @@ func (x *RenameDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenameDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*RenameDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{30}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{34}
 }
 
 type AddDiskRequest struct {
@@ -2138,7 +2351,7 @@ type AddDiskRequest struct {
 
 func (x *AddDiskRequest) Reset() {
 	*x = AddDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2150,7 +2363,7 @@ func (x *AddDiskRequest) String() string {
 func (*AddDiskRequest) ProtoMessage() {}
 
 func (x *AddDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2163,7 +2376,7 @@ func (x *AddDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskRequest.ProtoReflect.Descriptor instead.
 func (*AddDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{31}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *AddDiskRequest) GetGroup() string {
@@ -2203,7 +2416,7 @@ type AddDiskResponse struct {
 
 func (x *AddDiskResponse) Reset() {
 	*x = AddDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2428,7 @@ func (x *AddDiskResponse) String() string {
 func (*AddDiskResponse) ProtoMessage() {}
 
 func (x *AddDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2441,7 @@ func (x *AddDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddDiskResponse.ProtoReflect.Descriptor instead.
 func (*AddDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{32}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AddDiskResponse) GetDisks() []*DiskInfo {
@@ -2252,7 +2465,7 @@ type RemoveDiskRequest struct {
 
 func (x *RemoveDiskRequest) Reset() {
 	*x = RemoveDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2264,7 +2477,7 @@ func (x *RemoveDiskRequest) String() string {
 func (*RemoveDiskRequest) ProtoMessage() {}
 
 func (x *RemoveDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2277,7 +2490,7 @@ func (x *RemoveDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDiskRequest.ProtoReflect.Descriptor instead.
 func (*RemoveDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{33}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RemoveDiskRequest) GetGroup() string {
@@ -2316,7 +2529,7 @@ type RemoveDiskResponse struct {
 
 func (x *RemoveDiskResponse) Reset() {
 	*x = RemoveDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2541,7 @@ func (x *RemoveDiskResponse) String() string {
 func (*RemoveDiskResponse) ProtoMessage() {}
 
 func (x *RemoveDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2554,7 @@ func (x *RemoveDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveDiskResponse.ProtoReflect.Descriptor instead.
 func (*RemoveDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{34}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{38}
 }
 
 type ReplaceDiskRequest struct {
@@ -2358,7 +2571,7 @@ type ReplaceDiskRequest struct {
 
 func (x *ReplaceDiskRequest) Reset() {
 	*x = ReplaceDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2583,7 @@ func (x *ReplaceDiskRequest) String() string {
 func (*ReplaceDiskRequest) ProtoMessage() {}
 
 func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2596,7 @@ func (x *ReplaceDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskRequest.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{35}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReplaceDiskRequest) GetGroup() string {
@@ -2436,7 +2649,7 @@ type ReplaceDiskResponse struct {
 
 func (x *ReplaceDiskResponse) Reset() {
 	*x = ReplaceDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2448,7 +2661,7 @@ func (x *ReplaceDiskResponse) String() string {
 func (*ReplaceDiskResponse) ProtoMessage() {}
 
 func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2461,7 +2674,7 @@ func (x *ReplaceDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceDiskResponse.ProtoReflect.Descriptor instead.
 func (*ReplaceDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{36}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ReplaceDiskResponse) GetDisk() *DiskInfo {
@@ -2511,7 +2724,7 @@ type SetDiskRequest struct {
 
 func (x *SetDiskRequest) Reset() {
 	*x = SetDiskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2736,7 @@ func (x *SetDiskRequest) String() string {
 func (*SetDiskRequest) ProtoMessage() {}
 
 func (x *SetDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2749,7 @@ func (x *SetDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDiskRequest.ProtoReflect.Descriptor instead.
 func (*SetDiskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{37}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetDiskRequest) GetGroup() string {
@@ -2604,7 +2817,7 @@ type SetDiskResponse struct {
 
 func (x *SetDiskResponse) Reset() {
 	*x = SetDiskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2616,7 +2829,7 @@ func (x *SetDiskResponse) String() string {
 func (*SetDiskResponse) ProtoMessage() {}
 
 func (x *SetDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2629,7 +2842,7 @@ func (x *SetDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDiskResponse.ProtoReflect.Descriptor instead.
 func (*SetDiskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{38}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetDiskResponse) GetDisk() *DiskInfo {
@@ -2656,7 +2869,7 @@ type SetDiskGroupRequest struct {
 
 func (x *SetDiskGroupRequest) Reset() {
 	*x = SetDiskGroupRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2881,7 @@ func (x *SetDiskGroupRequest) String() string {
 func (*SetDiskGroupRequest) ProtoMessage() {}
 
 func (x *SetDiskGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2894,7 @@ func (x *SetDiskGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDiskGroupRequest.ProtoReflect.Descriptor instead.
 func (*SetDiskGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{39}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetDiskGroupRequest) GetName() string {
@@ -2728,7 +2941,7 @@ type SetDiskGroupResponse struct {
 
 func (x *SetDiskGroupResponse) Reset() {
 	*x = SetDiskGroupResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2740,7 +2953,7 @@ func (x *SetDiskGroupResponse) String() string {
 func (*SetDiskGroupResponse) ProtoMessage() {}
 
 func (x *SetDiskGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2753,7 +2966,7 @@ func (x *SetDiskGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDiskGroupResponse.ProtoReflect.Descriptor instead.
 func (*SetDiskGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{40}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *SetDiskGroupResponse) GetGroup() *DiskGroupInfo {
@@ -2773,7 +2986,7 @@ type SetMasterRequest struct {
 
 func (x *SetMasterRequest) Reset() {
 	*x = SetMasterRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2785,7 +2998,7 @@ func (x *SetMasterRequest) String() string {
 func (*SetMasterRequest) ProtoMessage() {}
 
 func (x *SetMasterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2798,7 +3011,7 @@ func (x *SetMasterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMasterRequest.ProtoReflect.Descriptor instead.
 func (*SetMasterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{41}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetMasterRequest) GetGroup() string {
@@ -2823,7 +3036,7 @@ type SetMasterResponse struct {
 
 func (x *SetMasterResponse) Reset() {
 	*x = SetMasterResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2835,7 +3048,7 @@ func (x *SetMasterResponse) String() string {
 func (*SetMasterResponse) ProtoMessage() {}
 
 func (x *SetMasterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2848,7 +3061,7 @@ func (x *SetMasterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMasterResponse.ProtoReflect.Descriptor instead.
 func (*SetMasterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{42}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{46}
 }
 
 type ShowVolumeClusterRequest struct {
@@ -2859,7 +3072,7 @@ type ShowVolumeClusterRequest struct {
 
 func (x *ShowVolumeClusterRequest) Reset() {
 	*x = ShowVolumeClusterRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2871,7 +3084,7 @@ func (x *ShowVolumeClusterRequest) String() string {
 func (*ShowVolumeClusterRequest) ProtoMessage() {}
 
 func (x *ShowVolumeClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2884,7 +3097,7 @@ func (x *ShowVolumeClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeClusterRequest.ProtoReflect.Descriptor instead.
 func (*ShowVolumeClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{43}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{47}
 }
 
 type ShowVolumeClusterResponse struct {
@@ -2903,7 +3116,7 @@ type ShowVolumeClusterResponse struct {
 
 func (x *ShowVolumeClusterResponse) Reset() {
 	*x = ShowVolumeClusterResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +3128,7 @@ func (x *ShowVolumeClusterResponse) String() string {
 func (*ShowVolumeClusterResponse) ProtoMessage() {}
 
 func (x *ShowVolumeClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +3141,7 @@ func (x *ShowVolumeClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeClusterResponse.ProtoReflect.Descriptor instead.
 func (*ShowVolumeClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{44}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ShowVolumeClusterResponse) GetCluster() string {
@@ -2981,7 +3194,7 @@ type SharedGroup struct {
 
 func (x *SharedGroup) Reset() {
 	*x = SharedGroup{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2993,7 +3206,7 @@ func (x *SharedGroup) String() string {
 func (*SharedGroup) ProtoMessage() {}
 
 func (x *SharedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3006,7 +3219,7 @@ func (x *SharedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedGroup.ProtoReflect.Descriptor instead.
 func (*SharedGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{45}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SharedGroup) GetName() string {
@@ -3057,7 +3270,7 @@ type SharedVolume struct {
 
 func (x *SharedVolume) Reset() {
 	*x = SharedVolume{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3069,7 +3282,7 @@ func (x *SharedVolume) String() string {
 func (*SharedVolume) ProtoMessage() {}
 
 func (x *SharedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3082,7 +3295,7 @@ func (x *SharedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedVolume.ProtoReflect.Descriptor instead.
 func (*SharedVolume) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{46}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SharedVolume) GetName() string {
@@ -3128,7 +3341,7 @@ type VolumeUser struct {
 
 func (x *VolumeUser) Reset() {
 	*x = VolumeUser{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3353,7 @@ func (x *VolumeUser) String() string {
 func (*VolumeUser) ProtoMessage() {}
 
 func (x *VolumeUser) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3366,7 @@ func (x *VolumeUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUser.ProtoReflect.Descriptor instead.
 func (*VolumeUser) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{47}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *VolumeUser) GetNode() string {
@@ -3194,7 +3407,7 @@ type DiskGroupHistoryRequest struct {
 
 func (x *DiskGroupHistoryRequest) Reset() {
 	*x = DiskGroupHistoryRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3206,7 +3419,7 @@ func (x *DiskGroupHistoryRequest) String() string {
 func (*DiskGroupHistoryRequest) ProtoMessage() {}
 
 func (x *DiskGroupHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3219,7 +3432,7 @@ func (x *DiskGroupHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupHistoryRequest.ProtoReflect.Descriptor instead.
 func (*DiskGroupHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{48}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DiskGroupHistoryRequest) GetName() string {
@@ -3239,7 +3452,7 @@ type DiskGroupHistoryResponse struct {
 
 func (x *DiskGroupHistoryResponse) Reset() {
 	*x = DiskGroupHistoryResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3464,7 @@ func (x *DiskGroupHistoryResponse) String() string {
 func (*DiskGroupHistoryResponse) ProtoMessage() {}
 
 func (x *DiskGroupHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3477,7 @@ func (x *DiskGroupHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupHistoryResponse.ProtoReflect.Descriptor instead.
 func (*DiskGroupHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{49}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DiskGroupHistoryResponse) GetChanges() []*DiskGroupChange {
@@ -3288,7 +3501,7 @@ type DiskGroupChange struct {
 
 func (x *DiskGroupChange) Reset() {
 	*x = DiskGroupChange{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3513,7 @@ func (x *DiskGroupChange) String() string {
 func (*DiskGroupChange) ProtoMessage() {}
 
 func (x *DiskGroupChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3526,7 @@ func (x *DiskGroupChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupChange.ProtoReflect.Descriptor instead.
 func (*DiskGroupChange) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{50}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DiskGroupChange) GetGeneration() uint64 {
@@ -3390,7 +3603,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3402,7 +3615,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3415,7 +3628,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{51}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *VolumeInfo) GetGroup() string {
@@ -3587,7 +3800,7 @@ type VolumeLimits struct {
 
 func (x *VolumeLimits) Reset() {
 	*x = VolumeLimits{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3599,7 +3812,7 @@ func (x *VolumeLimits) String() string {
 func (*VolumeLimits) ProtoMessage() {}
 
 func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3612,7 +3825,7 @@ func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeLimits.ProtoReflect.Descriptor instead.
 func (*VolumeLimits) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{52}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *VolumeLimits) GetIops() int64 {
@@ -3653,7 +3866,7 @@ type PlexInfo struct {
 
 func (x *PlexInfo) Reset() {
 	*x = PlexInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3665,7 +3878,7 @@ func (x *PlexInfo) String() string {
 func (*PlexInfo) ProtoMessage() {}
 
 func (x *PlexInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3678,7 +3891,7 @@ func (x *PlexInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexInfo.ProtoReflect.Descriptor instead.
 func (*PlexInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{53}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PlexInfo) GetVolume() string {
@@ -3736,7 +3949,7 @@ type ExportInfo struct {
 
 func (x *ExportInfo) Reset() {
 	*x = ExportInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3748,7 +3961,7 @@ func (x *ExportInfo) String() string {
 func (*ExportInfo) ProtoMessage() {}
 
 func (x *ExportInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3761,7 +3974,7 @@ func (x *ExportInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportInfo.ProtoReflect.Descriptor instead.
 func (*ExportInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{54}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ExportInfo) GetKind() string {
@@ -3801,7 +4014,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +4026,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +4039,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{55}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListVolumesRequest) GetGroup() string {
@@ -3845,7 +4058,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3857,7 +4070,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3870,7 +4083,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{56}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeInfo {
@@ -3889,7 +4102,7 @@ type ShowVolumeRequest struct {
 
 func (x *ShowVolumeRequest) Reset() {
 	*x = ShowVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3901,7 +4114,7 @@ func (x *ShowVolumeRequest) String() string {
 func (*ShowVolumeRequest) ProtoMessage() {}
 
 func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3914,7 +4127,7 @@ func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ShowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ShowVolumeRequest) GetVolume() string {
@@ -3933,7 +4146,7 @@ type ShowVolumeResponse struct {
 
 func (x *ShowVolumeResponse) Reset() {
 	*x = ShowVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3945,7 +4158,7 @@ func (x *ShowVolumeResponse) String() string {
 func (*ShowVolumeResponse) ProtoMessage() {}
 
 func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3958,7 +4171,7 @@ func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ShowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ShowVolumeResponse) GetVolume() *VolumeInfo {
@@ -3989,7 +4202,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4001,7 +4214,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4014,7 +4227,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CreateVolumeRequest) GetGroup() string {
@@ -4105,7 +4318,7 @@ type VolumeRules struct {
 
 func (x *VolumeRules) Reset() {
 	*x = VolumeRules{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4117,7 +4330,7 @@ func (x *VolumeRules) String() string {
 func (*VolumeRules) ProtoMessage() {}
 
 func (x *VolumeRules) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4130,7 +4343,7 @@ func (x *VolumeRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRules.ProtoReflect.Descriptor instead.
 func (*VolumeRules) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *VolumeRules) GetLayout() string {
@@ -4189,7 +4402,7 @@ type RelayoutInfo struct {
 
 func (x *RelayoutInfo) Reset() {
 	*x = RelayoutInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4201,7 +4414,7 @@ func (x *RelayoutInfo) String() string {
 func (*RelayoutInfo) ProtoMessage() {}
 
 func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4214,7 +4427,7 @@ func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutInfo.ProtoReflect.Descriptor instead.
 func (*RelayoutInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *RelayoutInfo) GetFrom() *VolumeRules {
@@ -4254,7 +4467,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4266,7 +4479,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4279,7 +4492,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *CreateVolumeResponse) GetVolume() *VolumeInfo {
@@ -4300,7 +4513,7 @@ type DeleteVolumeRequest struct {
 
 func (x *DeleteVolumeRequest) Reset() {
 	*x = DeleteVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4312,7 +4525,7 @@ func (x *DeleteVolumeRequest) String() string {
 func (*DeleteVolumeRequest) ProtoMessage() {}
 
 func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4325,7 +4538,7 @@ func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *DeleteVolumeRequest) GetVolume() string {
@@ -4350,7 +4563,7 @@ type DeleteVolumeResponse struct {
 
 func (x *DeleteVolumeResponse) Reset() {
 	*x = DeleteVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4575,7 @@ func (x *DeleteVolumeResponse) String() string {
 func (*DeleteVolumeResponse) ProtoMessage() {}
 
 func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4588,7 @@ func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
 }
 
 type StartVolumeRequest struct {
@@ -4389,7 +4602,7 @@ type StartVolumeRequest struct {
 
 func (x *StartVolumeRequest) Reset() {
 	*x = StartVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4401,7 +4614,7 @@ func (x *StartVolumeRequest) String() string {
 func (*StartVolumeRequest) ProtoMessage() {}
 
 func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4414,7 +4627,7 @@ func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StartVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *StartVolumeRequest) GetVolume() string {
@@ -4440,7 +4653,7 @@ type StartVolumeResponse struct {
 
 func (x *StartVolumeResponse) Reset() {
 	*x = StartVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4452,7 +4665,7 @@ func (x *StartVolumeResponse) String() string {
 func (*StartVolumeResponse) ProtoMessage() {}
 
 func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4465,7 +4678,7 @@ func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StartVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StartVolumeResponse) GetVolume() *VolumeInfo {
@@ -4485,7 +4698,7 @@ type StopVolumeRequest struct {
 
 func (x *StopVolumeRequest) Reset() {
 	*x = StopVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4497,7 +4710,7 @@ func (x *StopVolumeRequest) String() string {
 func (*StopVolumeRequest) ProtoMessage() {}
 
 func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4510,7 +4723,7 @@ func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StopVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *StopVolumeRequest) GetVolume() string {
@@ -4535,7 +4748,7 @@ type StopVolumeResponse struct {
 
 func (x *StopVolumeResponse) Reset() {
 	*x = StopVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4547,7 +4760,7 @@ func (x *StopVolumeResponse) String() string {
 func (*StopVolumeResponse) ProtoMessage() {}
 
 func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4560,7 +4773,7 @@ func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StopVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
 }
 
 type ResizeVolumeRequest struct {
@@ -4578,7 +4791,7 @@ type ResizeVolumeRequest struct {
 
 func (x *ResizeVolumeRequest) Reset() {
 	*x = ResizeVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4590,7 +4803,7 @@ func (x *ResizeVolumeRequest) String() string {
 func (*ResizeVolumeRequest) ProtoMessage() {}
 
 func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4603,7 +4816,7 @@ func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ResizeVolumeRequest) GetVolume() string {
@@ -4643,7 +4856,7 @@ type ResizeVolumeResponse struct {
 
 func (x *ResizeVolumeResponse) Reset() {
 	*x = ResizeVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4655,7 +4868,7 @@ func (x *ResizeVolumeResponse) String() string {
 func (*ResizeVolumeResponse) ProtoMessage() {}
 
 func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4668,7 +4881,7 @@ func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ResizeVolumeResponse) GetVolume() *VolumeInfo {
@@ -4699,7 +4912,7 @@ type SetVolumeRequest struct {
 
 func (x *SetVolumeRequest) Reset() {
 	*x = SetVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4711,7 +4924,7 @@ func (x *SetVolumeRequest) String() string {
 func (*SetVolumeRequest) ProtoMessage() {}
 
 func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4724,7 +4937,7 @@ func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *SetVolumeRequest) GetVolume() string {
@@ -4806,7 +5019,7 @@ type SetVolumeResponse struct {
 
 func (x *SetVolumeResponse) Reset() {
 	*x = SetVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4818,7 +5031,7 @@ func (x *SetVolumeResponse) String() string {
 func (*SetVolumeResponse) ProtoMessage() {}
 
 func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4831,7 +5044,7 @@ func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SetVolumeResponse) GetVolume() *VolumeInfo {
@@ -4852,7 +5065,7 @@ type AddMirrorRequest struct {
 
 func (x *AddMirrorRequest) Reset() {
 	*x = AddMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4864,7 +5077,7 @@ func (x *AddMirrorRequest) String() string {
 func (*AddMirrorRequest) ProtoMessage() {}
 
 func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4877,7 +5090,7 @@ func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorRequest.ProtoReflect.Descriptor instead.
 func (*AddMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AddMirrorRequest) GetVolume() string {
@@ -4910,7 +5123,7 @@ type AddMirrorResponse struct {
 
 func (x *AddMirrorResponse) Reset() {
 	*x = AddMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4922,7 +5135,7 @@ func (x *AddMirrorResponse) String() string {
 func (*AddMirrorResponse) ProtoMessage() {}
 
 func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4935,7 +5148,7 @@ func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorResponse.ProtoReflect.Descriptor instead.
 func (*AddMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *AddMirrorResponse) GetVolume() *VolumeInfo {
@@ -4955,7 +5168,7 @@ type RemoveMirrorRequest struct {
 
 func (x *RemoveMirrorRequest) Reset() {
 	*x = RemoveMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4967,7 +5180,7 @@ func (x *RemoveMirrorRequest) String() string {
 func (*RemoveMirrorRequest) ProtoMessage() {}
 
 func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4980,7 +5193,7 @@ func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RemoveMirrorRequest) GetVolume() string {
@@ -5006,7 +5219,7 @@ type RemoveMirrorResponse struct {
 
 func (x *RemoveMirrorResponse) Reset() {
 	*x = RemoveMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5018,7 +5231,7 @@ func (x *RemoveMirrorResponse) String() string {
 func (*RemoveMirrorResponse) ProtoMessage() {}
 
 func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5031,7 +5244,7 @@ func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RemoveMirrorResponse) GetVolume() *VolumeInfo {
@@ -5052,7 +5265,7 @@ type SetPlexRequest struct {
 
 func (x *SetPlexRequest) Reset() {
 	*x = SetPlexRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5064,7 +5277,7 @@ func (x *SetPlexRequest) String() string {
 func (*SetPlexRequest) ProtoMessage() {}
 
 func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5077,7 +5290,7 @@ func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexRequest.ProtoReflect.Descriptor instead.
 func (*SetPlexRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SetPlexRequest) GetVolume() string {
@@ -5110,7 +5323,7 @@ type SetPlexResponse struct {
 
 func (x *SetPlexResponse) Reset() {
 	*x = SetPlexResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5122,7 +5335,7 @@ func (x *SetPlexResponse) String() string {
 func (*SetPlexResponse) ProtoMessage() {}
 
 func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5135,7 +5348,7 @@ func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexResponse.ProtoReflect.Descriptor instead.
 func (*SetPlexResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *SetPlexResponse) GetVolume() *VolumeInfo {
@@ -5163,7 +5376,7 @@ type AttachVolumeRequest struct {
 
 func (x *AttachVolumeRequest) Reset() {
 	*x = AttachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5175,7 +5388,7 @@ func (x *AttachVolumeRequest) String() string {
 func (*AttachVolumeRequest) ProtoMessage() {}
 
 func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5188,7 +5401,7 @@ func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*AttachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *AttachVolumeRequest) GetVolume() string {
@@ -5244,7 +5457,7 @@ type AttachVolumeResponse struct {
 
 func (x *AttachVolumeResponse) Reset() {
 	*x = AttachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5256,7 +5469,7 @@ func (x *AttachVolumeResponse) String() string {
 func (*AttachVolumeResponse) ProtoMessage() {}
 
 func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5269,7 +5482,7 @@ func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*AttachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AttachVolumeResponse) GetDevice() string {
@@ -5298,7 +5511,7 @@ type DetachVolumeRequest struct {
 
 func (x *DetachVolumeRequest) Reset() {
 	*x = DetachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5310,7 +5523,7 @@ func (x *DetachVolumeRequest) String() string {
 func (*DetachVolumeRequest) ProtoMessage() {}
 
 func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5323,7 +5536,7 @@ func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DetachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DetachVolumeRequest) GetVolume() string {
@@ -5355,7 +5568,7 @@ type DetachVolumeResponse struct {
 
 func (x *DetachVolumeResponse) Reset() {
 	*x = DetachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5367,7 +5580,7 @@ func (x *DetachVolumeResponse) String() string {
 func (*DetachVolumeResponse) ProtoMessage() {}
 
 func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5380,7 +5593,7 @@ func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DetachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
 }
 
 type SetVolumeUserRequest struct {
@@ -5397,7 +5610,7 @@ type SetVolumeUserRequest struct {
 
 func (x *SetVolumeUserRequest) Reset() {
 	*x = SetVolumeUserRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5409,7 +5622,7 @@ func (x *SetVolumeUserRequest) String() string {
 func (*SetVolumeUserRequest) ProtoMessage() {}
 
 func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5422,7 +5635,7 @@ func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetVolumeUserRequest) GetVolume() string {
@@ -5461,7 +5674,7 @@ type SetVolumeUserResponse struct {
 
 func (x *SetVolumeUserResponse) Reset() {
 	*x = SetVolumeUserResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5473,7 +5686,7 @@ func (x *SetVolumeUserResponse) String() string {
 func (*SetVolumeUserResponse) ProtoMessage() {}
 
 func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5486,7 +5699,7 @@ func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
 }
 
 type ScrubVolumeRequest struct {
@@ -5498,7 +5711,7 @@ type ScrubVolumeRequest struct {
 
 func (x *ScrubVolumeRequest) Reset() {
 	*x = ScrubVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5510,7 +5723,7 @@ func (x *ScrubVolumeRequest) String() string {
 func (*ScrubVolumeRequest) ProtoMessage() {}
 
 func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5523,7 +5736,7 @@ func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *ScrubVolumeRequest) GetVolume() string {
@@ -5541,7 +5754,7 @@ type ScrubVolumeResponse struct {
 
 func (x *ScrubVolumeResponse) Reset() {
 	*x = ScrubVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5553,7 +5766,7 @@ func (x *ScrubVolumeResponse) String() string {
 func (*ScrubVolumeResponse) ProtoMessage() {}
 
 func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5566,7 +5779,7 @@ func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
 }
 
 type LargestVolumeRequest struct {
@@ -5580,7 +5793,7 @@ type LargestVolumeRequest struct {
 
 func (x *LargestVolumeRequest) Reset() {
 	*x = LargestVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5592,7 +5805,7 @@ func (x *LargestVolumeRequest) String() string {
 func (*LargestVolumeRequest) ProtoMessage() {}
 
 func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5605,7 +5818,7 @@ func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeRequest.ProtoReflect.Descriptor instead.
 func (*LargestVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *LargestVolumeRequest) GetGroup() string {
@@ -5638,7 +5851,7 @@ type LargestVolumeResponse struct {
 
 func (x *LargestVolumeResponse) Reset() {
 	*x = LargestVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5650,7 +5863,7 @@ func (x *LargestVolumeResponse) String() string {
 func (*LargestVolumeResponse) ProtoMessage() {}
 
 func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5663,7 +5876,7 @@ func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeResponse.ProtoReflect.Descriptor instead.
 func (*LargestVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *LargestVolumeResponse) GetSize() int64 {
@@ -5689,7 +5902,7 @@ type ExportVolumeRequest struct {
 
 func (x *ExportVolumeRequest) Reset() {
 	*x = ExportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5701,7 +5914,7 @@ func (x *ExportVolumeRequest) String() string {
 func (*ExportVolumeRequest) ProtoMessage() {}
 
 func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5714,7 +5927,7 @@ func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ExportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *ExportVolumeRequest) GetVolume() string {
@@ -5768,7 +5981,7 @@ type ExportVolumeResponse struct {
 
 func (x *ExportVolumeResponse) Reset() {
 	*x = ExportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +5993,7 @@ func (x *ExportVolumeResponse) String() string {
 func (*ExportVolumeResponse) ProtoMessage() {}
 
 func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +6006,7 @@ func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ExportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *ExportVolumeResponse) GetExport() *ExportInfo {
@@ -5815,7 +6028,7 @@ type UnexportVolumeRequest struct {
 
 func (x *UnexportVolumeRequest) Reset() {
 	*x = UnexportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5827,7 +6040,7 @@ func (x *UnexportVolumeRequest) String() string {
 func (*UnexportVolumeRequest) ProtoMessage() {}
 
 func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5840,7 +6053,7 @@ func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *UnexportVolumeRequest) GetVolume() string {
@@ -5872,7 +6085,7 @@ type UnexportVolumeResponse struct {
 
 func (x *UnexportVolumeResponse) Reset() {
 	*x = UnexportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5884,7 +6097,7 @@ func (x *UnexportVolumeResponse) String() string {
 func (*UnexportVolumeResponse) ProtoMessage() {}
 
 func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5897,7 +6110,7 @@ func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
 }
 
 type VolumeSetInfo struct {
@@ -5912,7 +6125,7 @@ type VolumeSetInfo struct {
 
 func (x *VolumeSetInfo) Reset() {
 	*x = VolumeSetInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5924,7 +6137,7 @@ func (x *VolumeSetInfo) String() string {
 func (*VolumeSetInfo) ProtoMessage() {}
 
 func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5937,7 +6150,7 @@ func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSetInfo.ProtoReflect.Descriptor instead.
 func (*VolumeSetInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *VolumeSetInfo) GetGroup() string {
@@ -5970,7 +6183,7 @@ type ListVolumeSetsRequest struct {
 
 func (x *ListVolumeSetsRequest) Reset() {
 	*x = ListVolumeSetsRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5982,7 +6195,7 @@ func (x *ListVolumeSetsRequest) String() string {
 func (*ListVolumeSetsRequest) ProtoMessage() {}
 
 func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5995,7 +6208,7 @@ func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ListVolumeSetsRequest) GetGroup() string {
@@ -6014,7 +6227,7 @@ type ListVolumeSetsResponse struct {
 
 func (x *ListVolumeSetsResponse) Reset() {
 	*x = ListVolumeSetsResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6026,7 +6239,7 @@ func (x *ListVolumeSetsResponse) String() string {
 func (*ListVolumeSetsResponse) ProtoMessage() {}
 
 func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6039,7 +6252,7 @@ func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *ListVolumeSetsResponse) GetSets() []*VolumeSetInfo {
@@ -6062,7 +6275,7 @@ type ChangeVolumeSetRequest struct {
 
 func (x *ChangeVolumeSetRequest) Reset() {
 	*x = ChangeVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6074,7 +6287,7 @@ func (x *ChangeVolumeSetRequest) String() string {
 func (*ChangeVolumeSetRequest) ProtoMessage() {}
 
 func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6087,7 +6300,7 @@ func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ChangeVolumeSetRequest) GetSet() string {
@@ -6120,7 +6333,7 @@ type ChangeVolumeSetResponse struct {
 
 func (x *ChangeVolumeSetResponse) Reset() {
 	*x = ChangeVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6132,7 +6345,7 @@ func (x *ChangeVolumeSetResponse) String() string {
 func (*ChangeVolumeSetResponse) ProtoMessage() {}
 
 func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6145,7 +6358,7 @@ func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ChangeVolumeSetResponse) GetSet() *VolumeSetInfo {
@@ -6169,7 +6382,7 @@ type RunVolumeSetRequest struct {
 
 func (x *RunVolumeSetRequest) Reset() {
 	*x = RunVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6181,7 +6394,7 @@ func (x *RunVolumeSetRequest) String() string {
 func (*RunVolumeSetRequest) ProtoMessage() {}
 
 func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6194,7 +6407,7 @@ func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *RunVolumeSetRequest) GetSet() string {
@@ -6227,7 +6440,7 @@ type RunVolumeSetResponse struct {
 
 func (x *RunVolumeSetResponse) Reset() {
 	*x = RunVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6239,7 +6452,7 @@ func (x *RunVolumeSetResponse) String() string {
 func (*RunVolumeSetResponse) ProtoMessage() {}
 
 func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6252,7 +6465,7 @@ func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *RunVolumeSetResponse) GetVolumes() []*VolumeInfo {
@@ -6285,7 +6498,7 @@ type TaskInfo struct {
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6297,7 +6510,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6310,7 +6523,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *TaskInfo) GetId() string {
@@ -6399,7 +6612,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6411,7 +6624,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6424,7 +6637,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *ListTasksRequest) GetVolume() string {
@@ -6443,7 +6656,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6455,7 +6668,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6468,7 +6681,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListTasksResponse) GetTasks() []*TaskInfo {
@@ -6487,7 +6700,7 @@ type WatchTasksRequest struct {
 
 func (x *WatchTasksRequest) Reset() {
 	*x = WatchTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6499,7 +6712,7 @@ func (x *WatchTasksRequest) String() string {
 func (*WatchTasksRequest) ProtoMessage() {}
 
 func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6512,7 +6725,7 @@ func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchTasksRequest.ProtoReflect.Descriptor instead.
 func (*WatchTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *WatchTasksRequest) GetVolume() string {
@@ -6535,7 +6748,7 @@ type SetTaskRequest struct {
 
 func (x *SetTaskRequest) Reset() {
 	*x = SetTaskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6547,7 +6760,7 @@ func (x *SetTaskRequest) String() string {
 func (*SetTaskRequest) ProtoMessage() {}
 
 func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6560,7 +6773,7 @@ func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskRequest.ProtoReflect.Descriptor instead.
 func (*SetTaskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *SetTaskRequest) GetId() string {
@@ -6599,7 +6812,7 @@ type SetTaskResponse struct {
 
 func (x *SetTaskResponse) Reset() {
 	*x = SetTaskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6611,7 +6824,7 @@ func (x *SetTaskResponse) String() string {
 func (*SetTaskResponse) ProtoMessage() {}
 
 func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6624,7 +6837,7 @@ func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskResponse.ProtoReflect.Descriptor instead.
 func (*SetTaskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{109}
 }
 
 var File_api_holdfast_v1_volumes_proto protoreflect.FileDescriptor
@@ -6632,13 +6845,28 @@ var File_api_holdfast_v1_volumes_proto protoreflect.FileDescriptor
 const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\n" +
 	"\x1dapi/holdfast/v1/volumes.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\"=\n" +
+	"\x11ResizeDiskRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04disk\x18\x02 \x01(\tR\x04disk\"U\n" +
+	"\x12ResizeDiskResponse\x12)\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\x12\x14\n" +
+	"\x05added\x18\x02 \x01(\x03R\x05added\"(\n" +
+	"\x12MeasureDiskRequest\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\fR\x04disk\"\xaa\x01\n" +
+	"\x13MeasureDiskResponse\x12A\n" +
+	"\x05sizes\x18\x01 \x03(\v2+.holdfast.v1.MeasureDiskResponse.SizesEntryR\x05sizes\x12\x16\n" +
+	"\x06usable\x18\x02 \x01(\x03R\x06usable\x1a8\n" +
+	"\n" +
+	"SizesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"=\n" +
 	"\x11ShareDisksRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x12\n" +
 	"\x04stop\x18\x02 \x01(\bR\x04stop\"\x14\n" +
 	"\x12ShareDisksResponse\"\x12\n" +
 	"\x10ListDisksRequest\"@\n" +
 	"\x11ListDisksResponse\x12+\n" +
-	"\x05disks\x18\x01 \x03(\v2\x15.holdfast.v1.DiskInfoR\x05disks\"\x80\x03\n" +
+	"\x05disks\x18\x01 \x03(\v2\x15.holdfast.v1.DiskInfoR\x05disks\"\x96\x03\n" +
 	"\bDiskInfo\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -6657,7 +6885,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"block_size\x18\r \x01(\rR\tblockSize\x12\x1f\n" +
 	"\vimported_by\x18\x0e \x01(\tR\n" +
 	"importedBy\x12\x16\n" +
-	"\x06shared\x18\x0f \x01(\bR\x06shared\"^\n" +
+	"\x06shared\x18\x0f \x01(\bR\x06shared\x12\x14\n" +
+	"\x05grown\x18F \x01(\x03R\x05grown\"^\n" +
 	"\x0fInitDiskRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1f\n" +
@@ -7130,13 +7359,15 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x15VOLUME_STATE_DEGRADED\x10\x02\x12\x18\n" +
 	"\x14VOLUME_STATE_SYNCING\x10\x03\x12\x18\n" +
 	"\x14VOLUME_STATE_STOPPED\x10\x04\x12\x17\n" +
-	"\x13VOLUME_STATE_FAILED\x10\x052\x81\x03\n" +
+	"\x13VOLUME_STATE_FAILED\x10\x052\x9a\x04\n" +
 	"\vDiskService\x12J\n" +
 	"\x04List\x12\x1d.holdfast.v1.ListDisksRequest\x1a\x1e.holdfast.v1.ListDisksResponse\"\x03\x90\x02\x01\x12C\n" +
 	"\x04Init\x12\x1c.holdfast.v1.InitDiskRequest\x1a\x1d.holdfast.v1.InitDiskResponse\x12F\n" +
 	"\x05Clear\x12\x1d.holdfast.v1.ClearDiskRequest\x1a\x1e.holdfast.v1.ClearDiskResponse\x12O\n" +
 	"\bIdentify\x12 .holdfast.v1.IdentifyDiskRequest\x1a!.holdfast.v1.IdentifyDiskResponse\x12H\n" +
-	"\x05Share\x12\x1e.holdfast.v1.ShareDisksRequest\x1a\x1f.holdfast.v1.ShareDisksResponse2\xed\t\n" +
+	"\x05Share\x12\x1e.holdfast.v1.ShareDisksRequest\x1a\x1f.holdfast.v1.ShareDisksResponse\x12I\n" +
+	"\x06Resize\x12\x1e.holdfast.v1.ResizeDiskRequest\x1a\x1f.holdfast.v1.ResizeDiskResponse\x12L\n" +
+	"\aMeasure\x12\x1f.holdfast.v1.MeasureDiskRequest\x1a .holdfast.v1.MeasureDiskResponse2\xed\t\n" +
 	"\x10DiskGroupService\x12T\n" +
 	"\x04List\x12\".holdfast.v1.ListDiskGroupsRequest\x1a#.holdfast.v1.ListDiskGroupsResponse\"\x03\x90\x02\x01\x12R\n" +
 	"\x04Show\x12!.holdfast.v1.ShowDiskGroupRequest\x1a\".holdfast.v1.ShowDiskGroupResponse\"\x03\x90\x02\x01\x12S\n" +
@@ -7194,274 +7425,285 @@ func file_api_holdfast_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 109)
+var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 114)
 var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(DiskState)(0),                    // 0: holdfast.v1.DiskState
 	(VolumeState)(0),                  // 1: holdfast.v1.VolumeState
-	(*ShareDisksRequest)(nil),         // 2: holdfast.v1.ShareDisksRequest
-	(*ShareDisksResponse)(nil),        // 3: holdfast.v1.ShareDisksResponse
-	(*ListDisksRequest)(nil),          // 4: holdfast.v1.ListDisksRequest
-	(*ListDisksResponse)(nil),         // 5: holdfast.v1.ListDisksResponse
-	(*DiskInfo)(nil),                  // 6: holdfast.v1.DiskInfo
-	(*InitDiskRequest)(nil),           // 7: holdfast.v1.InitDiskRequest
-	(*InitDiskResponse)(nil),          // 8: holdfast.v1.InitDiskResponse
-	(*ClearDiskRequest)(nil),          // 9: holdfast.v1.ClearDiskRequest
-	(*ClearDiskResponse)(nil),         // 10: holdfast.v1.ClearDiskResponse
-	(*IdentifyDiskRequest)(nil),       // 11: holdfast.v1.IdentifyDiskRequest
-	(*IdentifyDiskResponse)(nil),      // 12: holdfast.v1.IdentifyDiskResponse
-	(*DiskGroupInfo)(nil),             // 13: holdfast.v1.DiskGroupInfo
-	(*ListDiskGroupsRequest)(nil),     // 14: holdfast.v1.ListDiskGroupsRequest
-	(*ListDiskGroupsResponse)(nil),    // 15: holdfast.v1.ListDiskGroupsResponse
-	(*ShowDiskGroupRequest)(nil),      // 16: holdfast.v1.ShowDiskGroupRequest
-	(*ShowDiskGroupResponse)(nil),     // 17: holdfast.v1.ShowDiskGroupResponse
-	(*VolumeTree)(nil),                // 18: holdfast.v1.VolumeTree
-	(*PlexTree)(nil),                  // 19: holdfast.v1.PlexTree
-	(*PlexPiece)(nil),                 // 20: holdfast.v1.PlexPiece
-	(*DiskMap)(nil),                   // 21: holdfast.v1.DiskMap
-	(*DiskUse)(nil),                   // 22: holdfast.v1.DiskUse
-	(*CreateDiskGroupRequest)(nil),    // 23: holdfast.v1.CreateDiskGroupRequest
-	(*CreateDiskGroupResponse)(nil),   // 24: holdfast.v1.CreateDiskGroupResponse
-	(*ImportDiskGroupRequest)(nil),    // 25: holdfast.v1.ImportDiskGroupRequest
-	(*ImportDiskGroupResponse)(nil),   // 26: holdfast.v1.ImportDiskGroupResponse
-	(*DeportDiskGroupRequest)(nil),    // 27: holdfast.v1.DeportDiskGroupRequest
-	(*DeportDiskGroupResponse)(nil),   // 28: holdfast.v1.DeportDiskGroupResponse
-	(*DestroyDiskGroupRequest)(nil),   // 29: holdfast.v1.DestroyDiskGroupRequest
-	(*DestroyDiskGroupResponse)(nil),  // 30: holdfast.v1.DestroyDiskGroupResponse
-	(*RenameDiskGroupRequest)(nil),    // 31: holdfast.v1.RenameDiskGroupRequest
-	(*RenameDiskGroupResponse)(nil),   // 32: holdfast.v1.RenameDiskGroupResponse
-	(*AddDiskRequest)(nil),            // 33: holdfast.v1.AddDiskRequest
-	(*AddDiskResponse)(nil),           // 34: holdfast.v1.AddDiskResponse
-	(*RemoveDiskRequest)(nil),         // 35: holdfast.v1.RemoveDiskRequest
-	(*RemoveDiskResponse)(nil),        // 36: holdfast.v1.RemoveDiskResponse
-	(*ReplaceDiskRequest)(nil),        // 37: holdfast.v1.ReplaceDiskRequest
-	(*ReplaceDiskResponse)(nil),       // 38: holdfast.v1.ReplaceDiskResponse
-	(*SetDiskRequest)(nil),            // 39: holdfast.v1.SetDiskRequest
-	(*SetDiskResponse)(nil),           // 40: holdfast.v1.SetDiskResponse
-	(*SetDiskGroupRequest)(nil),       // 41: holdfast.v1.SetDiskGroupRequest
-	(*SetDiskGroupResponse)(nil),      // 42: holdfast.v1.SetDiskGroupResponse
-	(*SetMasterRequest)(nil),          // 43: holdfast.v1.SetMasterRequest
-	(*SetMasterResponse)(nil),         // 44: holdfast.v1.SetMasterResponse
-	(*ShowVolumeClusterRequest)(nil),  // 45: holdfast.v1.ShowVolumeClusterRequest
-	(*ShowVolumeClusterResponse)(nil), // 46: holdfast.v1.ShowVolumeClusterResponse
-	(*SharedGroup)(nil),               // 47: holdfast.v1.SharedGroup
-	(*SharedVolume)(nil),              // 48: holdfast.v1.SharedVolume
-	(*VolumeUser)(nil),                // 49: holdfast.v1.VolumeUser
-	(*DiskGroupHistoryRequest)(nil),   // 50: holdfast.v1.DiskGroupHistoryRequest
-	(*DiskGroupHistoryResponse)(nil),  // 51: holdfast.v1.DiskGroupHistoryResponse
-	(*DiskGroupChange)(nil),           // 52: holdfast.v1.DiskGroupChange
-	(*VolumeInfo)(nil),                // 53: holdfast.v1.VolumeInfo
-	(*VolumeLimits)(nil),              // 54: holdfast.v1.VolumeLimits
-	(*PlexInfo)(nil),                  // 55: holdfast.v1.PlexInfo
-	(*ExportInfo)(nil),                // 56: holdfast.v1.ExportInfo
-	(*ListVolumesRequest)(nil),        // 57: holdfast.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),       // 58: holdfast.v1.ListVolumesResponse
-	(*ShowVolumeRequest)(nil),         // 59: holdfast.v1.ShowVolumeRequest
-	(*ShowVolumeResponse)(nil),        // 60: holdfast.v1.ShowVolumeResponse
-	(*CreateVolumeRequest)(nil),       // 61: holdfast.v1.CreateVolumeRequest
-	(*VolumeRules)(nil),               // 62: holdfast.v1.VolumeRules
-	(*RelayoutInfo)(nil),              // 63: holdfast.v1.RelayoutInfo
-	(*CreateVolumeResponse)(nil),      // 64: holdfast.v1.CreateVolumeResponse
-	(*DeleteVolumeRequest)(nil),       // 65: holdfast.v1.DeleteVolumeRequest
-	(*DeleteVolumeResponse)(nil),      // 66: holdfast.v1.DeleteVolumeResponse
-	(*StartVolumeRequest)(nil),        // 67: holdfast.v1.StartVolumeRequest
-	(*StartVolumeResponse)(nil),       // 68: holdfast.v1.StartVolumeResponse
-	(*StopVolumeRequest)(nil),         // 69: holdfast.v1.StopVolumeRequest
-	(*StopVolumeResponse)(nil),        // 70: holdfast.v1.StopVolumeResponse
-	(*ResizeVolumeRequest)(nil),       // 71: holdfast.v1.ResizeVolumeRequest
-	(*ResizeVolumeResponse)(nil),      // 72: holdfast.v1.ResizeVolumeResponse
-	(*SetVolumeRequest)(nil),          // 73: holdfast.v1.SetVolumeRequest
-	(*SetVolumeResponse)(nil),         // 74: holdfast.v1.SetVolumeResponse
-	(*AddMirrorRequest)(nil),          // 75: holdfast.v1.AddMirrorRequest
-	(*AddMirrorResponse)(nil),         // 76: holdfast.v1.AddMirrorResponse
-	(*RemoveMirrorRequest)(nil),       // 77: holdfast.v1.RemoveMirrorRequest
-	(*RemoveMirrorResponse)(nil),      // 78: holdfast.v1.RemoveMirrorResponse
-	(*SetPlexRequest)(nil),            // 79: holdfast.v1.SetPlexRequest
-	(*SetPlexResponse)(nil),           // 80: holdfast.v1.SetPlexResponse
-	(*AttachVolumeRequest)(nil),       // 81: holdfast.v1.AttachVolumeRequest
-	(*AttachVolumeResponse)(nil),      // 82: holdfast.v1.AttachVolumeResponse
-	(*DetachVolumeRequest)(nil),       // 83: holdfast.v1.DetachVolumeRequest
-	(*DetachVolumeResponse)(nil),      // 84: holdfast.v1.DetachVolumeResponse
-	(*SetVolumeUserRequest)(nil),      // 85: holdfast.v1.SetVolumeUserRequest
-	(*SetVolumeUserResponse)(nil),     // 86: holdfast.v1.SetVolumeUserResponse
-	(*ScrubVolumeRequest)(nil),        // 87: holdfast.v1.ScrubVolumeRequest
-	(*ScrubVolumeResponse)(nil),       // 88: holdfast.v1.ScrubVolumeResponse
-	(*LargestVolumeRequest)(nil),      // 89: holdfast.v1.LargestVolumeRequest
-	(*LargestVolumeResponse)(nil),     // 90: holdfast.v1.LargestVolumeResponse
-	(*ExportVolumeRequest)(nil),       // 91: holdfast.v1.ExportVolumeRequest
-	(*ExportVolumeResponse)(nil),      // 92: holdfast.v1.ExportVolumeResponse
-	(*UnexportVolumeRequest)(nil),     // 93: holdfast.v1.UnexportVolumeRequest
-	(*UnexportVolumeResponse)(nil),    // 94: holdfast.v1.UnexportVolumeResponse
-	(*VolumeSetInfo)(nil),             // 95: holdfast.v1.VolumeSetInfo
-	(*ListVolumeSetsRequest)(nil),     // 96: holdfast.v1.ListVolumeSetsRequest
-	(*ListVolumeSetsResponse)(nil),    // 97: holdfast.v1.ListVolumeSetsResponse
-	(*ChangeVolumeSetRequest)(nil),    // 98: holdfast.v1.ChangeVolumeSetRequest
-	(*ChangeVolumeSetResponse)(nil),   // 99: holdfast.v1.ChangeVolumeSetResponse
-	(*RunVolumeSetRequest)(nil),       // 100: holdfast.v1.RunVolumeSetRequest
-	(*RunVolumeSetResponse)(nil),      // 101: holdfast.v1.RunVolumeSetResponse
-	(*TaskInfo)(nil),                  // 102: holdfast.v1.TaskInfo
-	(*ListTasksRequest)(nil),          // 103: holdfast.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),         // 104: holdfast.v1.ListTasksResponse
-	(*WatchTasksRequest)(nil),         // 105: holdfast.v1.WatchTasksRequest
-	(*SetTaskRequest)(nil),            // 106: holdfast.v1.SetTaskRequest
-	(*SetTaskResponse)(nil),           // 107: holdfast.v1.SetTaskResponse
-	nil,                               // 108: holdfast.v1.VolumeInfo.TagsEntry
-	nil,                               // 109: holdfast.v1.CreateVolumeRequest.TagsEntry
-	nil,                               // 110: holdfast.v1.SetVolumeRequest.TagsEntry
-	(*timestamppb.Timestamp)(nil),     // 111: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 112: google.protobuf.Duration
+	(*ResizeDiskRequest)(nil),         // 2: holdfast.v1.ResizeDiskRequest
+	(*ResizeDiskResponse)(nil),        // 3: holdfast.v1.ResizeDiskResponse
+	(*MeasureDiskRequest)(nil),        // 4: holdfast.v1.MeasureDiskRequest
+	(*MeasureDiskResponse)(nil),       // 5: holdfast.v1.MeasureDiskResponse
+	(*ShareDisksRequest)(nil),         // 6: holdfast.v1.ShareDisksRequest
+	(*ShareDisksResponse)(nil),        // 7: holdfast.v1.ShareDisksResponse
+	(*ListDisksRequest)(nil),          // 8: holdfast.v1.ListDisksRequest
+	(*ListDisksResponse)(nil),         // 9: holdfast.v1.ListDisksResponse
+	(*DiskInfo)(nil),                  // 10: holdfast.v1.DiskInfo
+	(*InitDiskRequest)(nil),           // 11: holdfast.v1.InitDiskRequest
+	(*InitDiskResponse)(nil),          // 12: holdfast.v1.InitDiskResponse
+	(*ClearDiskRequest)(nil),          // 13: holdfast.v1.ClearDiskRequest
+	(*ClearDiskResponse)(nil),         // 14: holdfast.v1.ClearDiskResponse
+	(*IdentifyDiskRequest)(nil),       // 15: holdfast.v1.IdentifyDiskRequest
+	(*IdentifyDiskResponse)(nil),      // 16: holdfast.v1.IdentifyDiskResponse
+	(*DiskGroupInfo)(nil),             // 17: holdfast.v1.DiskGroupInfo
+	(*ListDiskGroupsRequest)(nil),     // 18: holdfast.v1.ListDiskGroupsRequest
+	(*ListDiskGroupsResponse)(nil),    // 19: holdfast.v1.ListDiskGroupsResponse
+	(*ShowDiskGroupRequest)(nil),      // 20: holdfast.v1.ShowDiskGroupRequest
+	(*ShowDiskGroupResponse)(nil),     // 21: holdfast.v1.ShowDiskGroupResponse
+	(*VolumeTree)(nil),                // 22: holdfast.v1.VolumeTree
+	(*PlexTree)(nil),                  // 23: holdfast.v1.PlexTree
+	(*PlexPiece)(nil),                 // 24: holdfast.v1.PlexPiece
+	(*DiskMap)(nil),                   // 25: holdfast.v1.DiskMap
+	(*DiskUse)(nil),                   // 26: holdfast.v1.DiskUse
+	(*CreateDiskGroupRequest)(nil),    // 27: holdfast.v1.CreateDiskGroupRequest
+	(*CreateDiskGroupResponse)(nil),   // 28: holdfast.v1.CreateDiskGroupResponse
+	(*ImportDiskGroupRequest)(nil),    // 29: holdfast.v1.ImportDiskGroupRequest
+	(*ImportDiskGroupResponse)(nil),   // 30: holdfast.v1.ImportDiskGroupResponse
+	(*DeportDiskGroupRequest)(nil),    // 31: holdfast.v1.DeportDiskGroupRequest
+	(*DeportDiskGroupResponse)(nil),   // 32: holdfast.v1.DeportDiskGroupResponse
+	(*DestroyDiskGroupRequest)(nil),   // 33: holdfast.v1.DestroyDiskGroupRequest
+	(*DestroyDiskGroupResponse)(nil),  // 34: holdfast.v1.DestroyDiskGroupResponse
+	(*RenameDiskGroupRequest)(nil),    // 35: holdfast.v1.RenameDiskGroupRequest
+	(*RenameDiskGroupResponse)(nil),   // 36: holdfast.v1.RenameDiskGroupResponse
+	(*AddDiskRequest)(nil),            // 37: holdfast.v1.AddDiskRequest
+	(*AddDiskResponse)(nil),           // 38: holdfast.v1.AddDiskResponse
+	(*RemoveDiskRequest)(nil),         // 39: holdfast.v1.RemoveDiskRequest
+	(*RemoveDiskResponse)(nil),        // 40: holdfast.v1.RemoveDiskResponse
+	(*ReplaceDiskRequest)(nil),        // 41: holdfast.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),       // 42: holdfast.v1.ReplaceDiskResponse
+	(*SetDiskRequest)(nil),            // 43: holdfast.v1.SetDiskRequest
+	(*SetDiskResponse)(nil),           // 44: holdfast.v1.SetDiskResponse
+	(*SetDiskGroupRequest)(nil),       // 45: holdfast.v1.SetDiskGroupRequest
+	(*SetDiskGroupResponse)(nil),      // 46: holdfast.v1.SetDiskGroupResponse
+	(*SetMasterRequest)(nil),          // 47: holdfast.v1.SetMasterRequest
+	(*SetMasterResponse)(nil),         // 48: holdfast.v1.SetMasterResponse
+	(*ShowVolumeClusterRequest)(nil),  // 49: holdfast.v1.ShowVolumeClusterRequest
+	(*ShowVolumeClusterResponse)(nil), // 50: holdfast.v1.ShowVolumeClusterResponse
+	(*SharedGroup)(nil),               // 51: holdfast.v1.SharedGroup
+	(*SharedVolume)(nil),              // 52: holdfast.v1.SharedVolume
+	(*VolumeUser)(nil),                // 53: holdfast.v1.VolumeUser
+	(*DiskGroupHistoryRequest)(nil),   // 54: holdfast.v1.DiskGroupHistoryRequest
+	(*DiskGroupHistoryResponse)(nil),  // 55: holdfast.v1.DiskGroupHistoryResponse
+	(*DiskGroupChange)(nil),           // 56: holdfast.v1.DiskGroupChange
+	(*VolumeInfo)(nil),                // 57: holdfast.v1.VolumeInfo
+	(*VolumeLimits)(nil),              // 58: holdfast.v1.VolumeLimits
+	(*PlexInfo)(nil),                  // 59: holdfast.v1.PlexInfo
+	(*ExportInfo)(nil),                // 60: holdfast.v1.ExportInfo
+	(*ListVolumesRequest)(nil),        // 61: holdfast.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),       // 62: holdfast.v1.ListVolumesResponse
+	(*ShowVolumeRequest)(nil),         // 63: holdfast.v1.ShowVolumeRequest
+	(*ShowVolumeResponse)(nil),        // 64: holdfast.v1.ShowVolumeResponse
+	(*CreateVolumeRequest)(nil),       // 65: holdfast.v1.CreateVolumeRequest
+	(*VolumeRules)(nil),               // 66: holdfast.v1.VolumeRules
+	(*RelayoutInfo)(nil),              // 67: holdfast.v1.RelayoutInfo
+	(*CreateVolumeResponse)(nil),      // 68: holdfast.v1.CreateVolumeResponse
+	(*DeleteVolumeRequest)(nil),       // 69: holdfast.v1.DeleteVolumeRequest
+	(*DeleteVolumeResponse)(nil),      // 70: holdfast.v1.DeleteVolumeResponse
+	(*StartVolumeRequest)(nil),        // 71: holdfast.v1.StartVolumeRequest
+	(*StartVolumeResponse)(nil),       // 72: holdfast.v1.StartVolumeResponse
+	(*StopVolumeRequest)(nil),         // 73: holdfast.v1.StopVolumeRequest
+	(*StopVolumeResponse)(nil),        // 74: holdfast.v1.StopVolumeResponse
+	(*ResizeVolumeRequest)(nil),       // 75: holdfast.v1.ResizeVolumeRequest
+	(*ResizeVolumeResponse)(nil),      // 76: holdfast.v1.ResizeVolumeResponse
+	(*SetVolumeRequest)(nil),          // 77: holdfast.v1.SetVolumeRequest
+	(*SetVolumeResponse)(nil),         // 78: holdfast.v1.SetVolumeResponse
+	(*AddMirrorRequest)(nil),          // 79: holdfast.v1.AddMirrorRequest
+	(*AddMirrorResponse)(nil),         // 80: holdfast.v1.AddMirrorResponse
+	(*RemoveMirrorRequest)(nil),       // 81: holdfast.v1.RemoveMirrorRequest
+	(*RemoveMirrorResponse)(nil),      // 82: holdfast.v1.RemoveMirrorResponse
+	(*SetPlexRequest)(nil),            // 83: holdfast.v1.SetPlexRequest
+	(*SetPlexResponse)(nil),           // 84: holdfast.v1.SetPlexResponse
+	(*AttachVolumeRequest)(nil),       // 85: holdfast.v1.AttachVolumeRequest
+	(*AttachVolumeResponse)(nil),      // 86: holdfast.v1.AttachVolumeResponse
+	(*DetachVolumeRequest)(nil),       // 87: holdfast.v1.DetachVolumeRequest
+	(*DetachVolumeResponse)(nil),      // 88: holdfast.v1.DetachVolumeResponse
+	(*SetVolumeUserRequest)(nil),      // 89: holdfast.v1.SetVolumeUserRequest
+	(*SetVolumeUserResponse)(nil),     // 90: holdfast.v1.SetVolumeUserResponse
+	(*ScrubVolumeRequest)(nil),        // 91: holdfast.v1.ScrubVolumeRequest
+	(*ScrubVolumeResponse)(nil),       // 92: holdfast.v1.ScrubVolumeResponse
+	(*LargestVolumeRequest)(nil),      // 93: holdfast.v1.LargestVolumeRequest
+	(*LargestVolumeResponse)(nil),     // 94: holdfast.v1.LargestVolumeResponse
+	(*ExportVolumeRequest)(nil),       // 95: holdfast.v1.ExportVolumeRequest
+	(*ExportVolumeResponse)(nil),      // 96: holdfast.v1.ExportVolumeResponse
+	(*UnexportVolumeRequest)(nil),     // 97: holdfast.v1.UnexportVolumeRequest
+	(*UnexportVolumeResponse)(nil),    // 98: holdfast.v1.UnexportVolumeResponse
+	(*VolumeSetInfo)(nil),             // 99: holdfast.v1.VolumeSetInfo
+	(*ListVolumeSetsRequest)(nil),     // 100: holdfast.v1.ListVolumeSetsRequest
+	(*ListVolumeSetsResponse)(nil),    // 101: holdfast.v1.ListVolumeSetsResponse
+	(*ChangeVolumeSetRequest)(nil),    // 102: holdfast.v1.ChangeVolumeSetRequest
+	(*ChangeVolumeSetResponse)(nil),   // 103: holdfast.v1.ChangeVolumeSetResponse
+	(*RunVolumeSetRequest)(nil),       // 104: holdfast.v1.RunVolumeSetRequest
+	(*RunVolumeSetResponse)(nil),      // 105: holdfast.v1.RunVolumeSetResponse
+	(*TaskInfo)(nil),                  // 106: holdfast.v1.TaskInfo
+	(*ListTasksRequest)(nil),          // 107: holdfast.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),         // 108: holdfast.v1.ListTasksResponse
+	(*WatchTasksRequest)(nil),         // 109: holdfast.v1.WatchTasksRequest
+	(*SetTaskRequest)(nil),            // 110: holdfast.v1.SetTaskRequest
+	(*SetTaskResponse)(nil),           // 111: holdfast.v1.SetTaskResponse
+	nil,                               // 112: holdfast.v1.MeasureDiskResponse.SizesEntry
+	nil,                               // 113: holdfast.v1.VolumeInfo.TagsEntry
+	nil,                               // 114: holdfast.v1.CreateVolumeRequest.TagsEntry
+	nil,                               // 115: holdfast.v1.SetVolumeRequest.TagsEntry
+	(*timestamppb.Timestamp)(nil),     // 116: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),       // 117: google.protobuf.Duration
 }
 var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
-	6,   // 0: holdfast.v1.ListDisksResponse.disks:type_name -> holdfast.v1.DiskInfo
-	0,   // 1: holdfast.v1.DiskInfo.state:type_name -> holdfast.v1.DiskState
-	6,   // 2: holdfast.v1.InitDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
-	6,   // 3: holdfast.v1.IdentifyDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	13,  // 4: holdfast.v1.ListDiskGroupsResponse.groups:type_name -> holdfast.v1.DiskGroupInfo
-	13,  // 5: holdfast.v1.ShowDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	6,   // 6: holdfast.v1.ShowDiskGroupResponse.disks:type_name -> holdfast.v1.DiskInfo
-	53,  // 7: holdfast.v1.ShowDiskGroupResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	21,  // 8: holdfast.v1.ShowDiskGroupResponse.maps:type_name -> holdfast.v1.DiskMap
-	18,  // 9: holdfast.v1.ShowDiskGroupResponse.trees:type_name -> holdfast.v1.VolumeTree
-	62,  // 10: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
-	19,  // 11: holdfast.v1.VolumeTree.plexes:type_name -> holdfast.v1.PlexTree
-	20,  // 12: holdfast.v1.PlexTree.pieces:type_name -> holdfast.v1.PlexPiece
-	18,  // 13: holdfast.v1.PlexPiece.volume:type_name -> holdfast.v1.VolumeTree
-	22,  // 14: holdfast.v1.DiskMap.uses:type_name -> holdfast.v1.DiskUse
-	13,  // 15: holdfast.v1.CreateDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	13,  // 16: holdfast.v1.ImportDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	6,   // 17: holdfast.v1.AddDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
-	6,   // 18: holdfast.v1.ReplaceDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	6,   // 19: holdfast.v1.SetDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	13,  // 20: holdfast.v1.SetDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	47,  // 21: holdfast.v1.ShowVolumeClusterResponse.groups:type_name -> holdfast.v1.SharedGroup
-	48,  // 22: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
-	49,  // 23: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
-	52,  // 24: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
-	111, // 25: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
-	1,   // 26: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
-	55,  // 27: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
-	108, // 28: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
-	56,  // 29: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
-	49,  // 30: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
-	54,  // 31: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
-	63,  // 32: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
-	112, // 33: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
-	53,  // 34: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	53,  // 35: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	62,  // 36: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	109, // 37: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
-	62,  // 38: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
-	62,  // 39: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
-	53,  // 40: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 41: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 42: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	110, // 43: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
-	112, // 44: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
-	53,  // 45: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 46: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 47: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 48: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	49,  // 49: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
-	62,  // 50: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	56,  // 51: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
-	95,  // 52: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
-	95,  // 53: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
-	53,  // 54: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	111, // 55: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
-	112, // 56: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
-	102, // 57: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
-	4,   // 58: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
-	7,   // 59: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
-	9,   // 60: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
-	11,  // 61: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
-	2,   // 62: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
-	14,  // 63: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
-	16,  // 64: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
-	23,  // 65: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
-	25,  // 66: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
-	27,  // 67: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
-	29,  // 68: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
-	31,  // 69: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
-	33,  // 70: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
-	35,  // 71: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
-	37,  // 72: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
-	39,  // 73: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
-	41,  // 74: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
-	43,  // 75: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
-	45,  // 76: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
-	50,  // 77: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
-	57,  // 78: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
-	59,  // 79: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
-	61,  // 80: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
-	65,  // 81: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
-	67,  // 82: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
-	69,  // 83: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
-	71,  // 84: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
-	73,  // 85: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
-	75,  // 86: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
-	77,  // 87: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
-	79,  // 88: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
-	81,  // 89: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
-	85,  // 90: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
-	83,  // 91: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
-	87,  // 92: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
-	89,  // 93: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
-	91,  // 94: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
-	93,  // 95: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
-	96,  // 96: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
-	98,  // 97: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
-	100, // 98: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
-	103, // 99: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
-	105, // 100: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
-	106, // 101: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
-	5,   // 102: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
-	8,   // 103: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
-	10,  // 104: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
-	12,  // 105: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
-	3,   // 106: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
-	15,  // 107: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
-	17,  // 108: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
-	24,  // 109: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
-	26,  // 110: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
-	28,  // 111: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
-	30,  // 112: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
-	32,  // 113: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
-	34,  // 114: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
-	36,  // 115: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
-	38,  // 116: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
-	40,  // 117: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
-	42,  // 118: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
-	44,  // 119: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
-	46,  // 120: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
-	51,  // 121: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
-	58,  // 122: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
-	60,  // 123: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
-	64,  // 124: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
-	66,  // 125: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
-	68,  // 126: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
-	70,  // 127: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
-	72,  // 128: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
-	74,  // 129: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
-	76,  // 130: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
-	78,  // 131: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
-	80,  // 132: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
-	82,  // 133: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
-	86,  // 134: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
-	84,  // 135: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
-	88,  // 136: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
-	90,  // 137: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
-	92,  // 138: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
-	94,  // 139: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
-	97,  // 140: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
-	99,  // 141: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
-	101, // 142: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
-	104, // 143: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
-	104, // 144: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
-	107, // 145: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
-	102, // [102:146] is the sub-list for method output_type
-	58,  // [58:102] is the sub-list for method input_type
-	58,  // [58:58] is the sub-list for extension type_name
-	58,  // [58:58] is the sub-list for extension extendee
-	0,   // [0:58] is the sub-list for field type_name
+	10,  // 0: holdfast.v1.ResizeDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
+	112, // 1: holdfast.v1.MeasureDiskResponse.sizes:type_name -> holdfast.v1.MeasureDiskResponse.SizesEntry
+	10,  // 2: holdfast.v1.ListDisksResponse.disks:type_name -> holdfast.v1.DiskInfo
+	0,   // 3: holdfast.v1.DiskInfo.state:type_name -> holdfast.v1.DiskState
+	10,  // 4: holdfast.v1.InitDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
+	10,  // 5: holdfast.v1.IdentifyDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
+	17,  // 6: holdfast.v1.ListDiskGroupsResponse.groups:type_name -> holdfast.v1.DiskGroupInfo
+	17,  // 7: holdfast.v1.ShowDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	10,  // 8: holdfast.v1.ShowDiskGroupResponse.disks:type_name -> holdfast.v1.DiskInfo
+	57,  // 9: holdfast.v1.ShowDiskGroupResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	25,  // 10: holdfast.v1.ShowDiskGroupResponse.maps:type_name -> holdfast.v1.DiskMap
+	22,  // 11: holdfast.v1.ShowDiskGroupResponse.trees:type_name -> holdfast.v1.VolumeTree
+	66,  // 12: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
+	23,  // 13: holdfast.v1.VolumeTree.plexes:type_name -> holdfast.v1.PlexTree
+	24,  // 14: holdfast.v1.PlexTree.pieces:type_name -> holdfast.v1.PlexPiece
+	22,  // 15: holdfast.v1.PlexPiece.volume:type_name -> holdfast.v1.VolumeTree
+	26,  // 16: holdfast.v1.DiskMap.uses:type_name -> holdfast.v1.DiskUse
+	17,  // 17: holdfast.v1.CreateDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	17,  // 18: holdfast.v1.ImportDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	10,  // 19: holdfast.v1.AddDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
+	10,  // 20: holdfast.v1.ReplaceDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
+	10,  // 21: holdfast.v1.SetDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
+	17,  // 22: holdfast.v1.SetDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	51,  // 23: holdfast.v1.ShowVolumeClusterResponse.groups:type_name -> holdfast.v1.SharedGroup
+	52,  // 24: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
+	53,  // 25: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
+	56,  // 26: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
+	116, // 27: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
+	1,   // 28: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
+	59,  // 29: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
+	113, // 30: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
+	60,  // 31: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
+	53,  // 32: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
+	58,  // 33: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
+	67,  // 34: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
+	117, // 35: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
+	57,  // 36: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	57,  // 37: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	66,  // 38: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	114, // 39: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
+	66,  // 40: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
+	66,  // 41: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
+	57,  // 42: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 43: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 44: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	115, // 45: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
+	117, // 46: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
+	57,  // 47: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 48: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 49: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 50: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 51: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
+	66,  // 52: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	60,  // 53: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
+	99,  // 54: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
+	99,  // 55: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
+	57,  // 56: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	116, // 57: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
+	117, // 58: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
+	106, // 59: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
+	8,   // 60: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
+	11,  // 61: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
+	13,  // 62: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
+	15,  // 63: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
+	6,   // 64: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
+	2,   // 65: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
+	4,   // 66: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
+	18,  // 67: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
+	20,  // 68: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
+	27,  // 69: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
+	29,  // 70: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
+	31,  // 71: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
+	33,  // 72: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
+	35,  // 73: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
+	37,  // 74: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
+	39,  // 75: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
+	41,  // 76: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
+	43,  // 77: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
+	45,  // 78: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
+	47,  // 79: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
+	49,  // 80: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
+	54,  // 81: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
+	61,  // 82: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
+	63,  // 83: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
+	65,  // 84: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
+	69,  // 85: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
+	71,  // 86: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
+	73,  // 87: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
+	75,  // 88: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
+	77,  // 89: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
+	79,  // 90: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
+	81,  // 91: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
+	83,  // 92: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
+	85,  // 93: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
+	89,  // 94: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
+	87,  // 95: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
+	91,  // 96: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
+	93,  // 97: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
+	95,  // 98: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
+	97,  // 99: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
+	100, // 100: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
+	102, // 101: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
+	104, // 102: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
+	107, // 103: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
+	109, // 104: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
+	110, // 105: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
+	9,   // 106: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
+	12,  // 107: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
+	14,  // 108: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
+	16,  // 109: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
+	7,   // 110: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
+	3,   // 111: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
+	5,   // 112: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
+	19,  // 113: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
+	21,  // 114: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
+	28,  // 115: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
+	30,  // 116: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
+	32,  // 117: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
+	34,  // 118: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
+	36,  // 119: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
+	38,  // 120: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
+	40,  // 121: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
+	42,  // 122: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
+	44,  // 123: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
+	46,  // 124: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
+	48,  // 125: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
+	50,  // 126: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
+	55,  // 127: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
+	62,  // 128: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
+	64,  // 129: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
+	68,  // 130: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
+	70,  // 131: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
+	72,  // 132: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
+	74,  // 133: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
+	76,  // 134: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
+	78,  // 135: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
+	80,  // 136: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
+	82,  // 137: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
+	84,  // 138: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
+	86,  // 139: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
+	90,  // 140: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
+	88,  // 141: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
+	92,  // 142: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
+	94,  // 143: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
+	96,  // 144: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
+	98,  // 145: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
+	101, // 146: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
+	103, // 147: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
+	105, // 148: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
+	108, // 149: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
+	108, // 150: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
+	111, // 151: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
+	106, // [106:152] is the sub-list for method output_type
+	60,  // [60:106] is the sub-list for method input_type
+	60,  // [60:60] is the sub-list for extension type_name
+	60,  // [60:60] is the sub-list for extension extendee
+	0,   // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_volumes_proto_init() }
@@ -7469,17 +7711,17 @@ func file_api_holdfast_v1_volumes_proto_init() {
 	if File_api_holdfast_v1_volumes_proto != nil {
 		return
 	}
-	file_api_holdfast_v1_volumes_proto_msgTypes[37].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[39].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[71].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[104].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[41].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[43].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[75].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[108].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_volumes_proto_rawDesc), len(file_api_holdfast_v1_volumes_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   109,
+			NumMessages:   114,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

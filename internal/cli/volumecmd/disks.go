@@ -114,7 +114,7 @@ called NODE:PATH. A disk group over disks of several nodes survives the loss of 
 	})
 	share.Flags().BoolVar(&stop, "stop", false, "no longer")
 	return kit.Grouped(&cobra.Command{Use: "disk", Short: "Prepare and share the disks that hold volumes"}, list, init,
-		clearDisk, identify, share, diskEvacuate(a))
+		clearDisk, identify, share, diskEvacuate(a), diskResize(a))
 }
 
 // paths completes names of files.
@@ -142,6 +142,9 @@ func writeDisks(w io.Writer, disks []*v1.DiskInfo) {
 		note := d.GetFault()
 		if note == "" && d.GetImportedBy() != "" {
 			note = "imported by " + d.GetImportedBy()
+		}
+		if d.GetGrown() > 0 {
+			note = strings.TrimPrefix(note+"; "+growthHint(d), "; ")
 		}
 		rows = append(rows, []string{d.GetName(), d.GetGroup(), kit.Word(d.GetState()), kit.Size(d.GetSize()), free,
 			d.GetPath(), strings.Join(flags, ","), note})

@@ -40,6 +40,13 @@ func (d *daemon) Changes(
 	return ask(ctx, d, q, d.Path.Changes)
 }
 
+// Measure implements iodpb.IodServiceHandler.
+func (d *daemon) Measure(
+	ctx context.Context, q *connect.Request[iodpb.MeasureRequest],
+) (*connect.Response[iodpb.MeasureResponse], error) {
+	return ask(ctx, d, q, d.Path.Measure)
+}
+
 // Track implements iodpb.IodServiceHandler.
 func (d *daemon) Track(
 	ctx context.Context, q *connect.Request[iodpb.TrackRequest],

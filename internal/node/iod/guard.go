@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -113,7 +114,7 @@ func owned(disk datapath.Disk) *ownership {
 
 // look whether another host has taken a disk. Its whole group is that host's then.
 func (d *daemon) look(disk datapath.Disk, own *ownership) {
-	header, err := ondisk.ReadIdentity(reader{d, disk}, disk.Info().Size)
+	header, err := ondisk.ReadIdentity(reader{d, disk}, math.MaxInt64) // its new owner may have grown it
 	var gone []target.ID
 	_ = d.in(func() error {
 		if own.looking = false; err != nil {

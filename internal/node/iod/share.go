@@ -112,7 +112,8 @@ func (d *daemon) openDevice(ctx context.Context, asked *iodpb.Disk, stateDir str
 	}
 	disk, err := remote.Open(ctx, d.loop,
 		remote.DiskOptions{Addresses: asked.Addresses, Name: remote.Name([16]byte(asked.Id), by, "data"),
-			Locate: d.locator(asked.Path), TLS: func() *tls.Config { return clientTLS(stateDir) }, Log: d.log})
+			Locate: d.locator(asked.Path), TLS: func() *tls.Config { return clientTLS(stateDir) }, Log: d.log,
+			MayGrow: true})
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", asked.Path, err)
 	}

@@ -129,7 +129,8 @@ type Extent struct {
 // A Device serves requests.
 type Device interface {
 	Submit(r *Request)
-	// Info is constant while the device is in use; a device that grows is replaced.
+	// Info is constant while the device is in use; a device that grows is replaced. Only a disk's Size rises, when the
+	// disk is measured again.
 	Info() Info
 }
 

@@ -81,6 +81,9 @@ func (p *Path) open(id target.ID, asked *iodpb.Disk, done func(Disk, error)) {
 		done(p.follow(id, asked))
 		return
 	case old != nil && !old.Gone():
+		if own := OwnOf(old); own != nil && own.Info().Size < asked.Size { // it has grown while another node had it
+			own.measure()
+		}
 		done(old, Enter(old, asked))
 		return
 	}

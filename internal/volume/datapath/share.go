@@ -68,8 +68,9 @@ func (p *Path) Share(asked []*iodpb.Disk, done func(error)) {
 func (p *Path) SharedDisks() (list []*remote.Shared) {
 	for _, id := range p.shared {
 		if own := OwnOf(p.Disks[id]); own != nil && own.gate != nil {
-			list = append(list,
-				&remote.Shared{ID: id, Path: own.Path(), Device: own.Disk, Gate: own.gate, Returned: own.Returned})
+			list = append(list, &remote.Shared{
+				ID: id, Path: own.Path(), Device: own.forScans(), Gate: own.gate, Returned: own.Returned,
+			})
 		}
 	}
 	return list

@@ -23,4 +23,5 @@
 //	G7  A disk names its group before a configuration names the disk, and until a majority of the new copies know that it is out.
 //	G8  A configuration that a commit did not get decided is never decided later, unless the outcome was unknown.
 //	G9  A disk that goes from one group to another names one of the two at all times.
+//	G10 A header grows after the configuration that says so is decided, and only if its device is that large.
 package diskgroup

@@ -24,8 +24,13 @@ type IO struct {
 
 	expect *ondisk.Header
 	writes []ondisk.Write
-	done   func()
+	// size of the disk according to the header among the writes; 0: there is none.
+	size int64
+	done func()
 }
+
+// Size in bytes that the device must have.
+func (w *IO) Size() int64 { return max(w.size, w.expect.GetSize()) }
 
 // Disk that the work is for.
 func (w *IO) Disk() ondisk.ID { return w.expect.Disk }
@@ -51,6 +56,8 @@ func (w *IO) Do(d Device, size int64) error {
 		return err
 	case h.Disk != w.expect.Disk || !proto.Equal(h.DiskHeader, w.expect.DiskHeader):
 		return &ChangedError{h}
+	case size < w.size: // G10
+		return &ondisk.TruncatedError{Header: h, Size: size, Needed: w.size}
 	}
 	for _, one := range w.writes {
 		if _, err := d.WriteAt(one.Data, one.Address); err != nil {

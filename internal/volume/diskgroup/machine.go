@@ -73,7 +73,7 @@ type Machine struct {
 
 	devices map[string]*device
 	byDisk  map[ondisk.ID]*device
-	names   map[*ondisk.Config]map[ondisk.ID]string
+	rosters map[*ondisk.Config]roster
 	outcome error
 	// shown is the configuration shownOf under the name that the lock gives it.
 	shown   *recordpb.Group

@@ -197,7 +197,7 @@ func (m *Machine) work(d *device) (*IO, error) {
 		h.Sequence++
 		next := &ondisk.Header{Disk: d.header.Disk, DiskHeader: h, Layout: d.header.Layout}
 		writes, err := next.Writes()
-		return &IO{writes: writes, done: func() { d.header = next }}, err
+		return &IO{writes: writes, size: h.GetSize(), done: func() { d.header = next }}, err
 	}
 	var c *ondisk.Config
 	switch m.phase {
@@ -243,13 +243,15 @@ func (m *Machine) headerOf(d *device) *recordpb.DiskHeader {
 	if d.fingerprint != "" {
 		h.Fingerprint = d.fingerprint
 	}
-	g, name := m.memberOf(d)
+	g, record := m.memberOf(d)
 	switch {
 	case m.handsOff(d):
 	case m.phase == undoing && m.plan == nil:
 		h.Group, h.GroupName, h.DiskName, h.Level, h.Lock = nil, "", "", 0, nil
 	case g != nil:
-		h.Group, h.GroupName, h.DiskName, h.Level, h.Lock = g.GetId(), g.GetName(), name, g.GetLevel(), m.lock
+		h.Group, h.GroupName, h.Level, h.Lock = g.GetId(), g.GetName(), g.GetLevel(), m.lock
+		h.DiskName = record.GetName()
+		ondisk.Grow(h, record.GetSize()) // G10
 	case m.Settled():
 		// Out of the group, and a majority of the copies know.
 		h.Group, h.GroupName, h.DiskName, h.Level, h.Lock = nil, "", "", 0, nil
@@ -257,37 +259,39 @@ func (m *Machine) headerOf(d *device) *recordpb.DiskHeader {
 	return h
 }
 
-// memberOf finds the configuration that names the disk, and its name there.
-func (m *Machine) memberOf(d *device) (*recordpb.Group, string) {
+// memberOf finds the configuration that names the disk, and its record there. A host's own record has none.
+func (m *Machine) memberOf(d *device) (*recordpb.Group, *recordpb.Disk) {
 	if m.own != nil && bytes.Equal(m.own.GetDisk(), d.header.Disk[:]) {
 		if m.config != nil {
-			return m.config.Group, ""
+			return m.config.Group, nil
 		}
-		return m.next.Group, ""
+		return m.next.Group, nil
 	}
 	for _, c := range []*ondisk.Config{m.config, m.next} {
-		if name, ok := m.roster(c)[d.header.Disk]; ok {
-			return c.Group, name
+		if record := m.roster(c)[d.header.Disk]; record != nil {
+			return c.Group, record
 		}
 	}
-	return nil, ""
+	return nil, nil
 }
 
-// roster of a configuration: the names of its disks.
-func (m *Machine) roster(c *ondisk.Config) map[ondisk.ID]string {
-	if c == nil || m.names[c] != nil {
-		return m.names[c]
+// A roster has the disks of a configuration.
+type roster map[ondisk.ID]*recordpb.Disk
+
+func (m *Machine) roster(c *ondisk.Config) roster {
+	if c == nil || m.rosters[c] != nil {
+		return m.rosters[c]
 	}
-	list := map[ondisk.ID]string{}
+	list := roster{}
 	for _, d := range c.GetDisks() {
 		if !d.GetRemoved() {
-			list[ondisk.IDOf(d.GetId())] = d.GetName()
+			list[ondisk.IDOf(d.GetId())] = d
 		}
 	}
 	// Only the configurations in use are remembered.
-	m.names = map[*ondisk.Config]map[ondisk.ID]string{c: list, m.config: m.names[m.config]}
+	m.rosters = map[*ondisk.Config]roster{c: list, m.config: m.rosters[m.config]}
 	if c == m.config {
-		m.names = map[*ondisk.Config]map[ondisk.ID]string{c: list, m.next: m.names[m.next]}
+		m.rosters = map[*ondisk.Config]roster{c: list, m.next: m.rosters[m.next]}
 	}
 	return list
 }

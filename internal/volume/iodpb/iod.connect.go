@@ -38,6 +38,8 @@ const (
 	IodServiceOpenDisksProcedure = "/holdfast.iod.v1.IodService/OpenDisks"
 	// IodServiceSetPathsProcedure is the fully-qualified name of the IodService's SetPaths RPC.
 	IodServiceSetPathsProcedure = "/holdfast.iod.v1.IodService/SetPaths"
+	// IodServiceMeasureProcedure is the fully-qualified name of the IodService's Measure RPC.
+	IodServiceMeasureProcedure = "/holdfast.iod.v1.IodService/Measure"
 	// IodServiceCloseDisksProcedure is the fully-qualified name of the IodService's CloseDisks RPC.
 	IodServiceCloseDisksProcedure = "/holdfast.iod.v1.IodService/CloseDisks"
 	// IodServiceRevokeProcedure is the fully-qualified name of the IodService's Revoke RPC.
@@ -80,6 +82,8 @@ type IodServiceClient interface {
 	OpenDisks(context.Context, *connect.Request[OpenDisksRequest]) (*connect.Response[OpenDisksResponse], error)
 	// SetPaths of disks, and report them. Disks that are not open are left out.
 	SetPaths(context.Context, *connect.Request[SetPathsRequest]) (*connect.Response[SetPathsResponse], error)
+	// Measure reads the size of an open disk again, while it stays in use. It only ever finds it larger.
+	Measure(context.Context, *connect.Request[MeasureRequest]) (*connect.Response[MeasureResponse], error)
 	// CloseDisks that no table uses.
 	CloseDisks(context.Context, *connect.Request[CloseDisksRequest]) (*connect.Response[CloseDisksResponse], error)
 	// Revoke disks that another host has taken. Nothing is written there any more, not even what was acknowledged and lacks a
@@ -138,6 +142,12 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 			httpClient,
 			baseURL+IodServiceSetPathsProcedure,
 			connect.WithSchema(iodServiceMethods.ByName("SetPaths")),
+			connect.WithClientOptions(opts...),
+		),
+		measure: connect.NewClient[MeasureRequest, MeasureResponse](
+			httpClient,
+			baseURL+IodServiceMeasureProcedure,
+			connect.WithSchema(iodServiceMethods.ByName("Measure")),
 			connect.WithClientOptions(opts...),
 		),
 		closeDisks: connect.NewClient[CloseDisksRequest, CloseDisksResponse](
@@ -253,6 +263,7 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 type iodServiceClient struct {
 	openDisks  *connect.Client[OpenDisksRequest, OpenDisksResponse]
 	setPaths   *connect.Client[SetPathsRequest, SetPathsResponse]
+	measure    *connect.Client[MeasureRequest, MeasureResponse]
 	closeDisks *connect.Client[CloseDisksRequest, CloseDisksResponse]
 	revoke     *connect.Client[RevokeRequest, RevokeResponse]
 	share      *connect.Client[ShareRequest, ShareResponse]
@@ -280,6 +291,11 @@ func (c *iodServiceClient) OpenDisks(ctx context.Context, req *connect.Request[O
 // SetPaths calls holdfast.iod.v1.IodService.SetPaths.
 func (c *iodServiceClient) SetPaths(ctx context.Context, req *connect.Request[SetPathsRequest]) (*connect.Response[SetPathsResponse], error) {
 	return c.setPaths.CallUnary(ctx, req)
+}
+
+// Measure calls holdfast.iod.v1.IodService.Measure.
+func (c *iodServiceClient) Measure(ctx context.Context, req *connect.Request[MeasureRequest]) (*connect.Response[MeasureResponse], error) {
+	return c.measure.CallUnary(ctx, req)
 }
 
 // CloseDisks calls holdfast.iod.v1.IodService.CloseDisks.
@@ -373,6 +389,8 @@ type IodServiceHandler interface {
 	OpenDisks(context.Context, *connect.Request[OpenDisksRequest]) (*connect.Response[OpenDisksResponse], error)
 	// SetPaths of disks, and report them. Disks that are not open are left out.
 	SetPaths(context.Context, *connect.Request[SetPathsRequest]) (*connect.Response[SetPathsResponse], error)
+	// Measure reads the size of an open disk again, while it stays in use. It only ever finds it larger.
+	Measure(context.Context, *connect.Request[MeasureRequest]) (*connect.Response[MeasureResponse], error)
 	// CloseDisks that no table uses.
 	CloseDisks(context.Context, *connect.Request[CloseDisksRequest]) (*connect.Response[CloseDisksResponse], error)
 	// Revoke disks that another host has taken. Nothing is written there any more, not even what was acknowledged and lacks a
@@ -427,6 +445,12 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 		IodServiceSetPathsProcedure,
 		svc.SetPaths,
 		connect.WithSchema(iodServiceMethods.ByName("SetPaths")),
+		connect.WithHandlerOptions(opts...),
+	)
+	iodServiceMeasureHandler := connect.NewUnaryHandler(
+		IodServiceMeasureProcedure,
+		svc.Measure,
+		connect.WithSchema(iodServiceMethods.ByName("Measure")),
 		connect.WithHandlerOptions(opts...),
 	)
 	iodServiceCloseDisksHandler := connect.NewUnaryHandler(
@@ -541,6 +565,8 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 			iodServiceOpenDisksHandler.ServeHTTP(w, r)
 		case IodServiceSetPathsProcedure:
 			iodServiceSetPathsHandler.ServeHTTP(w, r)
+		case IodServiceMeasureProcedure:
+			iodServiceMeasureHandler.ServeHTTP(w, r)
 		case IodServiceCloseDisksProcedure:
 			iodServiceCloseDisksHandler.ServeHTTP(w, r)
 		case IodServiceRevokeProcedure:
@@ -590,6 +616,10 @@ func (UnimplementedIodServiceHandler) OpenDisks(context.Context, *connect.Reques
 
 func (UnimplementedIodServiceHandler) SetPaths(context.Context, *connect.Request[SetPathsRequest]) (*connect.Response[SetPathsResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.SetPaths is not implemented"))
+}
+
+func (UnimplementedIodServiceHandler) Measure(context.Context, *connect.Request[MeasureRequest]) (*connect.Response[MeasureResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Measure is not implemented"))
 }
 
 func (UnimplementedIodServiceHandler) CloseDisks(context.Context, *connect.Request[CloseDisksRequest]) (*connect.Response[CloseDisksResponse], error) {

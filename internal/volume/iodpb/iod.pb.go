@@ -39,7 +39,9 @@ type Disk struct {
 	// Not a disk, but a volume that a node of the cluster serves.
 	Way *Way `protobuf:"bytes,6,opt,name=way,proto3" json:"way,omitempty"`
 	// Set if this machine reaches the disk through several devices. path is only its name then.
-	Paths         *Paths `protobuf:"bytes,70,opt,name=paths,proto3" json:"paths,omitempty"`
+	Paths *Paths `protobuf:"bytes,70,opt,name=paths,proto3" json:"paths,omitempty"`
+	// Bytes that its group knows it to have. A disk of this machine that was opened with fewer is measured again.
+	Size          int64 `protobuf:"varint,71,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -123,6 +125,102 @@ func (x *Disk) GetPaths() *Paths {
 	return nil
 }
 
+func (x *Disk) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+type MeasureRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Disk          []byte                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MeasureRequest) Reset() {
+	*x = MeasureRequest{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeasureRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeasureRequest) ProtoMessage() {}
+
+func (x *MeasureRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeasureRequest.ProtoReflect.Descriptor instead.
+func (*MeasureRequest) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *MeasureRequest) GetDisk() []byte {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+type MeasureResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes. 0: the disk is not open.
+	Size          int64 `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MeasureResponse) Reset() {
+	*x = MeasureResponse{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeasureResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeasureResponse) ProtoMessage() {}
+
+func (x *MeasureResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeasureResponse.ProtoReflect.Descriptor instead.
+func (*MeasureResponse) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *MeasureResponse) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
 type Paths struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Paths []*Path                `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
@@ -136,7 +234,7 @@ type Paths struct {
 
 func (x *Paths) Reset() {
 	*x = Paths{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[1]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -148,7 +246,7 @@ func (x *Paths) String() string {
 func (*Paths) ProtoMessage() {}
 
 func (x *Paths) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[1]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -161,7 +259,7 @@ func (x *Paths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Paths.ProtoReflect.Descriptor instead.
 func (*Paths) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Paths) GetPaths() []*Path {
@@ -197,7 +295,7 @@ type Path struct {
 
 func (x *Path) Reset() {
 	*x = Path{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[2]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -209,7 +307,7 @@ func (x *Path) String() string {
 func (*Path) ProtoMessage() {}
 
 func (x *Path) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[2]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -222,7 +320,7 @@ func (x *Path) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Path.ProtoReflect.Descriptor instead.
 func (*Path) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Path) GetDevice() string {
@@ -258,7 +356,7 @@ type SetPathsRequest struct {
 
 func (x *SetPathsRequest) Reset() {
 	*x = SetPathsRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[3]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -270,7 +368,7 @@ func (x *SetPathsRequest) String() string {
 func (*SetPathsRequest) ProtoMessage() {}
 
 func (x *SetPathsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[3]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -283,7 +381,7 @@ func (x *SetPathsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPathsRequest.ProtoReflect.Descriptor instead.
 func (*SetPathsRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SetPathsRequest) GetDisks() []*Disk {
@@ -309,7 +407,7 @@ type SetPathsResponse struct {
 
 func (x *SetPathsResponse) Reset() {
 	*x = SetPathsResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[4]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -321,7 +419,7 @@ func (x *SetPathsResponse) String() string {
 func (*SetPathsResponse) ProtoMessage() {}
 
 func (x *SetPathsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[4]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -334,7 +432,7 @@ func (x *SetPathsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPathsResponse.ProtoReflect.Descriptor instead.
 func (*SetPathsResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{4}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SetPathsResponse) GetPaths() []*PathState {
@@ -360,7 +458,7 @@ type PathState struct {
 
 func (x *PathState) Reset() {
 	*x = PathState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[5]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -372,7 +470,7 @@ func (x *PathState) String() string {
 func (*PathState) ProtoMessage() {}
 
 func (x *PathState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[5]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -385,7 +483,7 @@ func (x *PathState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathState.ProtoReflect.Descriptor instead.
 func (*PathState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PathState) GetDisk() []byte {
@@ -457,7 +555,7 @@ type Way struct {
 
 func (x *Way) Reset() {
 	*x = Way{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[6]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -469,7 +567,7 @@ func (x *Way) String() string {
 func (*Way) ProtoMessage() {}
 
 func (x *Way) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[6]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -482,7 +580,7 @@ func (x *Way) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Way.ProtoReflect.Descriptor instead.
 func (*Way) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Way) GetVolume() []byte {
@@ -553,7 +651,7 @@ type ShareRequest struct {
 
 func (x *ShareRequest) Reset() {
 	*x = ShareRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[7]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -565,7 +663,7 @@ func (x *ShareRequest) String() string {
 func (*ShareRequest) ProtoMessage() {}
 
 func (x *ShareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[7]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -578,7 +676,7 @@ func (x *ShareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareRequest.ProtoReflect.Descriptor instead.
 func (*ShareRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ShareRequest) GetStateDir() string {
@@ -634,7 +732,7 @@ type DiskServer struct {
 
 func (x *DiskServer) Reset() {
 	*x = DiskServer{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[8]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -646,7 +744,7 @@ func (x *DiskServer) String() string {
 func (*DiskServer) ProtoMessage() {}
 
 func (x *DiskServer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[8]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -659,7 +757,7 @@ func (x *DiskServer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskServer.ProtoReflect.Descriptor instead.
 func (*DiskServer) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DiskServer) GetNode() string {
@@ -684,7 +782,7 @@ type ShareResponse struct {
 
 func (x *ShareResponse) Reset() {
 	*x = ShareResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[9]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +794,7 @@ func (x *ShareResponse) String() string {
 func (*ShareResponse) ProtoMessage() {}
 
 func (x *ShareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[9]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +807,7 @@ func (x *ShareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShareResponse.ProtoReflect.Descriptor instead.
 func (*ShareResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{11}
 }
 
 type AbandonRequest struct {
@@ -722,7 +820,7 @@ type AbandonRequest struct {
 
 func (x *AbandonRequest) Reset() {
 	*x = AbandonRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[10]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -734,7 +832,7 @@ func (x *AbandonRequest) String() string {
 func (*AbandonRequest) ProtoMessage() {}
 
 func (x *AbandonRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[10]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -747,7 +845,7 @@ func (x *AbandonRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonRequest.ProtoReflect.Descriptor instead.
 func (*AbandonRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *AbandonRequest) GetDisks() [][]byte {
@@ -772,7 +870,7 @@ type AbandonResponse struct {
 
 func (x *AbandonResponse) Reset() {
 	*x = AbandonResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[11]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -784,7 +882,7 @@ func (x *AbandonResponse) String() string {
 func (*AbandonResponse) ProtoMessage() {}
 
 func (x *AbandonResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[11]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -797,7 +895,7 @@ func (x *AbandonResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbandonResponse.ProtoReflect.Descriptor instead.
 func (*AbandonResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{13}
 }
 
 type OpenDisksRequest struct {
@@ -809,7 +907,7 @@ type OpenDisksRequest struct {
 
 func (x *OpenDisksRequest) Reset() {
 	*x = OpenDisksRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[12]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -821,7 +919,7 @@ func (x *OpenDisksRequest) String() string {
 func (*OpenDisksRequest) ProtoMessage() {}
 
 func (x *OpenDisksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[12]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -834,7 +932,7 @@ func (x *OpenDisksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDisksRequest.ProtoReflect.Descriptor instead.
 func (*OpenDisksRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *OpenDisksRequest) GetDisks() []*Disk {
@@ -854,7 +952,7 @@ type OpenDisksResponse struct {
 
 func (x *OpenDisksResponse) Reset() {
 	*x = OpenDisksResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[13]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -866,7 +964,7 @@ func (x *OpenDisksResponse) String() string {
 func (*OpenDisksResponse) ProtoMessage() {}
 
 func (x *OpenDisksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[13]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -879,7 +977,7 @@ func (x *OpenDisksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenDisksResponse.ProtoReflect.Descriptor instead.
 func (*OpenDisksResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OpenDisksResponse) GetDisks() []*DiskState {
@@ -904,7 +1002,7 @@ type DiskState struct {
 
 func (x *DiskState) Reset() {
 	*x = DiskState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[14]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -916,7 +1014,7 @@ func (x *DiskState) String() string {
 func (*DiskState) ProtoMessage() {}
 
 func (x *DiskState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[14]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -929,7 +1027,7 @@ func (x *DiskState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskState.ProtoReflect.Descriptor instead.
 func (*DiskState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DiskState) GetId() []byte {
@@ -983,7 +1081,7 @@ type CloseDisksRequest struct {
 
 func (x *CloseDisksRequest) Reset() {
 	*x = CloseDisksRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[15]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1093,7 @@ func (x *CloseDisksRequest) String() string {
 func (*CloseDisksRequest) ProtoMessage() {}
 
 func (x *CloseDisksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[15]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,7 +1106,7 @@ func (x *CloseDisksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseDisksRequest.ProtoReflect.Descriptor instead.
 func (*CloseDisksRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CloseDisksRequest) GetIds() [][]byte {
@@ -1026,7 +1124,7 @@ type CloseDisksResponse struct {
 
 func (x *CloseDisksResponse) Reset() {
 	*x = CloseDisksResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[16]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1038,7 +1136,7 @@ func (x *CloseDisksResponse) String() string {
 func (*CloseDisksResponse) ProtoMessage() {}
 
 func (x *CloseDisksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[16]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1051,7 +1149,7 @@ func (x *CloseDisksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseDisksResponse.ProtoReflect.Descriptor instead.
 func (*CloseDisksResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{18}
 }
 
 type RevokeRequest struct {
@@ -1063,7 +1161,7 @@ type RevokeRequest struct {
 
 func (x *RevokeRequest) Reset() {
 	*x = RevokeRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[17]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1173,7 @@ func (x *RevokeRequest) String() string {
 func (*RevokeRequest) ProtoMessage() {}
 
 func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[17]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1186,7 @@ func (x *RevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeRequest.ProtoReflect.Descriptor instead.
 func (*RevokeRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RevokeRequest) GetDisks() [][]byte {
@@ -1106,7 +1204,7 @@ type RevokeResponse struct {
 
 func (x *RevokeResponse) Reset() {
 	*x = RevokeResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[18]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1216,7 @@ func (x *RevokeResponse) String() string {
 func (*RevokeResponse) ProtoMessage() {}
 
 func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[18]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1229,7 @@ func (x *RevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeResponse.ProtoReflect.Descriptor instead.
 func (*RevokeResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{20}
 }
 
 type PrepareRequest struct {
@@ -1147,7 +1245,7 @@ type PrepareRequest struct {
 
 func (x *PrepareRequest) Reset() {
 	*x = PrepareRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[19]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1257,7 @@ func (x *PrepareRequest) String() string {
 func (*PrepareRequest) ProtoMessage() {}
 
 func (x *PrepareRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[19]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1270,7 @@ func (x *PrepareRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareRequest.ProtoReflect.Descriptor instead.
 func (*PrepareRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PrepareRequest) GetTables() []*tablepb.Table {
@@ -1204,7 +1302,7 @@ type PrepareResponse struct {
 
 func (x *PrepareResponse) Reset() {
 	*x = PrepareResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[20]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1216,7 +1314,7 @@ func (x *PrepareResponse) String() string {
 func (*PrepareResponse) ProtoMessage() {}
 
 func (x *PrepareResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[20]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1229,7 +1327,7 @@ func (x *PrepareResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareResponse.ProtoReflect.Descriptor instead.
 func (*PrepareResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{22}
 }
 
 type ResumeRequest struct {
@@ -1243,7 +1341,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[21]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1255,7 +1353,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[21]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1268,7 +1366,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ResumeRequest) GetVolumes() [][]byte {
@@ -1293,7 +1391,7 @@ type ResumeResponse struct {
 
 func (x *ResumeResponse) Reset() {
 	*x = ResumeResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1305,7 +1403,7 @@ func (x *ResumeResponse) String() string {
 func (*ResumeResponse) ProtoMessage() {}
 
 func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[22]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1318,7 +1416,7 @@ func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
 func (*ResumeResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{24}
 }
 
 type RemoveRequest struct {
@@ -1331,7 +1429,7 @@ type RemoveRequest struct {
 
 func (x *RemoveRequest) Reset() {
 	*x = RemoveRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1343,7 +1441,7 @@ func (x *RemoveRequest) String() string {
 func (*RemoveRequest) ProtoMessage() {}
 
 func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[23]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1356,7 +1454,7 @@ func (x *RemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveRequest.ProtoReflect.Descriptor instead.
 func (*RemoveRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RemoveRequest) GetVolumes() [][]byte {
@@ -1381,7 +1479,7 @@ type RemoveResponse struct {
 
 func (x *RemoveResponse) Reset() {
 	*x = RemoveResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1393,7 +1491,7 @@ func (x *RemoveResponse) String() string {
 func (*RemoveResponse) ProtoMessage() {}
 
 func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[24]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1406,7 +1504,7 @@ func (x *RemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveResponse.ProtoReflect.Descriptor instead.
 func (*RemoveResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{26}
 }
 
 type StateRequest struct {
@@ -1417,7 +1515,7 @@ type StateRequest struct {
 
 func (x *StateRequest) Reset() {
 	*x = StateRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1429,7 +1527,7 @@ func (x *StateRequest) String() string {
 func (*StateRequest) ProtoMessage() {}
 
 func (x *StateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[25]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1442,7 +1540,7 @@ func (x *StateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateRequest.ProtoReflect.Descriptor instead.
 func (*StateRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{27}
 }
 
 type StateResponse struct {
@@ -1457,7 +1555,7 @@ type StateResponse struct {
 
 func (x *StateResponse) Reset() {
 	*x = StateResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1469,7 +1567,7 @@ func (x *StateResponse) String() string {
 func (*StateResponse) ProtoMessage() {}
 
 func (x *StateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[26]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1482,7 +1580,7 @@ func (x *StateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateResponse.ProtoReflect.Descriptor instead.
 func (*StateResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *StateResponse) GetDisks() []*DiskState {
@@ -1529,7 +1627,7 @@ type VolumeState struct {
 
 func (x *VolumeState) Reset() {
 	*x = VolumeState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1541,7 +1639,7 @@ func (x *VolumeState) String() string {
 func (*VolumeState) ProtoMessage() {}
 
 func (x *VolumeState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[27]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1554,7 +1652,7 @@ func (x *VolumeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeState.ProtoReflect.Descriptor instead.
 func (*VolumeState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VolumeState) GetTable() *tablepb.Table {
@@ -1645,7 +1743,7 @@ type ReplicateRequest struct {
 
 func (x *ReplicateRequest) Reset() {
 	*x = ReplicateRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1657,7 +1755,7 @@ func (x *ReplicateRequest) String() string {
 func (*ReplicateRequest) ProtoMessage() {}
 
 func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[28]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1670,7 +1768,7 @@ func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRequest.ProtoReflect.Descriptor instead.
 func (*ReplicateRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{28}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReplicateRequest) GetLog() []byte {
@@ -1696,7 +1794,7 @@ type ReplicateResponse struct {
 
 func (x *ReplicateResponse) Reset() {
 	*x = ReplicateResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1708,7 +1806,7 @@ func (x *ReplicateResponse) String() string {
 func (*ReplicateResponse) ProtoMessage() {}
 
 func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1721,7 +1819,7 @@ func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateResponse.ProtoReflect.Descriptor instead.
 func (*ReplicateResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReplicateResponse) GetAnswer() *replicapb.Answer {
@@ -1744,7 +1842,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1756,7 +1854,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1769,7 +1867,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *DigestRequest) GetVolume() []byte {
@@ -1803,7 +1901,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1815,7 +1913,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1828,7 +1926,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DigestResponse) GetSums() [][]byte {
@@ -1854,7 +1952,7 @@ type RelayoutState struct {
 
 func (x *RelayoutState) Reset() {
 	*x = RelayoutState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1866,7 +1964,7 @@ func (x *RelayoutState) String() string {
 func (*RelayoutState) ProtoMessage() {}
 
 func (x *RelayoutState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1879,7 +1977,7 @@ func (x *RelayoutState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutState.ProtoReflect.Descriptor instead.
 func (*RelayoutState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RelayoutState) GetCopied() int64 {
@@ -1919,7 +2017,7 @@ type RelayoutReady struct {
 
 func (x *RelayoutReady) Reset() {
 	*x = RelayoutReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1931,7 +2029,7 @@ func (x *RelayoutReady) String() string {
 func (*RelayoutReady) ProtoMessage() {}
 
 func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1944,7 +2042,7 @@ func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutReady.ProtoReflect.Descriptor instead.
 func (*RelayoutReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
 }
 
 type Counters struct {
@@ -1966,7 +2064,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1978,7 +2076,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1991,7 +2089,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Counters) GetReads() int64 {
@@ -2086,7 +2184,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2098,7 +2196,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2111,7 +2209,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *MirrorState) GetId() []byte {
@@ -2190,7 +2288,7 @@ type Damaged struct {
 
 func (x *Damaged) Reset() {
 	*x = Damaged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2300,7 @@ func (x *Damaged) String() string {
 func (*Damaged) ProtoMessage() {}
 
 func (x *Damaged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2313,7 @@ func (x *Damaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damaged.ProtoReflect.Descriptor instead.
 func (*Damaged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Damaged) GetOffset() int64 {
@@ -2255,7 +2353,7 @@ type PlexProgress struct {
 
 func (x *PlexProgress) Reset() {
 	*x = PlexProgress{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2267,7 +2365,7 @@ func (x *PlexProgress) String() string {
 func (*PlexProgress) ProtoMessage() {}
 
 func (x *PlexProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2280,7 +2378,7 @@ func (x *PlexProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexProgress.ProtoReflect.Descriptor instead.
 func (*PlexProgress) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PlexProgress) GetNumber() uint32 {
@@ -2335,7 +2433,7 @@ type ScrubState struct {
 
 func (x *ScrubState) Reset() {
 	*x = ScrubState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2445,7 @@ func (x *ScrubState) String() string {
 func (*ScrubState) ProtoMessage() {}
 
 func (x *ScrubState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2458,7 @@ func (x *ScrubState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubState.ProtoReflect.Descriptor instead.
 func (*ScrubState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ScrubState) GetRunning() bool {
@@ -2430,7 +2528,7 @@ type SnapshotsState struct {
 
 func (x *SnapshotsState) Reset() {
 	*x = SnapshotsState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2442,7 +2540,7 @@ func (x *SnapshotsState) String() string {
 func (*SnapshotsState) ProtoMessage() {}
 
 func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2455,7 +2553,7 @@ func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsState.ProtoReflect.Descriptor instead.
 func (*SnapshotsState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SnapshotsState) GetReady() bool {
@@ -2519,7 +2617,7 @@ type MomentState struct {
 
 func (x *MomentState) Reset() {
 	*x = MomentState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +2629,7 @@ func (x *MomentState) String() string {
 func (*MomentState) ProtoMessage() {}
 
 func (x *MomentState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +2642,7 @@ func (x *MomentState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentState.ProtoReflect.Descriptor instead.
 func (*MomentState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MomentState) GetId() uint64 {
@@ -2612,7 +2710,7 @@ type FillState struct {
 
 func (x *FillState) Reset() {
 	*x = FillState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2722,7 @@ func (x *FillState) String() string {
 func (*FillState) ProtoMessage() {}
 
 func (x *FillState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2735,7 @@ func (x *FillState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillState.ProtoReflect.Descriptor instead.
 func (*FillState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *FillState) GetId() uint64 {
@@ -2693,7 +2791,7 @@ type CacheState struct {
 
 func (x *CacheState) Reset() {
 	*x = CacheState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2705,7 +2803,7 @@ func (x *CacheState) String() string {
 func (*CacheState) ProtoMessage() {}
 
 func (x *CacheState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2718,7 +2816,7 @@ func (x *CacheState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheState.ProtoReflect.Descriptor instead.
 func (*CacheState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *CacheState) GetReady() bool {
@@ -2771,7 +2869,7 @@ type SnapshotsChanged struct {
 
 func (x *SnapshotsChanged) Reset() {
 	*x = SnapshotsChanged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2783,7 +2881,7 @@ func (x *SnapshotsChanged) String() string {
 func (*SnapshotsChanged) ProtoMessage() {}
 
 func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2796,7 +2894,7 @@ func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsChanged.ProtoReflect.Descriptor instead.
 func (*SnapshotsChanged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
 }
 
 type ChangesRequest struct {
@@ -2816,7 +2914,7 @@ type ChangesRequest struct {
 
 func (x *ChangesRequest) Reset() {
 	*x = ChangesRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2828,7 +2926,7 @@ func (x *ChangesRequest) String() string {
 func (*ChangesRequest) ProtoMessage() {}
 
 func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2841,7 +2939,7 @@ func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
 func (*ChangesRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ChangesRequest) GetVolume() []byte {
@@ -2890,7 +2988,7 @@ type TrackRequest struct {
 
 func (x *TrackRequest) Reset() {
 	*x = TrackRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2902,7 +3000,7 @@ func (x *TrackRequest) String() string {
 func (*TrackRequest) ProtoMessage() {}
 
 func (x *TrackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2915,7 +3013,7 @@ func (x *TrackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackRequest.ProtoReflect.Descriptor instead.
 func (*TrackRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TrackRequest) GetVolume() []byte {
@@ -2940,7 +3038,7 @@ type TrackResponse struct {
 
 func (x *TrackResponse) Reset() {
 	*x = TrackResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2952,7 +3050,7 @@ func (x *TrackResponse) String() string {
 func (*TrackResponse) ProtoMessage() {}
 
 func (x *TrackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2965,7 +3063,7 @@ func (x *TrackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackResponse.ProtoReflect.Descriptor instead.
 func (*TrackResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
 }
 
 type ChangesResponse struct {
@@ -2982,7 +3080,7 @@ type ChangesResponse struct {
 
 func (x *ChangesResponse) Reset() {
 	*x = ChangesResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2994,7 +3092,7 @@ func (x *ChangesResponse) String() string {
 func (*ChangesResponse) ProtoMessage() {}
 
 func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3007,7 +3105,7 @@ func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
 func (*ChangesResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ChangesResponse) GetRanges() []*Range {
@@ -3041,7 +3139,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3053,7 +3151,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3066,7 +3164,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Range) GetOffset() int64 {
@@ -3091,7 +3189,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3103,7 +3201,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3116,7 +3214,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
 }
 
 // Event is something that only vold can end, or wants to know. Those that wait are told again to each watcher.
@@ -3143,7 +3241,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3155,7 +3253,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3168,7 +3266,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Event) GetKind() isEvent_Kind {
@@ -3360,7 +3458,7 @@ type PlexFailed struct {
 
 func (x *PlexFailed) Reset() {
 	*x = PlexFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3372,7 +3470,7 @@ func (x *PlexFailed) String() string {
 func (*PlexFailed) ProtoMessage() {}
 
 func (x *PlexFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3385,7 +3483,7 @@ func (x *PlexFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexFailed.ProtoReflect.Descriptor instead.
 func (*PlexFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PlexFailed) GetMirror() []byte {
@@ -3428,7 +3526,7 @@ type MapFailed struct {
 
 func (x *MapFailed) Reset() {
 	*x = MapFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3440,7 +3538,7 @@ func (x *MapFailed) String() string {
 func (*MapFailed) ProtoMessage() {}
 
 func (x *MapFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3453,7 +3551,7 @@ func (x *MapFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapFailed.ProtoReflect.Descriptor instead.
 func (*MapFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MapFailed) GetMirror() []byte {
@@ -3487,7 +3585,7 @@ type PlexReady struct {
 
 func (x *PlexReady) Reset() {
 	*x = PlexReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3499,7 +3597,7 @@ func (x *PlexReady) String() string {
 func (*PlexReady) ProtoMessage() {}
 
 func (x *PlexReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3512,7 +3610,7 @@ func (x *PlexReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexReady.ProtoReflect.Descriptor instead.
 func (*PlexReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PlexReady) GetMirror() []byte {
@@ -3539,7 +3637,7 @@ type DiskFailed struct {
 
 func (x *DiskFailed) Reset() {
 	*x = DiskFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3551,7 +3649,7 @@ func (x *DiskFailed) String() string {
 func (*DiskFailed) ProtoMessage() {}
 
 func (x *DiskFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3564,7 +3662,7 @@ func (x *DiskFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFailed.ProtoReflect.Descriptor instead.
 func (*DiskFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DiskFailed) GetDisk() []byte {
@@ -3593,7 +3691,7 @@ type Healed struct {
 
 func (x *Healed) Reset() {
 	*x = Healed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3605,7 +3703,7 @@ func (x *Healed) String() string {
 func (*Healed) ProtoMessage() {}
 
 func (x *Healed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3618,7 +3716,7 @@ func (x *Healed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Healed.ProtoReflect.Descriptor instead.
 func (*Healed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Healed) GetMirror() []byte {
@@ -3662,7 +3760,7 @@ type PlexSlow struct {
 
 func (x *PlexSlow) Reset() {
 	*x = PlexSlow{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3674,7 +3772,7 @@ func (x *PlexSlow) String() string {
 func (*PlexSlow) ProtoMessage() {}
 
 func (x *PlexSlow) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3687,7 +3785,7 @@ func (x *PlexSlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexSlow.ProtoReflect.Descriptor instead.
 func (*PlexSlow) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PlexSlow) GetMirror() []byte {
@@ -3726,7 +3824,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3836,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3849,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
 }
 
 type ExportRequest struct {
@@ -3771,7 +3869,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3783,7 +3881,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3796,7 +3894,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExportRequest) GetVolume() []byte {
@@ -3897,7 +3995,7 @@ type Lending struct {
 
 func (x *Lending) Reset() {
 	*x = Lending{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3909,7 +4007,7 @@ func (x *Lending) String() string {
 func (*Lending) ProtoMessage() {}
 
 func (x *Lending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3922,7 +4020,7 @@ func (x *Lending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lending.ProtoReflect.Descriptor instead.
 func (*Lending) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Lending) GetEpoch() uint64 {
@@ -3956,7 +4054,7 @@ type NBDSocket struct {
 
 func (x *NBDSocket) Reset() {
 	*x = NBDSocket{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3968,7 +4066,7 @@ func (x *NBDSocket) String() string {
 func (*NBDSocket) ProtoMessage() {}
 
 func (x *NBDSocket) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3981,7 +4079,7 @@ func (x *NBDSocket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDSocket.ProtoReflect.Descriptor instead.
 func (*NBDSocket) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *NBDSocket) GetPath() string {
@@ -4006,7 +4104,7 @@ type NBDListener struct {
 
 func (x *NBDListener) Reset() {
 	*x = NBDListener{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4018,7 +4116,7 @@ func (x *NBDListener) String() string {
 func (*NBDListener) ProtoMessage() {}
 
 func (x *NBDListener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4031,7 +4129,7 @@ func (x *NBDListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDListener.ProtoReflect.Descriptor instead.
 func (*NBDListener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *NBDListener) GetAddress() string {
@@ -4075,7 +4173,7 @@ type BlockDevice struct {
 
 func (x *BlockDevice) Reset() {
 	*x = BlockDevice{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4087,7 +4185,7 @@ func (x *BlockDevice) String() string {
 func (*BlockDevice) ProtoMessage() {}
 
 func (x *BlockDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4100,7 +4198,7 @@ func (x *BlockDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockDevice.ProtoReflect.Descriptor instead.
 func (*BlockDevice) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *BlockDevice) GetLink() string {
@@ -4126,7 +4224,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4138,7 +4236,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4151,7 +4249,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *ExportResponse) GetExport() *ExportState {
@@ -4177,7 +4275,7 @@ type ExportState struct {
 
 func (x *ExportState) Reset() {
 	*x = ExportState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4189,7 +4287,7 @@ func (x *ExportState) String() string {
 func (*ExportState) ProtoMessage() {}
 
 func (x *ExportState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4202,7 +4300,7 @@ func (x *ExportState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
 func (*ExportState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ExportState) GetName() string {
@@ -4252,7 +4350,7 @@ type UnexportRequest struct {
 
 func (x *UnexportRequest) Reset() {
 	*x = UnexportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4362,7 @@ func (x *UnexportRequest) String() string {
 func (*UnexportRequest) ProtoMessage() {}
 
 func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4375,7 @@ func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportRequest.ProtoReflect.Descriptor instead.
 func (*UnexportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *UnexportRequest) GetVolume() []byte {
@@ -4309,7 +4407,7 @@ type UnexportResponse struct {
 
 func (x *UnexportResponse) Reset() {
 	*x = UnexportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4321,7 +4419,7 @@ func (x *UnexportResponse) String() string {
 func (*UnexportResponse) ProtoMessage() {}
 
 func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4334,7 +4432,7 @@ func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportResponse.ProtoReflect.Descriptor instead.
 func (*UnexportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
 }
 
 type ScrubRequest struct {
@@ -4350,7 +4448,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4460,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4473,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ScrubRequest) GetVolume() []byte {
@@ -4407,7 +4505,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4517,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4530,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
 }
 
 type TraceRequest struct {
@@ -4446,7 +4544,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4458,7 +4556,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4471,7 +4569,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *TraceRequest) GetVolume() []byte {
@@ -4497,7 +4595,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4509,7 +4607,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4522,7 +4620,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *TraceResponse) GetRecords() []*TraceRecord {
@@ -4549,7 +4647,7 @@ type TraceRecord struct {
 
 func (x *TraceRecord) Reset() {
 	*x = TraceRecord{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4561,7 +4659,7 @@ func (x *TraceRecord) String() string {
 func (*TraceRecord) ProtoMessage() {}
 
 func (x *TraceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4574,7 +4672,7 @@ func (x *TraceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRecord.ProtoReflect.Descriptor instead.
 func (*TraceRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *TraceRecord) GetAt() int64 {
@@ -4630,7 +4728,7 @@ var File_internal_volume_iodpb_iod_proto protoreflect.FileDescriptor
 
 const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\n" +
-	"\x1finternal/volume/iodpb/iod.proto\x12\x0fholdfast.iod.v1\x1a'internal/volume/replicapb/control.proto\x1a#internal/volume/tablepb/table.proto\"\xd0\x01\n" +
+	"\x1finternal/volume/iodpb/iod.proto\x12\x0fholdfast.iod.v1\x1a'internal/volume/replicapb/control.proto\x1a#internal/volume/tablepb/table.proto\"\xe4\x01\n" +
 	"\x04Disk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
@@ -4638,7 +4736,12 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\bimporter\x18\x04 \x01(\fR\bimporter\x12\x1c\n" +
 	"\taddresses\x18\x05 \x03(\tR\taddresses\x12&\n" +
 	"\x03way\x18\x06 \x01(\v2\x14.holdfast.iod.v1.WayR\x03way\x12,\n" +
-	"\x05paths\x18F \x01(\v2\x16.holdfast.iod.v1.PathsR\x05paths\"h\n" +
+	"\x05paths\x18F \x01(\v2\x16.holdfast.iod.v1.PathsR\x05paths\x12\x12\n" +
+	"\x04size\x18G \x01(\x03R\x04size\"$\n" +
+	"\x0eMeasureRequest\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\fR\x04disk\"%\n" +
+	"\x0fMeasureResponse\x12\x12\n" +
+	"\x04size\x18\x01 \x01(\x03R\x04size\"h\n" +
 	"\x05Paths\x12+\n" +
 	"\x05paths\x18\x01 \x03(\v2\x15.holdfast.iod.v1.PathR\x05paths\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12\x1a\n" +
@@ -4945,11 +5048,12 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x05 \x01(\x03R\x06length\x12\x12\n" +
 	"\x04took\x18\x06 \x01(\x03R\x04took\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error2\xcc\v\n" +
+	"\x05error\x18\a \x01(\tR\x05error2\x9a\f\n" +
 	"\n" +
 	"IodService\x12R\n" +
 	"\tOpenDisks\x12!.holdfast.iod.v1.OpenDisksRequest\x1a\".holdfast.iod.v1.OpenDisksResponse\x12O\n" +
-	"\bSetPaths\x12 .holdfast.iod.v1.SetPathsRequest\x1a!.holdfast.iod.v1.SetPathsResponse\x12U\n" +
+	"\bSetPaths\x12 .holdfast.iod.v1.SetPathsRequest\x1a!.holdfast.iod.v1.SetPathsResponse\x12L\n" +
+	"\aMeasure\x12\x1f.holdfast.iod.v1.MeasureRequest\x1a .holdfast.iod.v1.MeasureResponse\x12U\n" +
 	"\n" +
 	"CloseDisks\x12\".holdfast.iod.v1.CloseDisksRequest\x1a#.holdfast.iod.v1.CloseDisksResponse\x12I\n" +
 	"\x06Revoke\x12\x1e.holdfast.iod.v1.RevokeRequest\x1a\x1f.holdfast.iod.v1.RevokeResponse\x12F\n" +
@@ -4981,177 +5085,181 @@ func file_internal_volume_iodpb_iod_proto_rawDescGZIP() []byte {
 	return file_internal_volume_iodpb_iod_proto_rawDescData
 }
 
-var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 72)
+var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
 var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*Disk)(nil),               // 0: holdfast.iod.v1.Disk
-	(*Paths)(nil),              // 1: holdfast.iod.v1.Paths
-	(*Path)(nil),               // 2: holdfast.iod.v1.Path
-	(*SetPathsRequest)(nil),    // 3: holdfast.iod.v1.SetPathsRequest
-	(*SetPathsResponse)(nil),   // 4: holdfast.iod.v1.SetPathsResponse
-	(*PathState)(nil),          // 5: holdfast.iod.v1.PathState
-	(*Way)(nil),                // 6: holdfast.iod.v1.Way
-	(*ShareRequest)(nil),       // 7: holdfast.iod.v1.ShareRequest
-	(*DiskServer)(nil),         // 8: holdfast.iod.v1.DiskServer
-	(*ShareResponse)(nil),      // 9: holdfast.iod.v1.ShareResponse
-	(*AbandonRequest)(nil),     // 10: holdfast.iod.v1.AbandonRequest
-	(*AbandonResponse)(nil),    // 11: holdfast.iod.v1.AbandonResponse
-	(*OpenDisksRequest)(nil),   // 12: holdfast.iod.v1.OpenDisksRequest
-	(*OpenDisksResponse)(nil),  // 13: holdfast.iod.v1.OpenDisksResponse
-	(*DiskState)(nil),          // 14: holdfast.iod.v1.DiskState
-	(*CloseDisksRequest)(nil),  // 15: holdfast.iod.v1.CloseDisksRequest
-	(*CloseDisksResponse)(nil), // 16: holdfast.iod.v1.CloseDisksResponse
-	(*RevokeRequest)(nil),      // 17: holdfast.iod.v1.RevokeRequest
-	(*RevokeResponse)(nil),     // 18: holdfast.iod.v1.RevokeResponse
-	(*PrepareRequest)(nil),     // 19: holdfast.iod.v1.PrepareRequest
-	(*PrepareResponse)(nil),    // 20: holdfast.iod.v1.PrepareResponse
-	(*ResumeRequest)(nil),      // 21: holdfast.iod.v1.ResumeRequest
-	(*ResumeResponse)(nil),     // 22: holdfast.iod.v1.ResumeResponse
-	(*RemoveRequest)(nil),      // 23: holdfast.iod.v1.RemoveRequest
-	(*RemoveResponse)(nil),     // 24: holdfast.iod.v1.RemoveResponse
-	(*StateRequest)(nil),       // 25: holdfast.iod.v1.StateRequest
-	(*StateResponse)(nil),      // 26: holdfast.iod.v1.StateResponse
-	(*VolumeState)(nil),        // 27: holdfast.iod.v1.VolumeState
-	(*ReplicateRequest)(nil),   // 28: holdfast.iod.v1.ReplicateRequest
-	(*ReplicateResponse)(nil),  // 29: holdfast.iod.v1.ReplicateResponse
-	(*DigestRequest)(nil),      // 30: holdfast.iod.v1.DigestRequest
-	(*DigestResponse)(nil),     // 31: holdfast.iod.v1.DigestResponse
-	(*RelayoutState)(nil),      // 32: holdfast.iod.v1.RelayoutState
-	(*RelayoutReady)(nil),      // 33: holdfast.iod.v1.RelayoutReady
-	(*Counters)(nil),           // 34: holdfast.iod.v1.Counters
-	(*MirrorState)(nil),        // 35: holdfast.iod.v1.MirrorState
-	(*Damaged)(nil),            // 36: holdfast.iod.v1.Damaged
-	(*PlexProgress)(nil),       // 37: holdfast.iod.v1.PlexProgress
-	(*ScrubState)(nil),         // 38: holdfast.iod.v1.ScrubState
-	(*SnapshotsState)(nil),     // 39: holdfast.iod.v1.SnapshotsState
-	(*MomentState)(nil),        // 40: holdfast.iod.v1.MomentState
-	(*FillState)(nil),          // 41: holdfast.iod.v1.FillState
-	(*CacheState)(nil),         // 42: holdfast.iod.v1.CacheState
-	(*SnapshotsChanged)(nil),   // 43: holdfast.iod.v1.SnapshotsChanged
-	(*ChangesRequest)(nil),     // 44: holdfast.iod.v1.ChangesRequest
-	(*TrackRequest)(nil),       // 45: holdfast.iod.v1.TrackRequest
-	(*TrackResponse)(nil),      // 46: holdfast.iod.v1.TrackResponse
-	(*ChangesResponse)(nil),    // 47: holdfast.iod.v1.ChangesResponse
-	(*Range)(nil),              // 48: holdfast.iod.v1.Range
-	(*WatchRequest)(nil),       // 49: holdfast.iod.v1.WatchRequest
-	(*Event)(nil),              // 50: holdfast.iod.v1.Event
-	(*PlexFailed)(nil),         // 51: holdfast.iod.v1.PlexFailed
-	(*MapFailed)(nil),          // 52: holdfast.iod.v1.MapFailed
-	(*PlexReady)(nil),          // 53: holdfast.iod.v1.PlexReady
-	(*DiskFailed)(nil),         // 54: holdfast.iod.v1.DiskFailed
-	(*Healed)(nil),             // 55: holdfast.iod.v1.Healed
-	(*PlexSlow)(nil),           // 56: holdfast.iod.v1.PlexSlow
-	(*Current)(nil),            // 57: holdfast.iod.v1.Current
-	(*ExportRequest)(nil),      // 58: holdfast.iod.v1.ExportRequest
-	(*Lending)(nil),            // 59: holdfast.iod.v1.Lending
-	(*NBDSocket)(nil),          // 60: holdfast.iod.v1.NBDSocket
-	(*NBDListener)(nil),        // 61: holdfast.iod.v1.NBDListener
-	(*BlockDevice)(nil),        // 62: holdfast.iod.v1.BlockDevice
-	(*ExportResponse)(nil),     // 63: holdfast.iod.v1.ExportResponse
-	(*ExportState)(nil),        // 64: holdfast.iod.v1.ExportState
-	(*UnexportRequest)(nil),    // 65: holdfast.iod.v1.UnexportRequest
-	(*UnexportResponse)(nil),   // 66: holdfast.iod.v1.UnexportResponse
-	(*ScrubRequest)(nil),       // 67: holdfast.iod.v1.ScrubRequest
-	(*ScrubResponse)(nil),      // 68: holdfast.iod.v1.ScrubResponse
-	(*TraceRequest)(nil),       // 69: holdfast.iod.v1.TraceRequest
-	(*TraceResponse)(nil),      // 70: holdfast.iod.v1.TraceResponse
-	(*TraceRecord)(nil),        // 71: holdfast.iod.v1.TraceRecord
-	(*tablepb.Table)(nil),      // 72: holdfast.table.v1.Table
-	(*replicapb.State)(nil),    // 73: holdfast.replica.v1.State
-	(*replicapb.Order)(nil),    // 74: holdfast.replica.v1.Order
-	(*replicapb.Answer)(nil),   // 75: holdfast.replica.v1.Answer
-	(tablepb.PlexState)(0),     // 76: holdfast.table.v1.PlexState
-	(*replicapb.News)(nil),     // 77: holdfast.replica.v1.News
+	(*MeasureRequest)(nil),     // 1: holdfast.iod.v1.MeasureRequest
+	(*MeasureResponse)(nil),    // 2: holdfast.iod.v1.MeasureResponse
+	(*Paths)(nil),              // 3: holdfast.iod.v1.Paths
+	(*Path)(nil),               // 4: holdfast.iod.v1.Path
+	(*SetPathsRequest)(nil),    // 5: holdfast.iod.v1.SetPathsRequest
+	(*SetPathsResponse)(nil),   // 6: holdfast.iod.v1.SetPathsResponse
+	(*PathState)(nil),          // 7: holdfast.iod.v1.PathState
+	(*Way)(nil),                // 8: holdfast.iod.v1.Way
+	(*ShareRequest)(nil),       // 9: holdfast.iod.v1.ShareRequest
+	(*DiskServer)(nil),         // 10: holdfast.iod.v1.DiskServer
+	(*ShareResponse)(nil),      // 11: holdfast.iod.v1.ShareResponse
+	(*AbandonRequest)(nil),     // 12: holdfast.iod.v1.AbandonRequest
+	(*AbandonResponse)(nil),    // 13: holdfast.iod.v1.AbandonResponse
+	(*OpenDisksRequest)(nil),   // 14: holdfast.iod.v1.OpenDisksRequest
+	(*OpenDisksResponse)(nil),  // 15: holdfast.iod.v1.OpenDisksResponse
+	(*DiskState)(nil),          // 16: holdfast.iod.v1.DiskState
+	(*CloseDisksRequest)(nil),  // 17: holdfast.iod.v1.CloseDisksRequest
+	(*CloseDisksResponse)(nil), // 18: holdfast.iod.v1.CloseDisksResponse
+	(*RevokeRequest)(nil),      // 19: holdfast.iod.v1.RevokeRequest
+	(*RevokeResponse)(nil),     // 20: holdfast.iod.v1.RevokeResponse
+	(*PrepareRequest)(nil),     // 21: holdfast.iod.v1.PrepareRequest
+	(*PrepareResponse)(nil),    // 22: holdfast.iod.v1.PrepareResponse
+	(*ResumeRequest)(nil),      // 23: holdfast.iod.v1.ResumeRequest
+	(*ResumeResponse)(nil),     // 24: holdfast.iod.v1.ResumeResponse
+	(*RemoveRequest)(nil),      // 25: holdfast.iod.v1.RemoveRequest
+	(*RemoveResponse)(nil),     // 26: holdfast.iod.v1.RemoveResponse
+	(*StateRequest)(nil),       // 27: holdfast.iod.v1.StateRequest
+	(*StateResponse)(nil),      // 28: holdfast.iod.v1.StateResponse
+	(*VolumeState)(nil),        // 29: holdfast.iod.v1.VolumeState
+	(*ReplicateRequest)(nil),   // 30: holdfast.iod.v1.ReplicateRequest
+	(*ReplicateResponse)(nil),  // 31: holdfast.iod.v1.ReplicateResponse
+	(*DigestRequest)(nil),      // 32: holdfast.iod.v1.DigestRequest
+	(*DigestResponse)(nil),     // 33: holdfast.iod.v1.DigestResponse
+	(*RelayoutState)(nil),      // 34: holdfast.iod.v1.RelayoutState
+	(*RelayoutReady)(nil),      // 35: holdfast.iod.v1.RelayoutReady
+	(*Counters)(nil),           // 36: holdfast.iod.v1.Counters
+	(*MirrorState)(nil),        // 37: holdfast.iod.v1.MirrorState
+	(*Damaged)(nil),            // 38: holdfast.iod.v1.Damaged
+	(*PlexProgress)(nil),       // 39: holdfast.iod.v1.PlexProgress
+	(*ScrubState)(nil),         // 40: holdfast.iod.v1.ScrubState
+	(*SnapshotsState)(nil),     // 41: holdfast.iod.v1.SnapshotsState
+	(*MomentState)(nil),        // 42: holdfast.iod.v1.MomentState
+	(*FillState)(nil),          // 43: holdfast.iod.v1.FillState
+	(*CacheState)(nil),         // 44: holdfast.iod.v1.CacheState
+	(*SnapshotsChanged)(nil),   // 45: holdfast.iod.v1.SnapshotsChanged
+	(*ChangesRequest)(nil),     // 46: holdfast.iod.v1.ChangesRequest
+	(*TrackRequest)(nil),       // 47: holdfast.iod.v1.TrackRequest
+	(*TrackResponse)(nil),      // 48: holdfast.iod.v1.TrackResponse
+	(*ChangesResponse)(nil),    // 49: holdfast.iod.v1.ChangesResponse
+	(*Range)(nil),              // 50: holdfast.iod.v1.Range
+	(*WatchRequest)(nil),       // 51: holdfast.iod.v1.WatchRequest
+	(*Event)(nil),              // 52: holdfast.iod.v1.Event
+	(*PlexFailed)(nil),         // 53: holdfast.iod.v1.PlexFailed
+	(*MapFailed)(nil),          // 54: holdfast.iod.v1.MapFailed
+	(*PlexReady)(nil),          // 55: holdfast.iod.v1.PlexReady
+	(*DiskFailed)(nil),         // 56: holdfast.iod.v1.DiskFailed
+	(*Healed)(nil),             // 57: holdfast.iod.v1.Healed
+	(*PlexSlow)(nil),           // 58: holdfast.iod.v1.PlexSlow
+	(*Current)(nil),            // 59: holdfast.iod.v1.Current
+	(*ExportRequest)(nil),      // 60: holdfast.iod.v1.ExportRequest
+	(*Lending)(nil),            // 61: holdfast.iod.v1.Lending
+	(*NBDSocket)(nil),          // 62: holdfast.iod.v1.NBDSocket
+	(*NBDListener)(nil),        // 63: holdfast.iod.v1.NBDListener
+	(*BlockDevice)(nil),        // 64: holdfast.iod.v1.BlockDevice
+	(*ExportResponse)(nil),     // 65: holdfast.iod.v1.ExportResponse
+	(*ExportState)(nil),        // 66: holdfast.iod.v1.ExportState
+	(*UnexportRequest)(nil),    // 67: holdfast.iod.v1.UnexportRequest
+	(*UnexportResponse)(nil),   // 68: holdfast.iod.v1.UnexportResponse
+	(*ScrubRequest)(nil),       // 69: holdfast.iod.v1.ScrubRequest
+	(*ScrubResponse)(nil),      // 70: holdfast.iod.v1.ScrubResponse
+	(*TraceRequest)(nil),       // 71: holdfast.iod.v1.TraceRequest
+	(*TraceResponse)(nil),      // 72: holdfast.iod.v1.TraceResponse
+	(*TraceRecord)(nil),        // 73: holdfast.iod.v1.TraceRecord
+	(*tablepb.Table)(nil),      // 74: holdfast.table.v1.Table
+	(*replicapb.State)(nil),    // 75: holdfast.replica.v1.State
+	(*replicapb.Order)(nil),    // 76: holdfast.replica.v1.Order
+	(*replicapb.Answer)(nil),   // 77: holdfast.replica.v1.Answer
+	(tablepb.PlexState)(0),     // 78: holdfast.table.v1.PlexState
+	(*replicapb.News)(nil),     // 79: holdfast.replica.v1.News
 }
 var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
-	6,  // 0: holdfast.iod.v1.Disk.way:type_name -> holdfast.iod.v1.Way
-	1,  // 1: holdfast.iod.v1.Disk.paths:type_name -> holdfast.iod.v1.Paths
-	2,  // 2: holdfast.iod.v1.Paths.paths:type_name -> holdfast.iod.v1.Path
+	8,  // 0: holdfast.iod.v1.Disk.way:type_name -> holdfast.iod.v1.Way
+	3,  // 1: holdfast.iod.v1.Disk.paths:type_name -> holdfast.iod.v1.Paths
+	4,  // 2: holdfast.iod.v1.Paths.paths:type_name -> holdfast.iod.v1.Path
 	0,  // 3: holdfast.iod.v1.SetPathsRequest.disks:type_name -> holdfast.iod.v1.Disk
-	5,  // 4: holdfast.iod.v1.SetPathsResponse.paths:type_name -> holdfast.iod.v1.PathState
-	34, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
+	7,  // 4: holdfast.iod.v1.SetPathsResponse.paths:type_name -> holdfast.iod.v1.PathState
+	36, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
 	0,  // 6: holdfast.iod.v1.ShareRequest.disks:type_name -> holdfast.iod.v1.Disk
-	8,  // 7: holdfast.iod.v1.ShareRequest.servers:type_name -> holdfast.iod.v1.DiskServer
+	10, // 7: holdfast.iod.v1.ShareRequest.servers:type_name -> holdfast.iod.v1.DiskServer
 	0,  // 8: holdfast.iod.v1.OpenDisksRequest.disks:type_name -> holdfast.iod.v1.Disk
-	14, // 9: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	34, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
-	72, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
-	14, // 12: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	27, // 13: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
-	72, // 14: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
-	34, // 15: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
-	35, // 16: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
-	64, // 17: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
-	39, // 18: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
-	42, // 19: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
-	38, // 20: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	32, // 21: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
-	73, // 22: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
-	74, // 23: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
-	75, // 24: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
-	37, // 25: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
-	38, // 26: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	36, // 27: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
-	76, // 28: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
-	40, // 29: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
-	41, // 30: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
-	48, // 31: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
-	48, // 32: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
-	51, // 33: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
-	53, // 34: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
-	33, // 35: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
-	54, // 36: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
-	55, // 37: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
-	57, // 38: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
-	52, // 39: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
-	56, // 40: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
-	43, // 41: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
-	77, // 42: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
-	60, // 43: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
-	61, // 44: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
-	62, // 45: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
-	59, // 46: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
-	64, // 47: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
-	71, // 48: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
-	12, // 49: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
-	3,  // 50: holdfast.iod.v1.IodService.SetPaths:input_type -> holdfast.iod.v1.SetPathsRequest
-	15, // 51: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
-	17, // 52: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
-	7,  // 53: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
-	10, // 54: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
-	19, // 55: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
-	21, // 56: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
-	23, // 57: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
-	25, // 58: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
-	49, // 59: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
-	58, // 60: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
-	65, // 61: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
-	67, // 62: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
-	44, // 63: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
-	45, // 64: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
-	28, // 65: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
-	30, // 66: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
-	69, // 67: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
-	13, // 68: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
-	4,  // 69: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
-	16, // 70: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
-	18, // 71: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
-	9,  // 72: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
-	11, // 73: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
-	20, // 74: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
-	22, // 75: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
-	24, // 76: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
-	26, // 77: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
-	50, // 78: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
-	63, // 79: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
-	66, // 80: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
-	68, // 81: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
-	47, // 82: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
-	46, // 83: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
-	29, // 84: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
-	31, // 85: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
-	70, // 86: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
-	68, // [68:87] is the sub-list for method output_type
-	49, // [49:68] is the sub-list for method input_type
+	16, // 9: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
+	36, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
+	74, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
+	16, // 12: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
+	29, // 13: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
+	74, // 14: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
+	36, // 15: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
+	37, // 16: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
+	66, // 17: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
+	41, // 18: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
+	44, // 19: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
+	40, // 20: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	34, // 21: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
+	75, // 22: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
+	76, // 23: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
+	77, // 24: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
+	39, // 25: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
+	40, // 26: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	38, // 27: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
+	78, // 28: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
+	42, // 29: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
+	43, // 30: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
+	50, // 31: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
+	50, // 32: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
+	53, // 33: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
+	55, // 34: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
+	35, // 35: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
+	56, // 36: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
+	57, // 37: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
+	59, // 38: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
+	54, // 39: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
+	58, // 40: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
+	45, // 41: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
+	79, // 42: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
+	62, // 43: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
+	63, // 44: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
+	64, // 45: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
+	61, // 46: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
+	66, // 47: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
+	73, // 48: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
+	14, // 49: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
+	5,  // 50: holdfast.iod.v1.IodService.SetPaths:input_type -> holdfast.iod.v1.SetPathsRequest
+	1,  // 51: holdfast.iod.v1.IodService.Measure:input_type -> holdfast.iod.v1.MeasureRequest
+	17, // 52: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
+	19, // 53: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
+	9,  // 54: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
+	12, // 55: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
+	21, // 56: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
+	23, // 57: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
+	25, // 58: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
+	27, // 59: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
+	51, // 60: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
+	60, // 61: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
+	67, // 62: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
+	69, // 63: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
+	46, // 64: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
+	47, // 65: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
+	30, // 66: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
+	32, // 67: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
+	71, // 68: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
+	15, // 69: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
+	6,  // 70: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
+	2,  // 71: holdfast.iod.v1.IodService.Measure:output_type -> holdfast.iod.v1.MeasureResponse
+	18, // 72: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
+	20, // 73: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
+	11, // 74: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
+	13, // 75: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
+	22, // 76: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
+	24, // 77: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
+	26, // 78: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
+	28, // 79: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
+	52, // 80: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
+	65, // 81: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
+	68, // 82: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
+	70, // 83: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
+	49, // 84: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
+	48, // 85: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
+	31, // 86: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
+	33, // 87: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
+	72, // 88: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
+	69, // [69:89] is the sub-list for method output_type
+	49, // [49:69] is the sub-list for method input_type
 	49, // [49:49] is the sub-list for extension type_name
 	49, // [49:49] is the sub-list for extension extendee
 	0,  // [0:49] is the sub-list for field type_name
@@ -5162,7 +5270,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 	if File_internal_volume_iodpb_iod_proto != nil {
 		return
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[50].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[52].OneofWrappers = []any{
 		(*Event_PlexFailed)(nil),
 		(*Event_PlexReady)(nil),
 		(*Event_RelayoutReady)(nil),
@@ -5174,7 +5282,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 		(*Event_SnapshotsChanged)(nil),
 		(*Event_Replica)(nil),
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[58].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[60].OneofWrappers = []any{
 		(*ExportRequest_NbdSocket)(nil),
 		(*ExportRequest_NbdListener)(nil),
 		(*ExportRequest_BlockDevice)(nil),
@@ -5186,7 +5294,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_iodpb_iod_proto_rawDesc), len(file_internal_volume_iodpb_iod_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   72,
+			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

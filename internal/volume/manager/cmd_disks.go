@@ -54,6 +54,9 @@ func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
 			x.Spare = d.Spare
 			x.Reserve = d.Reserve
 			x.Failing = d.Failing
+			if x.State == v1.DiskState_DISK_STATE_ONLINE {
+				x.Grown = growth(d.PublicOffset, d.PublicLength, x.Size)
+			}
 			if d.Removed {
 				x.State = v1.DiskState_DISK_STATE_REMOVED
 			}
@@ -96,6 +99,7 @@ func (m *Manager) deviceInfo(d *session.Device, double bool) *v1.DiskInfo {
 		x.Group = ""
 	default:
 		x.State = v1.DiskState_DISK_STATE_FOREIGN
+		x.Grown = growth(d.Layout.Public.Offset, d.Layout.Public.Length, d.Size)
 		if _, err := m.group(d.GroupID().String()); err == nil {
 			x.State = v1.DiskState_DISK_STATE_ONLINE
 		} else if lock.GetState() == recordpb.LockState_LOCK_STATE_HELD && ondisk.IDOf(lock.GetHost()) != m.Host.ID {

@@ -80,6 +80,7 @@ func (m *Manager) commands() []command {
 	moves := moveService{m}
 	return []command{
 		repeatable(d.List), once(d.Init), once(d.Clear), once(d.Identify), once(d.Share),
+		repeatable(d.Resize), repeatable(d.Measure),
 		once(fileSystemService{m}.Resize), once(fileSystemService{m}.Fit), repeatable(g.Reclaim),
 		once(fileSystemService{m}.Freeze), once(fileSystemService{m}.Thaw),
 		repeatable(pathService{m}.List), repeatable(pathService{m}.SetPath), repeatable(pathService{m}.SetPolicy),

@@ -67,6 +67,8 @@ func aboutDevices(q proto.Message) bool {
 	switch q.(type) {
 	case *v1.FitFileSystemRequest, *v1.FreezeFileSystemsRequest, *v1.ThawFileSystemsRequest, *v1.ProtectDevicesRequest:
 		return true
+	case *v1.MeasureDiskRequest: // or paths to its disks
+		return true
 	}
 	return false
 }

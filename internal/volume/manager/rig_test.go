@@ -228,6 +228,8 @@ func (r *rig) Call(ctx context.Context, q proto.Message) (proto.Message, error) 
 			state.Error = "fenced"
 		}
 		return &iodpb.OpenDisksResponse{Disks: []*iodpb.DiskState{state}}, nil
+	case *iodpb.MeasureRequest:
+		return &iodpb.MeasureResponse{}, nil
 	case *iodpb.PrepareRequest:
 		for _, t := range q.Tables {
 			r.tables[string(t.Volume)] = t

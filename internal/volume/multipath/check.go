@@ -112,8 +112,8 @@ func (d *Disk) readHeader(p *path, twin int, done func(*ondisk.Header, error)) {
 			d.readHeader(p, 1, done)
 		case err == nil && h.Disk != d.c.ID:
 			done(nil, wrongDisk{fmt.Errorf("it leads to disk %v", h.Disk)})
-		case err == nil && p.device.Info().Size < h.GetSize():
-			done(nil, ondisk.ErrTruncated)
+		case err == nil && p.device.PresentSize() < h.GetSize():
+			done(nil, &ondisk.TruncatedError{Header: h, Size: p.device.PresentSize(), Needed: h.GetSize()})
 		default:
 			done(h, err)
 		}

@@ -32,6 +32,8 @@ type Device interface {
 	block.Device
 	// ShareCache tells it that writes reach its disk on other paths, too: its flushes must cover those.
 	ShareCache()
+	// PresentSize may differ from that of Info, which it had when it was opened.
+	PresentSize() int64
 	// Gone reports that the device has left the machine.
 	Gone() bool
 	Revoke()
@@ -171,6 +173,23 @@ func (d *Disk) find(device string) *path {
 
 // Info implements [block.Device].
 func (d *Disk) Info() block.Info { return d.info }
+
+// PresentSize is the least that a path which is up has now.
+func (d *Disk) PresentSize() int64 {
+	var sizes []int64
+	for _, p := range d.paths {
+		if p.phase == up {
+			sizes = append(sizes, p.device.PresentSize())
+		}
+	}
+	if len(sizes) == 0 {
+		return d.info.Size
+	}
+	return slices.Min(sizes)
+}
+
+// Measure the disk again: Info has the new size if it has grown.
+func (d *Disk) Measure() { d.info.Size = max(d.info.Size, d.PresentSize()) }
 
 // Path is the disk's name.
 func (d *Disk) Path() string { return d.c.Name }

@@ -60,6 +60,8 @@ type cable struct {
 	latency time.Duration
 	hung    bool
 	fault   func(*block.Request) error
+	// grown is the bytes that its device has gained since it was opened.
+	grown int64
 
 	open           bool
 	opens, carried int
@@ -70,6 +72,9 @@ type cable struct {
 func (c *cable) Info() block.Info {
 	return block.Info{Size: 2 * public, BlockSize: page, FastZero: true}
 }
+
+func (c *cable) PresentSize() int64 { return 2*public + c.grown }
+
 func (c *cable) ShareCache()   {}
 func (c *cable) Gone() bool    { return false }
 func (c *cable) Revoke()       { c.cut(block.ErrGone) }

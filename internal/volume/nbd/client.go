@@ -23,6 +23,7 @@ const (
 //	N6  A request without an answer when its connection ends is asked again on the next one, whole. The server owes the
 //	    client that nothing of the last connection is still on its way to the disk when the first request of the next is done.
 //	N7  The next connection is to the same device, as far as the server says: size, blocks and description are as before.
+//	    Only with MayGrow may the size be larger.
 type Client struct {
 	Loop block.Loop
 	// Name of the export.
@@ -31,6 +32,8 @@ type Client struct {
 	Ready func()
 	// Opened tells how the negotiation of a connection has ended: with nil, or with what the server has refused.
 	Opened func(error)
+	// MayGrow: a connection that finds the export larger takes its size.
+	MayGrow bool
 
 	phase       clientPhase
 	secure      bool // the server is a node of the cluster
@@ -439,11 +442,13 @@ func (c *Client) option(b []byte) (int, error) {
 	case kind == infoExport && len(data) == 10:
 		c.flags = be.Uint16(data[8:])
 		info := block.Info{Size: int64(be.Uint64(data)), BlockSize: 512, ReadOnly: c.flags&hasReadOnly != 0, Rotating: c.flags&hasRotational != 0, FastZero: c.flags&hasWriteZeroes != 0}
-		if err := c.same(c.info.Size == info.Size); err != nil {
+		if err := c.same(c.info.Size == info.Size || c.MayGrow && c.info.Size < info.Size); err != nil {
 			return 0, err
 		}
 		if !c.known {
 			c.info = info
+		} else if c.info.Size < info.Size {
+			c.info.Size = info.Size
 		}
 	case kind == infoBlockSize && len(data) == 12:
 		size := max(512, int(be.Uint32(data)))

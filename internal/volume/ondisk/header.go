@@ -28,6 +28,17 @@ type Header struct {
 // GroupID of the group that the disk belongs to; zero: none.
 func (h *Header) GroupID() ID { return IDOf(h.GetGroup()) }
 
+// Grow a header to describe a larger device. Its public region gets the new space, unless another region follows it.
+func Grow(h *recordpb.DiskHeader, size int64) {
+	if size <= h.GetSize() || len(h.GetRegions()) == 0 {
+		return
+	}
+	if last := h.Regions[len(h.Regions)-1]; last.GetKind() == recordpb.RegionKind_REGION_KIND_PUBLIC {
+		h.Size = size
+		last.Length = PublicRegion(last.GetOffset(), size).Length
+	}
+}
+
 // A Write is bytes for a place on a disk. They begin at an aligned address in memory.
 type Write struct {
 	Address int64
@@ -118,7 +129,21 @@ func ReadIdentity(r io.ReaderAt, size int64) (*Header, error) {
 		return nil, err
 	}
 	if size < joined.GetSize() {
-		return nil, fmt.Errorf("%w: %d bytes, not %d: disk %v", ErrTruncated, size, joined.GetSize(), joined.Disk)
+		return nil, &TruncatedError{Header: joined, Size: size, Needed: joined.GetSize()}
 	}
 	return joined, nil
 }
+
+// A TruncatedError is an [ErrTruncated] that names the disk.
+type TruncatedError struct {
+	Header *Header
+	// Size of the device, and what the disk needs, in bytes.
+	Size, Needed int64
+}
+
+func (e *TruncatedError) Error() string {
+	return fmt.Sprintf("%v: it has shrunk from %d to %d bytes; give the device its size back, or replace the disk",
+		ErrTruncated, e.Needed, e.Size)
+}
+
+func (e *TruncatedError) Unwrap() error { return ErrTruncated }

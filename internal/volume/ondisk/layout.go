@@ -102,8 +102,13 @@ func Plan(size, private int64) (Layout, error) {
 	slot := private / 8 &^ (PageSize - 1)
 	l := Layout{Slots: slotsOf(slot)}
 	l.Maps = Span{l.Slots[1].End(), private - l.Slots[1].End()}
-	l.Public = Span{private, (size - private) &^ (ObjectAlign - 1)}
+	l.Public = PublicRegion(private, size)
 	return l, nil
+}
+
+// PublicRegion of a device of so many bytes: all that follows its private region.
+func PublicRegion(private, size int64) Span {
+	return Span{private, (size - private) &^ (ObjectAlign - 1)}
 }
 
 func slotsOf(length int64) [2]Span {

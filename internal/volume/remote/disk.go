@@ -32,6 +32,8 @@ type DiskOptions struct {
 	// Patience with a node that does not answer: then all requests fail with [block.ErrGone]. 0: 5 s.
 	Patience time.Duration
 	Log      *slog.Logger
+	// MayGrow: the server may come back with a larger disk. Its name must prove that it is the same.
+	MayGrow bool
 	// network of a server that is no node of the cluster: it has no TLS.
 	network string
 }
@@ -62,6 +64,7 @@ type Disk struct {
 	over               error         // the server will never answer again
 	opened             func(error)
 	closed             func()
+	measured           []func(error) // wait for the next connection
 }
 
 // Open a disk, and wait until its server has let us in or ctx ends. It is called by any goroutine, not within the loop.
@@ -74,7 +77,7 @@ func Open(ctx context.Context, loop *ring.Loop, o DiskOptions) (*Disk, error) {
 	}
 	d := &Disk{loop: loop, o: o}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
-	d.client = nbd.Client{Loop: loop, Name: o.Name, Ready: d.soon, Opened: d.negotiated}
+	d.client = nbd.Client{Loop: loop, Name: o.Name, Ready: d.soon, Opened: d.negotiated, MayGrow: o.MayGrow}
 	d.flush.Fire, d.patience.Fire = d.move, d.look
 	d.silence.Fire = d.testLink
 	opened := make(chan error, 1)
@@ -151,17 +154,46 @@ func (d *Disk) look() {
 // giveBack what somebody has waited for long enough: its memory is free when the connection has ended. What has no
 // other copy is asked again on the next one.
 func (d *Disk) giveBack() {
-	switch {
-	case d.stream == nil:
+	if d.stream == nil {
 		d.client.GiveBack(fmt.Errorf("%w: %v does not answer", block.ErrGone, d.addresses()))
-	case d.o.network == "":
-		d.hangUp() // Closed goes on
-	default:
-		d.ending = true
-		d.stream.(*ring.Stream).Leave(func(socket int) {
-			_ = unix.SetNonblock(socket, true) // so that Close ends a read
-			d.left = os.NewFile(uintptr(socket), d.o.Name)
-		})
+		return
+	}
+	d.reconnect()
+}
+
+// reconnect ends the connection so that no write of it can follow one of the next. Closed goes on.
+func (d *Disk) reconnect() {
+	if d.o.network == "" {
+		d.hangUp()
+		return
+	}
+	d.ending = true
+	d.stream.(*ring.Stream).Leave(func(socket int) {
+		_ = unix.SetNonblock(socket, true) // so that Close ends a read
+		d.left = os.NewFile(uintptr(socket), d.o.Name)
+	})
+}
+
+// AskSize of the server again, and call done when Info has it. NBD states a size only when a connection begins, so
+// requests wait for the next one.
+func (d *Disk) AskSize(done func(error)) {
+	if d.Gone() {
+		done(block.ErrGone)
+		return
+	}
+	d.measured = append(d.measured, done)
+	d.client.MayGrow = true
+	if d.stream != nil && !d.ending {
+		d.reconnect()
+	}
+}
+
+// answerMeasured tells those who wait for the size.
+func (d *Disk) answerMeasured(err error) {
+	waiting := d.measured
+	d.measured, d.client.MayGrow = nil, d.o.MayGrow
+	for _, done := range waiting {
+		done(err)
 	}
 }
 
@@ -219,6 +251,7 @@ func (d *Disk) Close(done func()) {
 func (d *Disk) end() {
 	d.loop.Stop(&d.flush)
 	d.client.Fail(block.ErrGone)
+	d.answerMeasured(block.ErrGone)
 	if done := d.closed; done != nil {
 		d.closed = nil
 		done()
@@ -296,6 +329,9 @@ func (d *Disk) negotiated(err error) {
 	if d.opened != nil {
 		d.opened(err)
 		d.opened = nil
+	}
+	if !d.ending { // else it may have begun before they asked
+		d.answerMeasured(err)
 	}
 }
 

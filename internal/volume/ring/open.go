@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -112,9 +111,9 @@ func inspect(fd int, options DiskOptions) (block.Info, error) {
 		return info, err
 	}
 	if stat.Mode&unix.S_IFMT == unix.S_IFBLK {
-		var size uint64
-		if _, _, e := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.BLKGETSIZE64, uintptr(unsafe.Pointer(&size))); e != 0 {
-			return info, e
+		size, err := deviceSize(fd)
+		if err != nil {
+			return info, err
 		}
 		sector, err := unix.IoctlGetInt(fd, unix.BLKSSZGET)
 		if err != nil {
@@ -123,7 +122,7 @@ func inspect(fd int, options DiskOptions) (block.Info, error) {
 		if ro, err := unix.IoctlGetInt(fd, unix.BLKROGET); err == nil && ro != 0 {
 			info.ReadOnly = true
 		}
-		info.Size, info.BlockSize = int64(size), sector
+		info.Size, info.BlockSize = size, sector
 		info.Rotating = property(&stat, "queue/rotational") == "1"
 		info.FastZero = property(&stat, "queue/write_zeroes_max_bytes") > "0"
 	} else {

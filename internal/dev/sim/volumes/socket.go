@@ -114,6 +114,8 @@ func (d *iod) handle(q proto.Message, answer func(proto.Message, error)) error {
 		done(err)
 	case *iodpb.ChangesRequest:
 		d.path.Changes(q, func(m *iodpb.ChangesResponse, err error) { answer(m, err) })
+	case *iodpb.MeasureRequest:
+		d.path.Measure(q, func(m *iodpb.MeasureResponse, err error) { answer(m, err) })
 	case *iodpb.TrackRequest:
 		d.path.Track(q, func(m *iodpb.TrackResponse, err error) { answer(m, err) })
 	case *iodpb.ScrubRequest:

@@ -23,6 +23,8 @@ type failover struct {
 	current *device
 	size    int64
 	block   int
+	// sizes of the paths that showed the disk at the last choice, by device.
+	sizes map[string]int64
 	// stamp is the highest that it has seen.
 	stamp uint64
 }
@@ -60,6 +62,7 @@ func (r *Routes) lookAt(name string, x Route) *session.Device {
 	d := session.Read(name, f)
 	if d.Err == nil {
 		d.Fingerprint = fingerprint(device)
+		d.Sizes = f.sizes
 	}
 	return d
 }
@@ -69,7 +72,9 @@ func (f *failover) choose(devices []string) error {
 	for ; ; time.Sleep(pathPatience / 4) {
 		var faults []string
 		hangs := false
-		for _, s := range f.routes.look(devices) {
+		sights := f.routes.look(devices)
+		f.sizes = sizesOf(f.disk, sights)
+		for _, s := range sights {
 			err := s.fault(f.disk, f.stamp)
 			if err == nil {
 				f.stamp = s.age.Stamp
@@ -84,6 +89,16 @@ func (f *failover) choose(devices []string) error {
 			return fmt.Errorf("no path works (%s)", cmp.Or(strings.Join(faults, "; "), "all are disabled"))
 		}
 	}
+}
+
+func sizesOf(disk ondisk.ID, sights []sight) map[string]int64 {
+	sizes := map[string]int64{}
+	for _, s := range sights {
+		if s.shows(disk) {
+			sizes[s.device] = s.size
+		}
+	}
+	return sizes
 }
 
 func (f *failover) take(device string) (err error) {

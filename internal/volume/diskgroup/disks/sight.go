@@ -20,6 +20,7 @@ const pathPatience = time.Second
 // A sight is what a path shows.
 type sight struct {
 	device string
+	size   int64
 	header *ondisk.Header
 	age    multipath.Age
 	err    error
@@ -46,7 +47,7 @@ func (s sight) fault(disk ondisk.ID, stamp uint64) error {
 }
 
 func (d *device) sight() sight {
-	s := sight{device: d.path}
+	s := sight{device: d.path, size: d.size}
 	if d.size < ondisk.MinSize { // some arrays report no capacity on a port that is down
 		s.err = &fs.PathError{Op: "read", Path: d.path, Err: io.ErrUnexpectedEOF}
 	} else if s.header, s.err = ondisk.ReadIdentity(d, d.size); s.err == nil {

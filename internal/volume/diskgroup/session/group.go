@@ -107,6 +107,9 @@ func (g *Group) do(w *diskgroup.IO) error {
 	if strings.HasPrefix(w.Path, recordPrefix) {
 		return g.onRecord(w)
 	}
+	if m := g.open[w.Path]; m != nil && m.Size() < w.Size() {
+		g.closeDevice(w.Path) // it was opened before the disk grew
+	}
 	if g.open[w.Path] == nil && !g.closed() {
 		m, err := g.openDevice(w.Path, w.Disk())
 		if err != nil {

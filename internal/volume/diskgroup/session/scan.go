@@ -32,6 +32,8 @@ type Device struct {
 	diskgroup.Found
 	Size      int64
 	BlockSize int
+	// Sizes that the paths report, by device, if the disk has several.
+	Sizes map[string]int64
 	// Also is how another node that reaches the disk by cables of its own calls it; empty: none shares it.
 	Also string
 	// Err says why it is no usable disk: one of the errors of package ondisk, of the system, or ErrHangs. Found.View is
