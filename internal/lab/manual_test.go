@@ -38,7 +38,7 @@ var manual = []struct {
 		[]string{"tasks/volumes", "tasks/resize", "tasks/incremental-backup"}},
 	{"snapshots", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/snapshots"}},
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
-	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk"}},
+	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk", "tasks/disk-size"}},
 	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-disk-group"}},
 	{"relayout", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/move-data"}},
 	{"split", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/split-disk-group"}},

@@ -37,6 +37,7 @@ func (d *daemon) guard(ctx context.Context) {
 			d.lapse(ctx, over)
 		}
 		_ = d.in(func() error {
+			d.ReportFull()
 			for _, disk := range d.Disks {
 				if own := owned(disk); own != nil && !own.looking {
 					own.looking = true // one that hangs is not asked again

@@ -1,10 +1,15 @@
 package block
 
-import "time"
+import (
+	"errors"
+	"time"
+)
 
 // Counters of a device's requests.
 type Counters struct {
 	Reads, ReadBytes, Writes, WriteBytes, Flushes, Zeroes, Errors int64
+	// NoSpace counts those of the errors that are [ErrNoSpace].
+	NoSpace int64
 	// Sums of the time that requests took, waiting included.
 	ReadTime, WriteTime time.Duration
 	InFlight            int64
@@ -14,6 +19,9 @@ type Counters struct {
 func (c *Counters) Count(r *Request, took time.Duration, err error) {
 	if err != nil {
 		c.Errors++
+		if errors.Is(err, ErrNoSpace) {
+			c.NoSpace++
+		}
 	}
 	switch r.Op {
 	case Read:

@@ -53,7 +53,8 @@ type Path struct {
 	shared   []target.ID
 	turns    map[target.ID]*turn // of disks that are being opened or closed
 	volumes  map[target.ID]*Volume
-	watch    block.Timer // see reportGone
+	watch    block.Timer         // see reportGone
+	noSpace  map[target.ID]int64 // see ReportFull
 	layers   *snapshot.Set
 	Replicas *replica.Host
 }

@@ -92,7 +92,7 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 		switch {
 		case now != nil && sameTable(now.Table, t):
 		case now == nil && g.blockingDisk(config, v.Id) != "":
-			idle[string(v.Id)] = missingDisk(g.blockingDisk(config, v.Id))
+			idle[string(v.Id)] = g.whyMissing(g.blockingDisk(config, v.Id))
 		case v.Attached || len(v.Users) > 0,
 			v.Tracking != nil || v.Binding != nil || checkUsable(config, v) != nil: // or may read through
 			first = append(first, t)

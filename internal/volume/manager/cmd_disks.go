@@ -30,9 +30,14 @@ func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
 		}
 	}
 	for _, d := range scan.Devices {
-		if !d.Own && !d.Cluster {
-			list = append(list, m.deviceInfo(d, d.Err == nil && seen[d.Disk] > 1))
+		if d.Own || d.Cluster {
+			continue
 		}
+		x := m.deviceInfo(d, d.Err == nil && seen[d.Disk] > 1)
+		if h := d.Shrunk(); h != nil && seen[h.Disk] == 0 {
+			x.Id, x.Name, x.Group = h.Disk.String(), h.GetDiskName(), h.GetGroupName()
+		}
+		list = append(list, x)
 	}
 	for _, g := range m.imported() {
 		c := g.Config()
@@ -59,6 +64,9 @@ func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
 			}
 			if d.Removed {
 				x.State = v1.DiskState_DISK_STATE_REMOVED
+			}
+			if g.full(d) && x.Fault == "" {
+				x.Fault = "is full: " + fullAdvice
 			}
 			if d.Leaving && x.Fault == "" {
 				x.Fault = "leaves the group as soon as all of it is copied"

@@ -40,6 +40,7 @@ type disk struct {
 	// with errors, which do not set usersGotErrors.
 	excusedUntil time.Duration
 	suspicion
+	shortage
 }
 
 func (g *group) disk(id []byte) *disk {
@@ -63,10 +64,12 @@ func (g *group) applyScan(ctx context.Context, scan *session.Scan, config *recor
 			!g.m.cluster.left(found.Path) {
 			d.path = found.Path
 			d.hangsAt = ""
+			d.shrunk = false
 			continue
 		}
 		was := cmp.Or(d.path, d.hangsAt)
 		g.markMissing(d)
+		g.noteShrunk(scan, r)
 		for _, x := range scan.Devices {
 			if x.Path == was && errors.Is(x.Err, session.ErrHangs) {
 				d.hangsAt = was
@@ -97,6 +100,7 @@ func (g *group) noticeFailures() {
 		if failed && !d.noticed {
 			g.tendWakeups++
 			g.checkOutage()
+			g.noteCut(r)
 		}
 		d.noticed = failed
 	}
@@ -195,7 +199,7 @@ func (g *group) diskProblem(d *recordpb.Disk) string {
 	case s.Err != nil:
 		return fmt.Sprintf("disk %s takes no writes: %v", d.Name, s.Err)
 	}
-	return missingDisk(d.Name)
+	return g.whyMissing(d.Name)
 }
 
 func missingDisk(name string) string { return fmt.Sprintf("disk %s is missing", name) }

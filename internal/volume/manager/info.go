@@ -116,6 +116,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 	info.SoleNodes = g.soleNodes(v, s.state)
 	var j verdict
 	var damaged []string
+	g.judgeSpace(&j, v)
 	for _, part := range layout.Parts(v) {
 		mirror := mirrorState(live, part.Id)
 		j.syncing = j.syncing || mirror.GetRecovering() > 0
@@ -162,7 +163,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 		j.say("it can't be served: %s", cmp.Or(g.unservable[string(v.Id)], "the data path is about to begin"))
 	case g.missingSoleDisk(c, v) != "":
 		j.say("%s, and no complete copy is elsewhere: the volume goes on when it is back",
-			missingDisk(g.missingSoleDisk(c, v)))
+			g.whyMissing(g.missingSoleDisk(c, v)))
 	case failure != "":
 		j.say("%s", failure)
 	case j.degraded:
@@ -193,7 +194,7 @@ func (g *group) judgePlex(j *verdict, v, part *recordpb.Volume, p *recordpb.Plex
 	case !inUse(p.State):
 		reason := cmp.Or(p.Reason, "by hand")
 		if p.State == plexStale && gone != "" && !p.BeginAgain {
-			reason = missingDisk(gone) // it was taken out before a scan found that
+			reason = g.whyMissing(gone) // it was taken out before a scan found that
 		}
 		j.degraded = true
 		j.say("plex %d of %s is out of service: %s; %s", p.Number, part.Name, reason, remedy(c, v, p))
@@ -201,7 +202,7 @@ func (g *group) judgePlex(j *verdict, v, part *recordpb.Volume, p *recordpb.Plex
 		// The records have it until the next write finds out.
 		j.degraded = true
 		j.say("%s, and with it plex %d of %s: it gets what it lacks when it is back",
-			missingDisk(gone), p.Number, part.Name)
+			g.whyMissing(gone), p.Number, part.Name)
 	case gone == "" && late != nil:
 		j.degraded = true
 		j.say("%s, and with it plex %d of %s", g.diskProblem(late), p.Number, part.Name)
@@ -282,6 +283,13 @@ func soleDisk(c *recordpb.Group, v *recordpb.Volume, bad func(*recordpb.Disk) bo
 
 // remedy is what brings a plex back.
 func remedy(g *recordpb.Group, v *recordpb.Volume, p *recordpb.Plex) string {
+	if noSpace(p.Reason) && p.State == plexIOFail {
+		return fmt.Sprintf("its disk is full: %s, then run holdfast plex attach %s/%s %d",
+			fullAdvice, g.Name, v.Name, p.Number)
+	}
+	if noSpace(p.Reason) && p.State == plexStale {
+		return "its disk is full: " + fullAdvice
+	}
 	for _, d := range g.Disks {
 		if layout.PlexUses(p, d.Id) && (d.Removed || d.Failing && p.State == plexIOFail) {
 			return fmt.Sprintf("replace its disk: holdfast dg replace-disk %s %s PATH", g.Name, d.Name)
@@ -340,7 +348,9 @@ func (g *group) info() *v1.DiskGroupInfo {
 		if d.Removed || g.missing(d.Id) {
 			m.DisksMissing++
 			m.Free -= free[d.Name]
-			m.Conditions = append(m.Conditions, fmt.Sprintf("disk %s is missing", d.Name))
+			m.Conditions = append(m.Conditions, g.whyMissing(d.Name))
+		} else if g.full(d) {
+			m.Conditions = append(m.Conditions, fullDisk(d.Name))
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(g.refused)) {

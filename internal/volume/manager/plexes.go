@@ -43,6 +43,10 @@ func (g *group) handleEvent(volume string, e *iodpb.Event) {
 	case *iodpb.Event_Replica:
 		g.replicas.handleEvent(k.Replica)
 	case *iodpb.Event_DiskFailed:
+		if noSpace(k.DiskFailed.Error) {
+			g.noteFull(k.DiskFailed.Disk)
+			return
+		}
 		d := g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error, true)
 		d.usersGotErrors = mediumError(k.DiskFailed.Error) && g.m.Now() >= d.excusedUntil
 	default:
@@ -160,7 +164,7 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 		}
 		reason := k.Error
 		if name := g.missingDiskOf(next, p); name != "" {
-			reason = missingDisk(name)
+			reason = g.whyMissing(name)
 		}
 		if otherActive(part, p) {
 			detachPlex(p, plexStale, reason)

@@ -165,7 +165,7 @@ func (g *group) absence(v *recordpb.Volume, live *iodpb.VolumeState) string {
 	case live.Leaving:
 		return fmt.Sprintf("%s is being taken out of service", v.Name)
 	case g.missingSoleDisk(c, v) != "":
-		return fmt.Sprintf("%s, and with it %s", missingDisk(g.missingSoleDisk(c, v)), v.Name)
+		return fmt.Sprintf("%s, and with it %s", g.whyMissing(g.missingSoleDisk(c, v)), v.Name)
 	case v.Tracking != nil && g.missingSoleDisk(c, volumeByID(c, v.Tracking.Log)) != "":
 		disk := g.missingSoleDisk(c, volumeByID(c, v.Tracking.Log))
 		return fmt.Sprintf("%s, and with it the log of %s", missingDisk(disk), v.Name)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -142,8 +143,8 @@ type TruncatedError struct {
 }
 
 func (e *TruncatedError) Error() string {
-	return fmt.Sprintf("%v: it has shrunk from %d to %d bytes; give the device its size back, or replace the disk",
-		ErrTruncated, e.Needed, e.Size)
+	return fmt.Sprintf("%v: it has shrunk by %s, to %s; give it back its %d bytes, or replace the disk",
+		ErrTruncated, human.Size(e.Needed-e.Size), human.Size(e.Size), e.Needed)
 }
 
 func (e *TruncatedError) Unwrap() error { return ErrTruncated }

@@ -20,6 +20,8 @@ type Disk struct {
 	info block.Info
 	// sequence of the block device behind the descriptor: another one of its name has another.
 	sequence string
+	// end is nil for a block device.
+	end *fileEnd
 
 	// inMemory is true for a file on a tmpfs.
 	inMemory bool
@@ -124,6 +126,11 @@ func (d *Disk) Submit(r *block.Request) {
 		if r.Op == block.Flush {
 			d.lapse = nil // told
 		}
+		d.loop.Complete(r, err)
+		return
+	}
+	if err := d.checkEnd(r); err != nil {
+		d.counters.Count(r, 0, err)
 		d.loop.Complete(r, err)
 		return
 	}

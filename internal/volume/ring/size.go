@@ -1,9 +1,13 @@
 package ring
 
 import (
+	"fmt"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
 func deviceSize(fd int) (size int64, _ error) {
@@ -31,3 +35,27 @@ func (d *Disk) PresentSize() int64 {
 
 // Measure the disk again: Info has the new size if it has grown.
 func (d *Disk) Measure() { d.info.Size = max(d.info.Size, d.PresentSize()) }
+
+// fileEndLasts is how long the end of a file is believed.
+const fileEndLasts = 10 * time.Millisecond
+
+// fileEnd is where a file ended, and when that was seen.
+type fileEnd struct {
+	offset int64
+	seen   time.Duration
+}
+
+// checkEnd refuses a request beyond the end of a file that has shrunk. A write would extend the file again, and what
+// was cut off would then read as zeroes. A block device refuses by itself.
+func (d *Disk) checkEnd(r *block.Request) error {
+	if d.end == nil {
+		return nil
+	}
+	if now := d.loop.Now(); r.End() > d.end.offset || now-d.end.seen > fileEndLasts {
+		*d.end = fileEnd{d.PresentSize(), now}
+	}
+	if r.End() > d.end.offset && d.end.offset < d.info.Size {
+		return fmt.Errorf("%w: %s has shrunk to %d bytes", block.ErrGone, d.path, d.end.offset)
+	}
+	return nil
+}

@@ -95,7 +95,18 @@ func open(path string, flags int) (*device, error) {
 	return d, nil
 }
 
-func (d *device) Size() int64    { return d.size }
+// Size that it has now: the look at its header each second must notice that it has shrunk.
+func (d *device) Size() int64 {
+	if d.other != nil {
+		return d.size
+	}
+	size, err := unix.Seek(d.fd, 0, unix.SEEK_END)
+	if err != nil {
+		return d.size
+	}
+	return size
+}
+
 func (d *device) BlockSize() int { return d.block }
 
 func (d *device) Close() {

@@ -173,6 +173,11 @@ func (o outside) WriteAt(b []byte, at int64) (n int, err error) {
 	return n, err
 }
 
+func (o outside) Size() (size int64) {
+	o.loop.Outside(func() { size = o.Medium.Size() })
+	return size
+}
+
 func (o outside) Close() { o.loop.Outside(o.Medium.Close) }
 
 // Inspect all that can be read of a device, however damaged it is. Nothing is written.

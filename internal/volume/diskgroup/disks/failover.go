@@ -72,6 +72,7 @@ func (f *failover) choose(devices []string) error {
 	for ; ; time.Sleep(pathPatience / 4) {
 		var faults []string
 		hangs := false
+		var shrunk error
 		sights := f.routes.look(devices)
 		f.sizes = sizesOf(f.disk, sights)
 		for _, s := range sights {
@@ -84,6 +85,12 @@ func (f *failover) choose(devices []string) error {
 				return err
 			}
 			faults, hangs = append(faults, err.Error()), hangs || errors.Is(s.err, session.ErrHangs)
+			if errors.Is(err, ondisk.ErrTruncated) {
+				shrunk = err
+			}
+		}
+		if !hangs && shrunk != nil {
+			return shrunk
 		}
 		if !hangs {
 			return fmt.Errorf("no path works (%s)", cmp.Or(strings.Join(faults, "; "), "all are disabled"))
@@ -191,7 +198,13 @@ func (f *failover) WriteAt(b []byte, at int64) (done int, err error) {
 	return done, err
 }
 
-func (f *failover) Size() int64    { return f.size }
+func (f *failover) Size() int64 {
+	if _, several := f.routes.Of(f.disk); !several && f.current != nil {
+		return f.current.Size()
+	}
+	return f.size // each path is checked before it is used
+}
+
 func (f *failover) BlockSize() int { return f.block }
 
 func (f *failover) Close() {

@@ -36,6 +36,8 @@ func (s sight) unreadable() bool {
 // fault of the path, if it should show a disk with at least this stamp.
 func (s sight) fault(disk ondisk.ID, stamp uint64) error {
 	switch {
+	case errors.Is(s.err, ondisk.ErrTruncated):
+		return fmt.Errorf("%s %w", s.device, s.err)
 	case s.err != nil:
 		return fmt.Errorf("%s: %v", s.device, s.err) // one path's blank pages do not make the disk blank
 	case !s.shows(disk):
@@ -47,10 +49,10 @@ func (s sight) fault(disk ondisk.ID, stamp uint64) error {
 }
 
 func (d *device) sight() sight {
-	s := sight{device: d.path, size: d.size}
-	if d.size < ondisk.MinSize { // some arrays report no capacity on a port that is down
+	s := sight{device: d.path, size: d.Size()}
+	if s.size < ondisk.MinSize { // some arrays report no capacity on a port that is down
 		s.err = &fs.PathError{Op: "read", Path: d.path, Err: io.ErrUnexpectedEOF}
-	} else if s.header, s.err = ondisk.ReadIdentity(d, d.size); s.err == nil {
+	} else if s.header, s.err = ondisk.ReadIdentity(d, s.size); s.err == nil {
 		page := ondisk.Aligned(ondisk.PageSize)
 		_, _ = d.ReadAt(page, ondisk.StampAddress) // unreadable counts as oldest
 		s.age = multipath.Age{Stamp: ondisk.DecodeStamp(page, s.header.Disk), Sequence: s.header.GetSequence()}

@@ -108,7 +108,7 @@ func (g *Group) do(w *diskgroup.IO) error {
 		return g.onRecord(w)
 	}
 	if m := g.open[w.Path]; m != nil && m.Size() < w.Size() {
-		g.closeDevice(w.Path) // it was opened before the disk grew
+		g.closeDevice(w.Path) // a server states the size only to a new connection
 	}
 	if g.open[w.Path] == nil && !g.closed() {
 		m, err := g.openDevice(w.Path, w.Disk())
@@ -120,7 +120,8 @@ func (g *Group) do(w *diskgroup.IO) error {
 	if g.closed() {
 		return ErrClosed
 	}
-	return w.Do(g.open[w.Path], g.open[w.Path].Size())
+	m := g.open[w.Path]
+	return w.Do(m, m.Size())
 }
 
 // openDevice for as long as it takes part.

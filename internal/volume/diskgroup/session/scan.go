@@ -43,6 +43,14 @@ type Device struct {
 	version uint64 // of a cluster's record
 }
 
+// Shrunk is the header of a device that is smaller than that says, and else nil.
+func (d *Device) Shrunk() *ondisk.Header {
+	if e, ok := errors.AsType[*ondisk.TruncatedError](d.Err); ok {
+		return e.Header
+	}
+	return nil
+}
+
 // ErrHangs: a device has not answered in time. It is looked at again when it has.
 var ErrHangs = errors.New("does not answer")
 
@@ -181,6 +189,12 @@ func (r *Scan) Find(name string) (*diskgroup.Finding, error) {
 	}
 	switch len(found) {
 	case 0:
+		for _, d := range r.Devices {
+			if h := d.Shrunk(); h != nil && (h.GetGroupName() == name || h.GroupID().String() == name) {
+				text := fmt.Sprintf("%s, disk %s of group %s, %v", d.Path, h.GetDiskName(), name, d.Err)
+				return nil, &diskgroup.RefusedError{Class: diskgroup.ErrMissing, Text: text}
+			}
+		}
 		return nil, fmt.Errorf("%w: %s", ErrNoGroup, name)
 	case 1:
 		return found[0], nil
