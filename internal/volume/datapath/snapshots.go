@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
 	"github.com/holdfast-ha/holdfast/internal/volume/replica"
 	"github.com/holdfast-ha/holdfast/internal/volume/snapshot"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
@@ -100,21 +101,33 @@ func (p *Path) Kill() {
 // Bitmaps names the snapshots since which Changed knows the changes.
 func (v *Volume) Bitmaps() []string { return v.layer.Bitmaps() }
 
-// Changed returns how many bytes from an offset on have all changed since a snapshot, or all not.
-func (v *Volume) Changed(name string, offset, length int64) (run int64, changed bool) {
-	run, changed = v.layer.Changed(name, offset, length)
-	if changed {
-		return run, true
+// Changed implements [nbd.Bitmaps].
+func (v *Volume) Changed(name string, offset, length int64, most int, done func([]nbd.Run)) {
+	// The layer lies below the replica, and has not seen what only the replica's log has. Writes move down from there.
+	logged := v.replicated.Unapplied(offset, offset+length)
+	v.layer.Dirty(name, snapshot.Range{Offset: offset, Length: length}, most, func(dirty []snapshot.Range, end int64) {
+		for _, r := range logged {
+			if r.From < end {
+				dirty = append(dirty, snapshot.Range{Offset: r.From, Length: min(r.To, end) - r.From})
+			}
+		}
+		done(runsOf(snapshot.Union(dirty), offset, end))
+	})
+}
+
+// runsOf all between two offsets, of which some ranges have changed.
+func runsOf(dirty []snapshot.Range, at, end int64) (runs []nbd.Run) {
+	for _, r := range dirty {
+		if r.Offset > at {
+			runs = append(runs, nbd.Run{Length: r.Offset - at})
+		}
+		runs = append(runs, nbd.Run{Length: r.Length, Changed: true})
+		at = r.Offset + r.Length
 	}
-	// The layer lies below the replica, and has not seen what only the replica's log has.
-	logged := v.replicated.Unapplied(offset, offset+run)
-	switch {
-	case len(logged) == 0:
-		return run, false
-	case logged[0].From > offset:
-		return logged[0].From - offset, false
+	if at < end {
+		runs = append(runs, nbd.Run{Length: end - at})
 	}
-	return logged[0].To - offset, true
+	return runs
 }
 
 // Changes of a volume since one of its moments.

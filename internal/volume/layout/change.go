@@ -90,7 +90,8 @@ func (s *space) resize(g *recordpb.Group, whole, part *recordpb.Volume, delta in
 		}
 		if len(disks) == 0 {
 			return fmt.Errorf("%w: all disks of plex %d share a %s with those of another plex: correct their domains "+
-				"with holdfast dg set-disk, or move a copy", errFewDisks, p.Number, strings.Join(whole.Rules.Apart, " or "))
+				"with holdfast dg set-disk, or move a copy", errFewDisks, p.Number,
+				strings.Join(whole.Rules.Apart, " or "))
 		}
 		more := need{columns: len(p.Columns), length: delta}
 		if part.Region != 0 {

@@ -2,11 +2,13 @@ package manager
 
 import (
 	"bytes"
+	"slices"
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
 )
 
 // diff has for each MiB an "x" if some range touches it.
@@ -62,14 +64,14 @@ func TestDiffHasWhatOnlyTheReplicasLogHas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if run, changed := v.Changed("first", 0, 8*mib); changed || run != 3*mib {
-		t.Errorf("the bitmap begins with %d bytes; changed: %v", run, changed)
-	}
-	if _, changed := v.Changed("first", 3*mib, mib); !changed {
-		t.Error("the bitmap lacks the write")
-	}
+	var runs []nbd.Run
+	v.Changed("first", 0, 8*mib, 256, func(all []nbd.Run) { runs = all })
 	if got := east.diff("first", ""); got != "...x...." {
 		t.Errorf("the diff is %q", got)
+	}
+	want := []nbd.Run{{Length: 3 * mib}, {Length: 4096, Changed: true}, {Length: 5*mib - 4096}}
+	if !slices.Equal(runs, want) {
+		t.Errorf("the bitmap is %v", runs)
 	}
 	if state := east.state(); state.Applied == state.End.Offset {
 		t.Error("the volume has got the write too early for this test")

@@ -10,8 +10,15 @@ import (
 type Bitmaps interface {
 	// Bitmaps are those names.
 	Bitmaps() []string
-	// Changed returns how many bytes from offset on, 1 to length, have all changed or all not. What is not known has.
-	Changed(name string, offset, length int64) (run int64, changed bool)
+	// Changed calls done, within the loop, with one or more runs from offset on. They may end early, and only the first
+	// most of them are used. What is not known has changed.
+	Changed(name string, offset, length int64, most int, done func([]Run))
+}
+
+// A Run is so many bytes that have all changed, or all not.
+type Run struct {
+	Length  int64
+	Changed bool
 }
 
 const (
@@ -116,6 +123,30 @@ func (s *Session) filter(ids []byte) (set uint32) {
 	return set
 }
 
+func (r *request) wants(c metaContext) bool { return r.only == 0 || r.only&(1<<c.id) != 0 }
+
+// askBitmaps among some contexts, one after the other, and then answer a request for status.
+func (s *Session) askBitmaps(r *request, left []metaContext) {
+	i := slices.IndexFunc(left, func(c metaContext) bool { return c.id != allocationID && r.wants(c) })
+	if i < 0 || s.phase == phaseClosed {
+		s.flying--
+		s.finish(r, 0)
+		return
+	}
+	most := mostRuns
+	if r.one {
+		most = 1
+	}
+	name := strings.TrimPrefix(left[i].name, dirtyBitmap)
+	s.export.Bitmaps.Changed(name, int64(r.offset), r.Length, most, func(runs []Run) {
+		if r.bitmaps == nil {
+			r.bitmaps = map[uint32][]Run{}
+		}
+		r.bitmaps[left[i].id] = runs[:min(len(runs), most)]
+		s.askBitmaps(r, left[i+1:])
+	})
+}
+
 // status is the reply to a request for it, one chunk for each context. The first header is appended to h.
 func (s *Session) status(h []byte, r *request) (head, rest []byte) {
 	kind := uint16(chunkStatus)
@@ -126,7 +157,7 @@ func (s *Session) status(h []byte, r *request) (head, rest []byte) {
 	var b []byte
 	last, header := 0, 0
 	for _, c := range s.selected {
-		if r.only == 0 || r.only&(1<<c.id) != 0 {
+		if r.wants(c) {
 			payload := s.describe(c, r)
 			last = len(b)
 			b = s.chunk(b, r, kind, len(payload))
@@ -146,10 +177,10 @@ type run struct {
 
 func (s *Session) describe(c metaContext, r *request) []byte {
 	var runs []run
-	if name, ok := strings.CutPrefix(c.name, dirtyBitmap); ok {
-		runs = changed(s.export.Bitmaps, name, r)
-	} else {
+	if c.id == allocationID {
 		runs = allocated(r)
+	} else {
+		runs = changed(r.bitmaps[c.id])
 	}
 	if r.one {
 		runs = runs[:1]
@@ -184,15 +215,11 @@ func allocated(r *request) []run {
 	return runs
 }
 
-func changed(maps Bitmaps, name string, r *request) (runs []run) {
-	most := mostRuns
-	if r.one {
-		most = 1
-	}
-	for at, end := int64(r.offset), int64(r.offset)+r.Length; at < end && len(runs) < most; {
-		length, dirty := maps.Changed(name, at, end-at)
-		if runs, at = append(runs, run{length: length}), at+length; dirty {
-			runs[len(runs)-1].flags = stateDirty
+func changed(bitmap []Run) []run {
+	runs := make([]run, len(bitmap))
+	for i, r := range bitmap {
+		if runs[i].length = r.Length; r.Changed {
+			runs[i].flags = stateDirty
 		}
 	}
 	return runs

@@ -17,9 +17,13 @@ func (zebra) Bitmaps() (names []string) {
 	return names
 }
 
-func (zebra) Changed(name string, offset, length int64) (int64, bool) {
+func (zebra) Changed(name string, offset, length int64, _ int, done func([]Run)) {
 	kib, _ := strconv.ParseInt(name, 10, 64)
-	return min(length, kib<<10-offset%(kib<<10)), offset/(kib<<10)%2 == 1
+	var runs []Run
+	for end := offset + length; offset < end; offset += runs[len(runs)-1].Length {
+		runs = append(runs, Run{min(end-offset, kib<<10-offset%(kib<<10)), offset/(kib<<10)%2 == 1})
+	}
+	done(runs)
 }
 
 func withBitmaps(names ...string) *bench {

@@ -14,6 +14,8 @@ type request struct {
 	filled  int    // bytes of a write's payload
 	charge  int64
 	next    *request
+	// bitmaps for the reply to a request for status, by context.
+	bitmaps map[uint32][]Run
 }
 
 func (s *Session) take() *request {
@@ -39,6 +41,7 @@ func (s *Session) drop(r *request) {
 
 func (s *Session) put(r *request) {
 	r.Data, r.Err, r.charge, r.filled = nil, nil, 0, 0
+	r.bitmaps = nil
 	r.next, s.free = s.free, r
 }
 
@@ -207,6 +210,10 @@ func (s *Session) submit(r *request) {
 // Completed implements [block.Owner].
 func (r *request) Completed(*block.Request) {
 	s := r.s
+	if r.command == cmdBlockStatus && r.Err == nil {
+		s.askBitmaps(r, s.selected)
+		return
+	}
 	s.flying--
 	e := errorOf(r.Err)
 	if r.command == cmdTrim && e == errUnsupported {

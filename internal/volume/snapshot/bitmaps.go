@@ -1,31 +1,21 @@
 package snapshot
 
 import (
+	"cmp"
+	"math"
 	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
 // A dirty bitmap names where a volume may differ from a snapshot as that is now: what the source has changed since, and
-// what was written to either of the two. Requests for it can't wait, so what memory does not know has changed.
+// what was written to either of the two. Memory names the regions, and what it does not know has changed. The
+// cache narrows them down to blocks.
 
 // A changeRun is so many bytes that have all changed, or all not.
 type changeRun struct {
 	length  int64
 	changed bool
-}
-
-// or is a stretch of what has changed in either of two that begin at one offset.
-func (a changeRun) or(b changeRun) changeRun {
-	switch {
-	case a.changed && b.changed:
-		return changeRun{max(a.length, b.length), true}
-	case a.changed:
-		return a
-	case b.changed:
-		return b
-	}
-	return changeRun{min(a.length, b.length), false}
 }
 
 // parent is the source that a view shows, or nil if there is none.
@@ -51,7 +41,7 @@ func (v *Volume) inherited() (moments []*tablepb.Moment) {
 	return moments
 }
 
-// Bitmaps names the moments since which Changed knows the changes: the volume's own, and for a view the older ones of
+// Bitmaps names the moments since which Dirty knows the changes: the volume's own, and for a view the older ones of
 // its source.
 func (v *Volume) Bitmaps() (names []string) {
 	for _, m := range slices.Concat(v.table.GetSnapshots().GetMoments(), v.inherited()) {
@@ -62,42 +52,109 @@ func (v *Volume) Bitmaps() (names []string) {
 	return names
 }
 
-// Changed returns how many bytes from an offset on may all differ from a snapshot, or all do not.
-func (v *Volume) Changed(name string, offset, length int64) (run int64, changed bool) {
+// Dirty tells in order where, within a range, the volume may differ from a snapshot. The answer goes up to end, which
+// is early if there are more than about most ranges.
+func (v *Volume) Dirty(name string, within Range, most int, done func(dirty []Range, end int64)) {
+	v.set.Spawn(func() { done(v.dirty(name, within, most)) })
+}
+
+func (v *Volume) dirty(name string, within Range, most int) (dirty []Range, end int64) {
+	end = within.Offset + within.Length
+	causes := v.divergences(name)
+	coarse := make([][]Range, len(causes))
+	for i, d := range causes { // all at one instant, since narrowing may wait
+		coarse[i], end = d.ranges(within.Offset, end, most)
+	}
+	for i, d := range causes {
+		parts, next := clip(coarse[i], end), int64(0)
+		if d.narrow != nil {
+			parts, next = d.narrow(parts, most)
+		}
+		dirty, end = append(dirty, parts...), cmp.Or(next, end)
+	}
+	return clip(Union(dirty), end), end
+}
+
+// A divergence is one cause for which a volume may differ from a snapshot.
+type divergence struct {
+	// run tells by regions, from memory.
+	run func(at, most int64) changeRun
+	// narrow regions down to blocks, as [source.narrow] does; nil: nothing can.
+	narrow func(ranges []Range, most int) (parts []Range, next int64)
+}
+
+// everywhere stands for what nobody knows.
+var everywhere = []divergence{{run: func(_, most int64) changeRun { return changeRun{most, true} }}}
+
+// ranges that have changed between two offsets. It returns up to most of them, and where it has stopped.
+func (d divergence) ranges(at, end int64, most int) (ranges []Range, stopped int64) {
+	for at < end && len(ranges) < most {
+		r := d.run(at, end-at)
+		if r.changed {
+			ranges = join(ranges, at, at+r.length, math.MaxInt64)
+		}
+		at += r.length
+	}
+	return ranges, at
+}
+
+func (v *Volume) divergences(name string) []divergence {
 	for _, m := range v.table.GetSnapshots().GetMoments() {
-		if m.Name == name && v.source.fill.planned() {
-			x := v.source.diverged(m, offset, length)
-			return x.length, x.changed
+		if s := v.source; m.Name == name && s != nil && s.fill.planned() {
+			return append(s.snapshotWrites(m), s.writesSince(m.Id))
 		}
 	}
 	for _, m := range v.inherited() {
-		p := v.parent()
-		if m.Name == name && v.logEmpty() {
-			x := p.diverged(m, offset, length).or(p.writtenToView(v.view.Moment, offset, length))
-			return x.length, x.changed
+		if p, own := v.parent(), v.view.Moment; m.Name == name && v.logEmpty() {
+			return append(p.snapshotWrites(m), p.writesBetween(m.Id, own), p.viewWrites(own))
 		}
 	}
-	return length, true
+	return everywhere
 }
 
-func (s *source) changedSince(id uint64, at, most int64) changeRun {
-	length, changed := s.changedRun(s.moment(id), Range{}, at, most)
-	return changeRun{length, changed}
+func (s *source) changedSince(id uint64) func(at, most int64) changeRun {
+	return func(at, most int64) changeRun {
+		length, changed := s.changedRun(s.moment(id), Range{}, at, most)
+		return changeRun{length, changed}
+	}
 }
 
-// diverged is where the source and the snapshot of one of its moments may differ.
-func (s *source) diverged(m *tablepb.Moment, at, most int64) changeRun {
-	since := s.changedSince(m.Id, at, most)
+// writesSince a moment, to the source.
+func (s *source) writesSince(id uint64) divergence {
+	d := divergence{run: s.changedSince(id)}
+	if !s.fill.active() { // a fill's plan is in neither cache nor log
+		d.narrow = func(ranges []Range, most int) ([]Range, int64) { return s.narrow(s.moment(id), ranges, most) }
+	}
+	return d
+}
+
+// writesBetween two moments, to the source. Its map can't tell them from later ones, but the cache can.
+func (s *source) writesBetween(older, newer uint64) divergence {
+	return divergence{s.changedSince(older), func(ranges []Range, most int) ([]Range, int64) {
+		return s.narrowBetween(s.moment(older), s.moment(newer), ranges, most)
+	}}
+}
+
+// viewWrites are those to the view of a moment, as far as the cache has them.
+func (s *source) viewWrites(id uint64) divergence {
+	return divergence{
+		func(at, most int64) changeRun { return s.writtenToView(id, at, most) },
+		func(ranges []Range, most int) ([]Range, int64) { return s.narrowWritten(s.moment(id), ranges, most) },
+	}
+}
+
+// snapshotWrites are those to the snapshot of one of the source's moments.
+func (s *source) snapshotWrites(m *tablepb.Moment) []divergence {
 	shown := s.served(m.Volume)
 	switch {
 	case m.Own != 0 && shown != nil && shown.source != nil && shown.source.fill.planned():
-		return since.or(shown.source.changedSince(m.Own, at, most))
+		return []divergence{{run: shown.source.changedSince(m.Own)}}
 	case m.Own != 0, m.Logged && (shown == nil || !shown.logEmpty()):
-		return changeRun{most, true}
+		return slices.Clone(everywhere)
 	case m.Saved:
-		return since.or(s.writtenToView(m.Id, at, most))
+		return []divergence{s.viewWrites(m.Id)}
 	}
-	return since
+	return nil
 }
 
 // logEmpty reports whether the cache has all that was written to a view.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 )
 
 // maxRanges of one answer.
@@ -19,6 +20,29 @@ func join(ranges []Range, from, to, limit int64) []Range {
 		return ranges
 	}
 	return append(ranges, Range{from, to - from})
+}
+
+// Union sorts ranges, and makes one of those that touch.
+func Union(all []Range) (joined []Range) {
+	slices.SortFunc(all, func(a, b Range) int { return cmp.Compare(a.Offset, b.Offset) })
+	for _, r := range all {
+		if n := len(joined) - 1; n >= 0 && r.Offset <= joined[n].Offset+joined[n].Length {
+			joined[n].Length = max(joined[n].Length, r.Offset+r.Length-joined[n].Offset)
+		} else {
+			joined = append(joined, r)
+		}
+	}
+	return joined
+}
+
+// clip ranges at an offset.
+func clip(ranges []Range, end int64) (before []Range) {
+	for _, r := range ranges {
+		if r.Offset < end {
+			before = append(before, Range{r.Offset, min(r.Length, end-r.Offset)})
+		}
+	}
+	return before
 }
 
 // changedRun is how many bytes from an offset on have all changed since a moment, or all not. What the map does not
@@ -137,7 +161,7 @@ func (v *Volume) listChanges(since, until uint64, offset int64, tracked Range) (
 	})
 	if m := s.moment(since); err == nil && m != nil && !s.fill.active() { // a fill's plan is in neither cache nor log
 		var next int64
-		c.Ranges, next = s.narrow(m, c.Ranges)
+		c.Ranges, next = s.narrow(m, c.Ranges, maxRanges)
 		c.Next = cmp.Or(next, c.Next)
 	}
 	return c, err

@@ -66,22 +66,14 @@ func TestBitmapHasWritesToBothSnapshots(t *testing.T) {
 	w.write("tuesday", 200*page, page)
 	expect := func(name string, want ...Range) {
 		t.Helper()
-		var got []Range
-		for at := int64(0); at < mib; {
-			run, changed := w.volume(name).Changed("monday", at, mib-at)
-			if changed {
-				got = join(got, at, at+run, mib)
-			}
-			at += run
-		}
-		if !slices.Equal(got, want) {
+		if got := w.bitmap(name, "monday", 1); !slices.Equal(got, want) {
 			t.Errorf("the bitmap of %s has %v, want %v", name, got, want)
 		}
 	}
 	for range 2 {
 		w.loop.RunFor(time.Second)
-		expect("v", Range{4 * page, 2 * page}, Range{16 * page, 2 * page})
-		expect("tuesday", Range{4 * page, 2 * page}, Range{16 * page, 2 * page}, Range{200 * page, 2 * page})
+		expect("v", Range{4 * page, page}, Range{16 * page, page})
+		expect("tuesday", Range{4 * page, page}, Range{16 * page, page}, Range{200 * page, page})
 		w.crash(true)
 	}
 }

@@ -356,6 +356,13 @@ func (f *fill) rewrites(from *tablepb.Point) bool {
 	return from.Moment == 0 && bytes.Equal(from.Volume, f.source.volume.id[:])
 }
 
+// compares reports whether the fill leaves out blocks that are right already. Writing them would take space in the
+// cache, and in the regions that a refresh copies they are most. A fill from the volume itself is meant to write them.
+func (f *fill) compares(from *tablepb.Point) bool {
+	s := f.source
+	return (s.saving || s.volume.view != nil || len(s.wanted.Fill.GetSince()) > 0) && !f.rewrites(from)
+}
+
 func (f *fill) copyPiece(from *tablepb.Point, piece Range) error {
 	s := f.source
 	both := s.Loop.Alloc(2 * int(piece.Length))
@@ -364,8 +371,7 @@ func (f *fill) copyPiece(from *tablepb.Point, piece Range) error {
 	if err := f.readFrom(from, b, piece.Offset); err != nil {
 		return err
 	}
-	// Writing a block that is right already would take space in the cache. A fill from the volume itself is meant to.
-	compare := (s.saving || s.volume.view != nil) && !f.rewrites(from) && s.read(s.inner, old, piece.Offset) == nil
+	compare := f.compares(from) && s.read(s.inner, old, piece.Offset) == nil
 	empty := bytes.Count(b, []byte{0}) == len(b)
 	var t transfer
 	for i := range piece.Length / page {

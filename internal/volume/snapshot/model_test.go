@@ -278,6 +278,31 @@ func (m *model) verify() {
 			m.Fatalf("the map lacks a change of %s since %s", im.parent.name, im.name)
 		}
 	}
+	m.verifyBitmaps()
+}
+
+// verifyBitmaps of sources and views since each older view: they name every sector that differs from that.
+func (m *model) verifyBitmaps() {
+	readable := func(im *image) bool { _, err := m.read(im.name, 0, m.length); return err == nil }
+	for _, old := range m.images[1:] {
+		if old.filled != 0 || !readable(old) {
+			continue
+		}
+		moment := named(m.tables[old.parent.name].Snapshots, old.moment)
+		moment.Name, moment.Volume, moment.Logged = old.name, idOf(old.name), m.tables[old.name].Snapshots != nil
+		m.apply()
+		for _, im := range m.images {
+			if !slices.Contains(m.volume(im.name).Bitmaps(), old.name) || !readable(im) {
+				continue
+			}
+			dirty := m.bitmap(im.name, old.name, 1+len(m.images)%3)
+			for s := range im.now {
+				if im.now[s] != old.now[s] && !covers(dirty, int64(s)*sector) {
+					m.Fatalf("the bitmap of %s since %s lacks sector %d", im.name, old.name, s)
+				}
+			}
+		}
+	}
 }
 
 // TestCrashAtEveryWrite repeats one history of all operations, and ends it one write later each time.

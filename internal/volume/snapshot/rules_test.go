@@ -306,12 +306,12 @@ func TestChanges(t *testing.T) {
 	expect("v", second, Range{8 * page, 3 * page})
 	w.settle()
 	s := w.volume("s")
-	if run, changed := s.Changed(s.Bitmaps()[0], 2*page, mib/2); run != 6*page || changed {
-		t.Errorf("the snapshot's bitmap: %d bytes, changed: %v", run, changed)
+	if got := w.bitmap("s", s.Bitmaps()[0], 2); !covers(got, 0) || covers(got, 2*page) {
+		t.Errorf("the snapshot's bitmap: %v", got)
 	}
 	w.must(w.do("s", block.Request{Op: block.Zero, Offset: 2 * page, Length: page}))
 	expect("s", 0, Range{2 * page, page})
-	if _, changed := s.Changed("monday", 2*page, page); !changed {
+	if !covers(w.bitmap("s", "monday", 2), 2*page) {
 		t.Error("the snapshot's bitmap lacks its own write")
 	}
 	w.disks["v.log"].Rot(2 * headerPages * page)
