@@ -119,6 +119,7 @@ func (c *copier) init(m *mirror) {
 func (c *copier) reset() {
 	c.region = none
 	c.round++
+	c.m.unsettle()
 	c.ahead.forget()
 	c.open = c.open[:0]
 	c.copied = c.copied[:0]
@@ -362,7 +363,21 @@ func (j *copyJob) mended(rotten uint32, wrong []wrongBlock, _ error) {
 		j.end(false)
 		return
 	}
-	if !j.crosscheck() {
+	if m := j.c.m; rotten == 0 && m.comparable(j.from, j.to) {
+		m.compareOthers(j.plex, j.from, j.source.Data, j.compared)
+		return
+	}
+	j.compared(false)
+}
+
+// compared is called when it is known whether all plexes have the piece already.
+func (j *copyJob) compared(alike bool) {
+	switch m := j.c.m; {
+	case m.suspended || m.refusal != nil:
+		j.end(false)
+	case alike:
+		j.copied()
+	case !j.crosscheck():
 		j.send()
 	}
 }
@@ -441,6 +456,9 @@ func (j *copyJob) copied() {
 
 func (j *copyJob) end(ok bool) {
 	c := j.c
+	if !ok {
+		c.m.unsettle()
+	}
 	j.busy = false
 	if j.pinned {
 		j.pinned = false

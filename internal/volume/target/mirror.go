@@ -36,6 +36,8 @@ type mirror struct {
 
 	// recovery has the regions in which the plexes may differ.
 	recovery bitmap
+	// unsettled is the epoch of flushes in which unsettle was last called.
+	unsettled uint64
 	// unwritten has the regions that nobody has written yet. It is a subset of recovery.
 	unwritten bitmap
 	// missing has, for each plex, the regions that it lacks. The entry of an ACTIVE plex becomes nil as soon as it

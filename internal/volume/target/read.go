@@ -294,7 +294,19 @@ func (r *read) mended(rotten uint32, wrong []wrongBlock, err error) {
 		r.done(err)
 		return
 	}
-	r.writeBack()
+	m, from, to := r.m, r.user.Offset, r.user.End()
+	if r.mixed || r.tried != 0 || !m.comparable(from, to) || !m.settled(from, to) {
+		r.writeBack()
+		return
+	}
+	m.compareOthers(r.plex, from, r.user.Data, func(alike bool) {
+		if alike && !m.suspended {
+			r.stage = back
+			r.agreed(true)
+		} else {
+			r.writeBack()
+		}
+	})
 }
 
 // writeBack what was read: where plexes may differ to all of them, else to those
@@ -341,6 +353,7 @@ func (r *read) writeBack() {
 func (l *backLeg) Completed(*block.Request) {
 	r := l.r
 	if l.Err != nil {
+		r.m.unsettle()
 		r.failed |= 1 << l.plex.number
 		r.err = l.Err
 	}

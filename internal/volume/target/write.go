@@ -313,6 +313,7 @@ func (m *mirror) resolveOutcome(reached, missed uint32, err error) error {
 
 // markForRecovery notes that the plexes may differ in some regions.
 func (m *mirror) markForRecovery(first, last int64) {
+	m.unsettle()
 	for r := first; r <= last; r++ {
 		m.recovery.set(r)
 		m.unwritten.clear(r)
