@@ -9,6 +9,8 @@ type topic struct {
 const (
 	lab      = "bin/holdfast lab bench "
 	volbench = "bin/volbench -size 512 -seconds 1 "
+	product  = "bin/volbench -size 256 -seconds 1 -groups product "
+	inMemory = "-dir /dev/shm/holdfast-volbench"
 	goBench  = "go test -run '^$' -bench "
 )
 
@@ -50,12 +52,20 @@ var topics = []topic{
 	{"copying", []string{volbench + "-groups '^(copies|moves)$'", lab + "resync"}},
 	{"snapshots", []string{volbench + "-groups '^snapshots$'"}},
 	{"regions", []string{goBench + "CostOfTheMap -benchtime 1x ./internal/volume/target"}},
+	{"sizes", []string{product + "-jobs sizes", product + "-jobs sizes " + inMemory}},
+	{"mirrors", []string{
+		product + "-jobs mirrors",
+		product + "-jobs mirrors " + inMemory,
+		"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/pgbench.sh",
+	}},
 	{"memory", []string{"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/memory.sh"}},
 	{"pauses", []string{
 		goBench + "Pause -benchtime 15x ./internal/node/iod",
 		goBench + "Takeover -benchtime 5x ./internal/node/vold",
 		volbench + "-groups '^paths$'",
 	}},
+	{"replicas", []string{product + "-jobs replicas " + inMemory, product + "-jobs 'replicas|bound'"}},
 	{"replication", []string{"bin/volbench -size 256 -seconds 1 -groups replica"}},
+	{"drbd", []string{"go run ./internal/dev/vmtest -only drbd -limit 30m"}},
 	{"fs", []string{lab + "fs --repeats 1"}},
 }

@@ -125,14 +125,7 @@ func (m *machine) gfs2Node(ctx context.Context, number int, k *bootimage.Kernel,
 		a.Close(), emptyDisk(file("state"), 256<<20), emptyDisk(file("disk"), 512<<20),
 		command(ctx, "/sbin/mkfs.ext4", "-q", "-d", filepath.Join(work, "gfs2.state", name), file("state")),
 	)
-	args := []string{
-		"-machine", "q35,accel=tcg", "-cpu", "qemu64", "-smp", "1", "-m", "1024", "-nodefaults",
-		"-display", "none", "-serial", "stdio", "-no-reboot",
-		"-kernel", k.Image, "-initrd", file("cpio.gz"), "-append", kernelArguments + " vmtest=none",
-		"-device", fmt.Sprintf("virtio-net-pci,netdev=wire,mac=52:54:00:00:00:0%d,romfile=", number),
-		"-netdev", fmt.Sprintf("dgram,id=wire,local.type=unix,local.path=%s,remote.type=unix,remote.path=%s/n%d.wire",
-			file("wire"), work, 3-number),
-	}
+	args := append(wiredMachine(number, k, work), "-cpu", "qemu64", "-m", "1024")
 	shared := []string{filepath.Join(work, "lock.disk"), filepath.Join(work, "san.disk")}
 	for i, disk := range append([]string{file("state"), file("disk")}, shared...) {
 		args = append(args,
@@ -140,6 +133,19 @@ func (m *machine) gfs2Node(ctx context.Context, number int, k *bootimage.Kernel,
 			"-device", fmt.Sprintf("virtio-blk-pci,drive=d%d,share-rw=on", i))
 	}
 	return &directed{ctx: ctx, name: name, args: args, socket: file("shell")}, err
+}
+
+// wiredMachine returns QEMU's arguments for the first or the second of two machines on one wire.
+func wiredMachine(number int, k *bootimage.Kernel, work string) []string {
+	file := func(number int, what string) string { return filepath.Join(work, fmt.Sprintf("n%d.%s", number, what)) }
+	return []string{
+		"-machine", "q35,accel=tcg", "-smp", "1", "-nodefaults",
+		"-display", "none", "-serial", "stdio", "-no-reboot",
+		"-kernel", k.Image, "-initrd", file(number, "cpio.gz"), "-append", kernelArguments + " vmtest=none",
+		"-device", fmt.Sprintf("virtio-net-pci,netdev=wire,mac=52:54:00:00:00:0%d,romfile=", number),
+		"-netdev", fmt.Sprintf("dgram,id=wire,local.type=unix,local.path=%s,remote.type=unix,remote.path=%s",
+			file(number, "wire"), file(3-number, "wire")),
+	}
 }
 
 // boot machines, and start their nodes. The volume's queue is short: an emulated processor can't pass the reads of a

@@ -63,6 +63,7 @@ type machine struct {
 var machines = []machine{
 	agentsMachine,
 	gfs2Machine,
+	drbdMachine,
 	{
 		name: "reservations", pkg: "./internal/cluster/fence", run: "^TestVM",
 		modules: []string{"iscsi_target_mod", "target_core_iblock", "iscsi_tcp", "crc32c_generic", "sd_mod",

@@ -31,6 +31,7 @@ type options struct {
 	placement string
 	spin      time.Duration
 	profile   string
+	holdfast  string
 }
 
 func main() {
@@ -47,6 +48,7 @@ func main() {
 	socket := flag.String("socket", "", "see -serve")
 	flag.StringVar(&o.profile, "profile", "",
 		"with -serve or -groups replica: write a CPU profile to this file at the end")
+	flag.StringVar(&o.holdfast, "holdfast", "bin/holdfast", "the program that -groups product measures")
 	device := flag.String("device", "", "be who makes the block device of a server; used by the program itself")
 	flag.Parse()
 
@@ -131,6 +133,9 @@ func run(ctx context.Context, o options) error {
 	}
 	if o.groups.String() == "replica" { // it is long, so it runs only by its name
 		return replicas(ctx, o)
+	}
+	if o.groups.String() == "product" {
+		return product(ctx, o)
 	}
 	if o.groups.MatchString("nodes") {
 		return replication(ctx, o)
