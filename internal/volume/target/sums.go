@@ -114,28 +114,38 @@ func (s *sums) ensure(from, to int64, who step) bool {
 	first := from / page / sumsPerPage
 	last := (to - 1) / page / sumsPerPage
 	for n := first; n <= last; n++ {
-		p := s.pages[n]
-		if p == nil || p.unchecked {
-			if s.m.suspended {
-				s.m.wait(&s.m.deferred, who)
-				return false
+		if !s.pin(n, last, who) {
+			for pinned := first; pinned < n; pinned++ {
+				s.pages[pinned].pins--
 			}
-			p = s.fetch(n)
-		}
-		if p.load != nil {
-			for ahead := n + 1; ahead <= min(last, n+32) && !s.m.suspended; ahead++ {
-				if s.pages[ahead] == nil {
-					s.fetch(ahead)
-				}
-			}
-			p.waiting.add(who)
 			return false
 		}
-		s.cache.touch(p)
 	}
-	for n := first; n <= last; n++ {
-		s.pages[n].pins++
+	return true
+}
+
+// pin a page at once, because fetching the next one may evict it. If it is not ready, the step waits for it, and the
+// pages up to last are read ahead.
+func (s *sums) pin(n, last int64, who step) bool {
+	p := s.pages[n]
+	if p == nil || p.unchecked {
+		if s.m.suspended {
+			s.m.wait(&s.m.deferred, who)
+			return false
+		}
+		p = s.fetch(n)
 	}
+	if p.load != nil {
+		for ahead := n + 1; ahead <= min(last, n+32) && !s.m.suspended; ahead++ {
+			if s.pages[ahead] == nil {
+				s.fetch(ahead)
+			}
+		}
+		p.waiting.add(who)
+		return false
+	}
+	s.cache.touch(p)
+	p.pins++
 	return true
 }
 
