@@ -43,3 +43,20 @@ func TestRecoveryWritesOnlyWhatDiffers(t *testing.T) {
 		t.Errorf("the recovery has written %d bytes, and left %+v", written, b.volume.State().Mirrors[0])
 	}
 }
+
+// TestAlikeOnlyInCaches: what a read has returned after a crash survives a power failure (M1).
+func TestAlikeOnlyInCaches(t *testing.T) {
+	b, table := mirrorBench(t)
+	b.must(block.Write, 0, pattern(mirrorSize, 7))
+	table.Root.GetMirror().CopyPaused = true
+	var got [2][]byte
+	for i := range got {
+		b.crash(i > 0)
+		b.load(table)
+		got[i] = make([]byte, mirrorSize)
+		b.must(block.Read, 0, got[i])
+	}
+	if !bytes.Equal(got[0], got[1]) {
+		t.Error("two reads differ")
+	}
+}
