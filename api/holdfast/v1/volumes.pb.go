@@ -3596,7 +3596,9 @@ type VolumeInfo struct {
 	// It is attached and served, but its block device is not there yet. vold goes on trying.
 	DevicePending bool `protobuf:"varint,19,opt,name=device_pending,json=devicePending,proto3" json:"device_pending,omitempty"`
 	// Nodes that have its only complete copy: it has no other, or those are out of service or still catch up.
-	SoleNodes     []string `protobuf:"bytes,20,rep,name=sole_nodes,json=soleNodes,proto3" json:"sole_nodes,omitempty"`
+	SoleNodes []string `protobuf:"bytes,20,rep,name=sole_nodes,json=soleNodes,proto3" json:"sole_nodes,omitempty"`
+	// Bytes that fast random writes may leave to the recovery after a crash. 0: no limit.
+	DirtyLimit    int64 `protobuf:"varint,21,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3783,6 +3785,13 @@ func (x *VolumeInfo) GetSoleNodes() []string {
 		return x.SoleNodes
 	}
 	return nil
+}
+
+func (x *VolumeInfo) GetDirtyLimit() int64 {
+	if x != nil {
+		return x.DirtyLimit
+	}
+	return 0
 }
 
 // VolumeLimits of what all users of a volume get together. Who is over them waits; flushes never do.
@@ -4903,9 +4912,11 @@ type SetVolumeRequest struct {
 	// An empty value removes the tag.
 	Tags map[string]string `protobuf:"bytes,7,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// As in VolumeLimits; they hold at once.
-	Iops          *int64               `protobuf:"varint,8,opt,name=iops,proto3,oneof" json:"iops,omitempty"`
-	Bandwidth     *int64               `protobuf:"varint,9,opt,name=bandwidth,proto3,oneof" json:"bandwidth,omitempty"`
-	Burst         *durationpb.Duration `protobuf:"bytes,10,opt,name=burst,proto3" json:"burst,omitempty"`
+	Iops      *int64               `protobuf:"varint,8,opt,name=iops,proto3,oneof" json:"iops,omitempty"`
+	Bandwidth *int64               `protobuf:"varint,9,opt,name=bandwidth,proto3,oneof" json:"bandwidth,omitempty"`
+	Burst     *durationpb.Duration `protobuf:"bytes,10,opt,name=burst,proto3" json:"burst,omitempty"`
+	// As in VolumeInfo.
+	DirtyLimit    *int64 `protobuf:"varint,11,opt,name=dirty_limit,json=dirtyLimit,proto3,oneof" json:"dirty_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5008,6 +5019,13 @@ func (x *SetVolumeRequest) GetBurst() *durationpb.Duration {
 		return x.Burst
 	}
 	return nil
+}
+
+func (x *SetVolumeRequest) GetDirtyLimit() int64 {
+	if x != nil && x.DirtyLimit != nil {
+		return *x.DirtyLimit
+	}
+	return 0
 }
 
 type SetVolumeResponse struct {
@@ -7098,7 +7116,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xa9\x06\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xca\x06\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -7127,7 +7145,9 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\brelayout\x18< \x01(\v2\x19.holdfast.v1.RelayoutInfoR\brelayout\x12%\n" +
 	"\x0edevice_pending\x18\x13 \x01(\bR\rdevicePending\x12\x1d\n" +
 	"\n" +
-	"sole_nodes\x18\x14 \x03(\tR\tsoleNodes\x1a7\n" +
+	"sole_nodes\x18\x14 \x03(\tR\tsoleNodes\x12\x1f\n" +
+	"\vdirty_limit\x18\x15 \x01(\x03R\n" +
+	"dirtyLimit\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +
@@ -7206,7 +7226,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
 	"\ano_zero\x18\x04 \x01(\bR\x06noZero\"G\n" +
 	"\x14ResizeVolumeResponse\x12/\n" +
-	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\x92\x04\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\xc8\x04\n" +
 	"\x10SetVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1e\n" +
 	"\bnew_name\x18\x02 \x01(\tH\x00R\anewName\x88\x01\x01\x12\x1d\n" +
@@ -7219,7 +7239,9 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04iops\x18\b \x01(\x03H\x05R\x04iops\x88\x01\x01\x12!\n" +
 	"\tbandwidth\x18\t \x01(\x03H\x06R\tbandwidth\x88\x01\x01\x12/\n" +
 	"\x05burst\x18\n" +
-	" \x01(\v2\x19.google.protobuf.DurationR\x05burst\x1a7\n" +
+	" \x01(\v2\x19.google.protobuf.DurationR\x05burst\x12$\n" +
+	"\vdirty_limit\x18\v \x01(\x03H\aR\n" +
+	"dirtyLimit\x88\x01\x01\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
@@ -7233,7 +7255,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"_copy_rateB\a\n" +
 	"\x05_iopsB\f\n" +
 	"\n" +
-	"_bandwidth\"D\n" +
+	"_bandwidthB\x0e\n" +
+	"\f_dirty_limit\"D\n" +
 	"\x11SetVolumeResponse\x12/\n" +
 	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"V\n" +
 	"\x10AddMirrorRequest\x12\x16\n" +

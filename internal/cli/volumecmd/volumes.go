@@ -190,6 +190,9 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 	if n := v.GetLimits().GetBandwidth(); n > 0 {
 		limits = append(limits, kit.Size(n)+"/s")
 	}
+	if n := v.GetDirtyLimit(); n > 0 {
+		limits = append(limits, kit.Size(n)+" dirty")
+	}
 	kit.Pairs(w, [2]string{"Volume", v.GetGroup() + "/" + v.GetName()}, [2]string{"State", kit.Word(v.GetState())},
 		[2]string{"Size", kit.Size(v.GetSize())},
 		[2]string{"Layout", v.GetLayout()}, [2]string{"Checksums", checksums}, [2]string{"Reads", v.GetReadPolicy()},
@@ -388,7 +391,7 @@ group: alone (exclusive-write), beside other writers (--shared, for a cluster fi
 func volumeSet(a *kit.App) *cobra.Command {
 	var name, comment, policy string
 	var readOnly bool
-	var rate, bandwidth kit.SizeValue
+	var rate, bandwidth, dirtyLimit kit.SizeValue
 	var iops int64
 	var burst time.Duration
 	var tags map[string]string
@@ -404,6 +407,7 @@ func volumeSet(a *kit.App) *cobra.Command {
 	f.Var((*kit.BandwidthValue)(&bandwidth), "bandwidth",
 		"bytes that its users read and write in a second; 0: no limit")
 	f.DurationVar(&burst, "burst", 0, "how long unused allowance accumulates; 0: 100 ms")
+	f.Var(&dirtyLimit, "dirty-limit", "bytes that fast random writes may leave to recover after a crash; 0: no limit")
 	f.StringToStringVar(&tags, "tag", nil, "NAME=VALUE for programs; NAME= removes it")
 	c.RunE = a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 		q := &v1.SetVolumeRequest{Volume: args[0], Tags: tags}
@@ -427,6 +431,9 @@ func volumeSet(a *kit.App) *cobra.Command {
 		}
 		if f.Changed("bandwidth") {
 			q.Bandwidth = (*int64)(&bandwidth)
+		}
+		if f.Changed("dirty-limit") {
+			q.DirtyLimit = (*int64)(&dirtyLimit)
 		}
 		if f.Changed("burst") {
 			q.Burst = durationpb.New(burst)

@@ -191,6 +191,11 @@ func TestLife(t *testing.T) {
 
 	iops := int64(-1)
 	refuses(h, "or more", h.volumes.Set, &v1.SetVolumeRequest{Volume: "web", Iops: &iops})
+	refuses(h, "or more", h.volumes.Set, &v1.SetVolumeRequest{Volume: "web", DirtyLimit: &iops})
+	limited := &v1.SetVolumeRequest{Volume: "web", DirtyLimit: new(int64(5))}
+	if v := do(h, h.volumes.Set, limited).Volume; v.DirtyLimit != 5 {
+		t.Errorf("the dirty limit is %d", v.DirtyLimit)
+	}
 	iops = 10000
 	if v := do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: "web", Iops: &iops}).Volume; v.Limits.GetIops() != iops {
 		t.Errorf("limits: %v", v.Limits)

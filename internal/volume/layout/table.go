@@ -53,6 +53,9 @@ func volumeTarget(whole, v *recordpb.Volume) (*tablepb.Target, error) {
 	}
 	m := &tablepb.Mirror{Id: v.Id, Region: v.Region, Checksums: v.Checksums, CopyRate: whole.CopyRate, CopyPaused: whole.CopyPaused}
 	m.CopyGently = onlyMoves(v)
+	if whole.DirtyLimit > 0 { // each part of a volume gets its share
+		m.DirtyLimit = max(1, int64(float64(whole.DirtyLimit)*float64(v.Length)/float64(whole.Length)))
+	}
 	var err error
 	if m.ReadPolicy, m.Preferred, err = ReadPolicy(whole.ReadPolicy); err != nil {
 		return nil, err

@@ -353,6 +353,12 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 			if q.CopyRate != nil {
 				v.CopyRate = *q.CopyRate
 			}
+			if q.DirtyLimit != nil {
+				v.DirtyLimit = *q.DirtyLimit
+			}
+			if v.DirtyLimit < 0 {
+				return nil, invalid("the dirty limit must be 0 (none) or more")
+			}
 			if err := setLimits(v, q); err != nil {
 				return nil, err
 			}

@@ -1657,6 +1657,8 @@ type Volume struct {
 	// Nodes of the cluster that use it as a block device, whichever of them has its group. Sorted by node.
 	Users  []*User `protobuf:"bytes,21,rep,name=users,proto3" json:"users,omitempty"`
 	Limits *Limits `protobuf:"bytes,22,opt,name=limits,proto3" json:"limits,omitempty"`
+	// Bytes that fast random writes may leave to the recovery after a crash. 0: no limit.
+	DirtyLimit int64 `protobuf:"varint,23,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
 	// Level 2.
 	Relayout *Relayout `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
 	// Level 2. It is the log of a replica, or its writes go through one.
@@ -1866,6 +1868,13 @@ func (x *Volume) GetLimits() *Limits {
 		return x.Limits
 	}
 	return nil
+}
+
+func (x *Volume) GetDirtyLimit() int64 {
+	if x != nil {
+		return x.DirtyLimit
+	}
+	return 0
 }
 
 func (x *Volume) GetRelayout() *Relayout {
@@ -3469,7 +3478,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aremoved\x18\r \x01(\bR\aremoved\x12\x18\n" +
 	"\adomains\x18\x0e \x03(\tR\adomains\x12\x1a\n" +
 	"\brotating\x18\x0f \x01(\bR\brotating\x12\x18\n" +
-	"\aleaving\x18\x10 \x01(\bR\aleaving\"\xa3\t\n" +
+	"\aleaving\x18\x10 \x01(\bR\aleaving\"\xc4\t\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -3498,7 +3507,9 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x12attached_read_only\x18\x13 \x01(\bR\x10attachedReadOnly\x12:\n" +
 	"\tlisteners\x18\x14 \x03(\v2\x1c.holdfast.record.v1.ListenerR\tlisteners\x12.\n" +
 	"\x05users\x18\x15 \x03(\v2\x18.holdfast.record.v1.UserR\x05users\x122\n" +
-	"\x06limits\x18\x16 \x01(\v2\x1a.holdfast.record.v1.LimitsR\x06limits\x128\n" +
+	"\x06limits\x18\x16 \x01(\v2\x1a.holdfast.record.v1.LimitsR\x06limits\x12\x1f\n" +
+	"\vdirty_limit\x18\x17 \x01(\x03R\n" +
+	"dirtyLimit\x128\n" +
 	"\brelayout\x18< \x01(\v2\x1c.holdfast.record.v1.RelayoutR\brelayout\x125\n" +
 	"\areplica\x18Z \x01(\v2\x1b.holdfast.record.v1.ReplicaR\areplica\x126\n" +
 	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\x12\x1e\n" +

@@ -1317,6 +1317,8 @@ type Mirror struct {
 	// Bytes of the background copy per second. 0: as much as the load leaves.
 	CopyRate   int64 `protobuf:"varint,8,opt,name=copy_rate,json=copyRate,proto3" json:"copy_rate,omitempty"`
 	CopyPaused bool  `protobuf:"varint,9,opt,name=copy_paused,json=copyPaused,proto3" json:"copy_paused,omitempty"`
+	// Bytes that fast random writes may make dirty, beyond the usual regions. 0: no limit.
+	DirtyLimit int64 `protobuf:"varint,10,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
 	// No redundancy waits for the copy: it leaves users half of the time.
 	CopyGently    bool `protobuf:"varint,60,opt,name=copy_gently,json=copyGently,proto3" json:"copy_gently,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1407,6 +1409,13 @@ func (x *Mirror) GetCopyPaused() bool {
 		return x.CopyPaused
 	}
 	return false
+}
+
+func (x *Mirror) GetDirtyLimit() int64 {
+	if x != nil {
+		return x.DirtyLimit
+	}
+	return 0
 }
 
 func (x *Mirror) GetCopyGently() bool {
@@ -1593,7 +1602,7 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"copyPaused\"\x06\n" +
 	"\x04Zero\"!\n" +
 	"\aMissing\x12\x16\n" +
-	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xc2\x02\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xe3\x02\n" +
 	"\x06Mirror\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12/\n" +
 	"\x06plexes\x18\x02 \x03(\v2\x17.holdfast.table.v1.PlexR\x06plexes\x12\x16\n" +
@@ -1605,6 +1614,9 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\tcopy_rate\x18\b \x01(\x03R\bcopyRate\x12\x1f\n" +
 	"\vcopy_paused\x18\t \x01(\bR\n" +
 	"copyPaused\x12\x1f\n" +
+	"\vdirty_limit\x18\n" +
+	" \x01(\x03R\n" +
+	"dirtyLimit\x12\x1f\n" +
 	"\vcopy_gently\x18< \x01(\bR\n" +
 	"copyGentlyJ\x04\b\x04\x10\x05\"\xf3\x01\n" +
 	"\x04Plex\x12\x16\n" +

@@ -197,6 +197,25 @@ func TestStopWithOpenZones(t *testing.T) {
 	}
 }
 
+// TestDirtyLimit bounds the zones, also those that are open when it is set.
+func TestDirtyLimit(t *testing.T) {
+	const regions, limit = 1 << 16, 8192
+	v, loop := timedMirror(t, regions, region, false)
+	d := &v.mirrors[0].dirty
+	if throughput(v, loop, 8, 8, 12_000); d.cost() < regions/2 {
+		t.Fatalf("only %d regions are dirty without a limit", d.cost())
+	}
+	table := next(v.table)
+	table.Root.GetMirror().DirtyLimit = limit * region
+	(&bench{t: t, loop: loop, volume: v}).load(table)
+	loop.RunFor(2 * idle)
+	for range 10 {
+		if loop.RunFor(idle / 10); d.cost() > limit+int64(d.usual) {
+			t.Fatalf("%d regions are dirty", d.cost())
+		}
+	}
+}
+
 // TestBudget of dirty regions: only the load that gains from zones gets them, and only where and while it lasts.
 func TestBudget(t *testing.T) {
 	const usual, regions = 4096, 1 << 18

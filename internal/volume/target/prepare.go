@@ -446,6 +446,9 @@ func (p *plan) adopt(old []*mirror) (mirrors []*mirror) {
 		if q.before != nil && q.before.conf.GetCopyRate() != q.mirror.conf.GetCopyRate() {
 			q.mirror.copy.endPause()
 		}
+		if q.before != nil && q.before.conf.GetDirtyLimit() != q.mirror.conf.GetDirtyLimit() {
+			q.mirror.dirty.zones.closeAll()
+		}
 		q.before = nil
 		q.mirror.maps.change()
 		q.mirror.copy.reset()

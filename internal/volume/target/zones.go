@@ -139,11 +139,18 @@ func (z *zones) missed(region int64) {
 func (z *zones) prove(region int64) {
 	x := &z.all[region>>z.shift]
 	x.load++
-	if x.load >= zoneProof && (x.state == zoneClean || x.state == zoneClosed) {
+	if x.load >= zoneProof && (x.state == zoneClean || x.state == zoneClosed) && z.belowLimit() {
 		z.set(x, zoneWanted)
 		z.d.m.maps.due = true
 		z.d.m.maps.kick()
 	}
+}
+
+// belowLimit reports whether the administrator allows another dirty zone.
+func (z *zones) belowLimit() bool {
+	m := z.d.m
+	limit := m.conf.GetDirtyLimit()
+	return limit == 0 || int64(z.dirty()+1)<<(z.shift+m.shift) <= limit
 }
 
 // widen is called when the slots are nearly used up. If fast random writes did that, it opens the zones in which they
