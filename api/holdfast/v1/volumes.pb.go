@@ -3598,7 +3598,10 @@ type VolumeInfo struct {
 	// Nodes that have its only complete copy: it has no other, or those are out of service or still catch up.
 	SoleNodes []string `protobuf:"bytes,20,rep,name=sole_nodes,json=soleNodes,proto3" json:"sole_nodes,omitempty"`
 	// Bytes that fast random writes may leave to the recovery after a crash. 0: no limit.
-	DirtyLimit    int64 `protobuf:"varint,21,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
+	DirtyLimit int64 `protobuf:"varint,21,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
+	// Bytes that are no holes, if that was asked for. Each copy takes so much. Unset: its disks can't tell, it has none,
+	// it is not served, or the first count has not ended.
+	Used          *int64 `protobuf:"varint,80,opt,name=used,proto3,oneof" json:"used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3790,6 +3793,13 @@ func (x *VolumeInfo) GetSoleNodes() []string {
 func (x *VolumeInfo) GetDirtyLimit() int64 {
 	if x != nil {
 		return x.DirtyLimit
+	}
+	return 0
+}
+
+func (x *VolumeInfo) GetUsed() int64 {
+	if x != nil && x.Used != nil {
+		return *x.Used
 	}
 	return 0
 }
@@ -4015,8 +4025,10 @@ func (x *ExportInfo) GetReadOnly() bool {
 }
 
 type ListVolumesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// Count what the volumes use. That takes up to a second.
+	Used          bool `protobuf:"varint,80,opt,name=used,proto3" json:"used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4056,6 +4068,13 @@ func (x *ListVolumesRequest) GetGroup() string {
 		return x.Group
 	}
 	return ""
+}
+
+func (x *ListVolumesRequest) GetUsed() bool {
+	if x != nil {
+		return x.Used
+	}
+	return false
 }
 
 type ListVolumesResponse struct {
@@ -4103,8 +4122,10 @@ func (x *ListVolumesResponse) GetVolumes() []*VolumeInfo {
 }
 
 type ShowVolumeRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// As in ListVolumesRequest.
+	Used          bool `protobuf:"varint,80,opt,name=used,proto3" json:"used,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4144,6 +4165,13 @@ func (x *ShowVolumeRequest) GetVolume() string {
 		return x.Volume
 	}
 	return ""
+}
+
+func (x *ShowVolumeRequest) GetUsed() bool {
+	if x != nil {
+		return x.Used
+	}
+	return false
 }
 
 type ShowVolumeResponse struct {
@@ -7116,7 +7144,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xca\x06\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xec\x06\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -7147,10 +7175,12 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\n" +
 	"sole_nodes\x18\x14 \x03(\tR\tsoleNodes\x12\x1f\n" +
 	"\vdirty_limit\x18\x15 \x01(\x03R\n" +
-	"dirtyLimit\x1a7\n" +
+	"dirtyLimit\x12\x17\n" +
+	"\x04used\x18P \x01(\x03H\x00R\x04used\x88\x01\x01\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"q\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
+	"\x05_used\"q\n" +
 	"\fVolumeLimits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12/\n" +
@@ -7167,13 +7197,15 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x18\n" +
 	"\aaddress\x18\x02 \x01(\tR\aaddress\x12\x18\n" +
 	"\aclients\x18\x03 \x01(\x05R\aclients\x12\x1b\n" +
-	"\tread_only\x18\x04 \x01(\bR\breadOnly\"*\n" +
+	"\tread_only\x18\x04 \x01(\bR\breadOnly\">\n" +
 	"\x12ListVolumesRequest\x12\x14\n" +
-	"\x05group\x18\x01 \x01(\tR\x05group\"H\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04used\x18P \x01(\bR\x04used\"H\n" +
 	"\x13ListVolumesResponse\x121\n" +
-	"\avolumes\x18\x01 \x03(\v2\x17.holdfast.v1.VolumeInfoR\avolumes\"+\n" +
+	"\avolumes\x18\x01 \x03(\v2\x17.holdfast.v1.VolumeInfoR\avolumes\"?\n" +
 	"\x11ShowVolumeRequest\x12\x16\n" +
-	"\x06volume\x18\x01 \x01(\tR\x06volume\"E\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04used\x18P \x01(\bR\x04used\"E\n" +
 	"\x12ShowVolumeResponse\x12/\n" +
 	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\x8c\x03\n" +
 	"\x13CreateVolumeRequest\x12\x14\n" +
@@ -7736,6 +7768,7 @@ func file_api_holdfast_v1_volumes_proto_init() {
 	}
 	file_api_holdfast_v1_volumes_proto_msgTypes[41].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[43].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[55].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[75].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[108].OneofWrappers = []any{}
 	type x struct{}

@@ -120,7 +120,8 @@ func volumeList(a *kit.App) *cobra.Command {
 		Use: "list [GROUP]", Short: "List volumes", Args: kit.Args(0, 1),
 		ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			m, err := kit.Call(ctx, v.Client, v.Volumes.List, &v1.ListVolumesRequest{Group: strings.Join(args, "")})
+			q := &v1.ListVolumesRequest{Group: strings.Join(args, ""), Used: true}
+			m, err := kit.Call(ctx, v.Client, v.Volumes.List, q)
 			if err != nil {
 				return err
 			}
@@ -130,15 +131,23 @@ func volumeList(a *kit.App) *cobra.Command {
 }
 
 func writeVolumes(w io.Writer, list []*v1.VolumeInfo) {
-	rows := [][]string{{"VOLUME", "STATE", "SIZE", "LAYOUT", "DEVICE", "NOTE"}}
+	rows := [][]string{{"VOLUME", "STATE", "SIZE", "USED", "LAYOUT", "DEVICE", "NOTE"}}
 	for _, v := range list {
 		if v.GetRole() == "log" && len(v.GetConditions()) == 0 {
 			continue
 		}
 		rows = append(rows, []string{v.GetGroup() + "/" + v.GetName(), kit.Word(v.GetState()), kit.Size(v.GetSize()),
-			v.GetLayout(), BlockDevice(v), strings.Join(v.GetConditions(), "; ")})
+			used(v), v.GetLayout(), BlockDevice(v), strings.Join(v.GetConditions(), "; ")})
 	}
 	kit.Table(w, rows...)
+}
+
+// used is what a volume uses, or empty if that is not known.
+func used(v *v1.VolumeInfo) string {
+	if v == nil || v.Used == nil {
+		return ""
+	}
+	return kit.Size(*v.Used)
 }
 
 // BlockDevice by which machines see a volume, if it is attached.
@@ -163,7 +172,7 @@ func volumeShow(a *kit.App) *cobra.Command {
 		Use: "show VOLUME", Short: "Show a volume with its copies and ways to reach it", Args: kit.Args(1, 1),
 		ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames),
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			m, err := kit.Call(ctx, v.Client, v.Volumes.Show, &v1.ShowVolumeRequest{Volume: args[0]})
+			m, err := kit.Call(ctx, v.Client, v.Volumes.Show, &v1.ShowVolumeRequest{Volume: args[0], Used: true})
 			if err != nil {
 				return err
 			}
@@ -194,7 +203,7 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 		limits = append(limits, kit.Size(n)+" dirty")
 	}
 	kit.Pairs(w, [2]string{"Volume", v.GetGroup() + "/" + v.GetName()}, [2]string{"State", kit.Word(v.GetState())},
-		[2]string{"Size", kit.Size(v.GetSize())},
+		[2]string{"Size", kit.Size(v.GetSize())}, [2]string{"Used", used(v)},
 		[2]string{"Layout", v.GetLayout()}, [2]string{"Checksums", checksums}, [2]string{"Reads", v.GetReadPolicy()},
 		[2]string{"Read-only", kit.Yes(v.GetReadOnly())}, [2]string{"Limits", strings.Join(limits, ", ")},
 		[2]string{"Used by", usedBy(v.GetUsers())}, [2]string{"Comment", v.GetComment()}, [2]string{"Tags",

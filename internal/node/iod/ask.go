@@ -67,3 +67,10 @@ func (d *daemon) Digest(
 ) (*connect.Response[iodpb.DigestResponse], error) {
 	return ask(ctx, d, q, d.Path.Digest)
 }
+
+// Holes implements iodpb.IodServiceHandler.
+func (d *daemon) Holes(
+	ctx context.Context, q *connect.Request[iodpb.HolesRequest],
+) (*connect.Response[iodpb.HolesResponse], error) {
+	return ask(ctx, d, q, d.Path.Holes)
+}

@@ -70,6 +70,8 @@ const (
 	IodServiceTrackProcedure = "/holdfast.iod.v1.IodService/Track"
 	// IodServiceReplicateProcedure is the fully-qualified name of the IodService's Replicate RPC.
 	IodServiceReplicateProcedure = "/holdfast.iod.v1.IodService/Replicate"
+	// IodServiceHolesProcedure is the fully-qualified name of the IodService's Holes RPC.
+	IodServiceHolesProcedure = "/holdfast.iod.v1.IodService/Holes"
 	// IodServiceDigestProcedure is the fully-qualified name of the IodService's Digest RPC.
 	IodServiceDigestProcedure = "/holdfast.iod.v1.IodService/Digest"
 	// IodServiceTraceProcedure is the fully-qualified name of the IodService's Trace RPC.
@@ -115,6 +117,8 @@ type IodServiceClient interface {
 	Track(context.Context, *connect.Request[TrackRequest]) (*connect.Response[TrackResponse], error)
 	// Replicate gives an order to a replica. Not all orders can be repeated.
 	Replicate(context.Context, *connect.Request[ReplicateRequest]) (*connect.Response[ReplicateResponse], error)
+	// Holes returns ranges of a volume that read as zeroes and take no space.
+	Holes(context.Context, *connect.Request[HolesRequest]) (*connect.Response[HolesResponse], error)
 	// Digest returns hashes of a range of a volume.
 	Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error)
 	// Trace returns the last requests.
@@ -242,6 +246,13 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 			connect.WithSchema(iodServiceMethods.ByName("Replicate")),
 			connect.WithClientOptions(opts...),
 		),
+		holes: connect.NewClient[HolesRequest, HolesResponse](
+			httpClient,
+			baseURL+IodServiceHolesProcedure,
+			connect.WithSchema(iodServiceMethods.ByName("Holes")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		digest: connect.NewClient[DigestRequest, DigestResponse](
 			httpClient,
 			baseURL+IodServiceDigestProcedure,
@@ -279,6 +290,7 @@ type iodServiceClient struct {
 	changes    *connect.Client[ChangesRequest, ChangesResponse]
 	track      *connect.Client[TrackRequest, TrackResponse]
 	replicate  *connect.Client[ReplicateRequest, ReplicateResponse]
+	holes      *connect.Client[HolesRequest, HolesResponse]
 	digest     *connect.Client[DigestRequest, DigestResponse]
 	trace      *connect.Client[TraceRequest, TraceResponse]
 }
@@ -373,6 +385,11 @@ func (c *iodServiceClient) Replicate(ctx context.Context, req *connect.Request[R
 	return c.replicate.CallUnary(ctx, req)
 }
 
+// Holes calls holdfast.iod.v1.IodService.Holes.
+func (c *iodServiceClient) Holes(ctx context.Context, req *connect.Request[HolesRequest]) (*connect.Response[HolesResponse], error) {
+	return c.holes.CallUnary(ctx, req)
+}
+
 // Digest calls holdfast.iod.v1.IodService.Digest.
 func (c *iodServiceClient) Digest(ctx context.Context, req *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error) {
 	return c.digest.CallUnary(ctx, req)
@@ -422,6 +439,8 @@ type IodServiceHandler interface {
 	Track(context.Context, *connect.Request[TrackRequest]) (*connect.Response[TrackResponse], error)
 	// Replicate gives an order to a replica. Not all orders can be repeated.
 	Replicate(context.Context, *connect.Request[ReplicateRequest]) (*connect.Response[ReplicateResponse], error)
+	// Holes returns ranges of a volume that read as zeroes and take no space.
+	Holes(context.Context, *connect.Request[HolesRequest]) (*connect.Response[HolesResponse], error)
 	// Digest returns hashes of a range of a volume.
 	Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error)
 	// Trace returns the last requests.
@@ -545,6 +564,13 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 		connect.WithSchema(iodServiceMethods.ByName("Replicate")),
 		connect.WithHandlerOptions(opts...),
 	)
+	iodServiceHolesHandler := connect.NewUnaryHandler(
+		IodServiceHolesProcedure,
+		svc.Holes,
+		connect.WithSchema(iodServiceMethods.ByName("Holes")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	iodServiceDigestHandler := connect.NewUnaryHandler(
 		IodServiceDigestProcedure,
 		svc.Digest,
@@ -597,6 +623,8 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 			iodServiceTrackHandler.ServeHTTP(w, r)
 		case IodServiceReplicateProcedure:
 			iodServiceReplicateHandler.ServeHTTP(w, r)
+		case IodServiceHolesProcedure:
+			iodServiceHolesHandler.ServeHTTP(w, r)
 		case IodServiceDigestProcedure:
 			iodServiceDigestHandler.ServeHTTP(w, r)
 		case IodServiceTraceProcedure:
@@ -680,6 +708,10 @@ func (UnimplementedIodServiceHandler) Track(context.Context, *connect.Request[Tr
 
 func (UnimplementedIodServiceHandler) Replicate(context.Context, *connect.Request[ReplicateRequest]) (*connect.Response[ReplicateResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Replicate is not implemented"))
+}
+
+func (UnimplementedIodServiceHandler) Holes(context.Context, *connect.Request[HolesRequest]) (*connect.Response[HolesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Holes is not implemented"))
 }
 
 func (UnimplementedIodServiceHandler) Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error) {

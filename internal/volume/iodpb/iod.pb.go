@@ -1829,6 +1829,130 @@ func (x *ReplicateResponse) GetAnswer() *replicapb.Answer {
 	return nil
 }
 
+type HolesRequest struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume []byte                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Offset int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	// Of its own disks, without what the logs of snapshots and replicas have for it.
+	Below         bool `protobuf:"varint,3,opt,name=below,proto3" json:"below,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HolesRequest) Reset() {
+	*x = HolesRequest{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HolesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HolesRequest) ProtoMessage() {}
+
+func (x *HolesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HolesRequest.ProtoReflect.Descriptor instead.
+func (*HolesRequest) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *HolesRequest) GetVolume() []byte {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *HolesRequest) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *HolesRequest) GetBelow() bool {
+	if x != nil {
+		return x.Below
+	}
+	return false
+}
+
+type HolesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The beginning and the end of each hole, in order.
+	Bounds []int64 `protobuf:"varint,1,rep,packed,name=bounds,proto3" json:"bounds,omitempty"`
+	// The offset to ask for next, or the volume's size.
+	End int64 `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	// Some of its disks can tell holes.
+	Sparse        bool `protobuf:"varint,3,opt,name=sparse,proto3" json:"sparse,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HolesResponse) Reset() {
+	*x = HolesResponse{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HolesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HolesResponse) ProtoMessage() {}
+
+func (x *HolesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HolesResponse.ProtoReflect.Descriptor instead.
+func (*HolesResponse) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *HolesResponse) GetBounds() []int64 {
+	if x != nil {
+		return x.Bounds
+	}
+	return nil
+}
+
+func (x *HolesResponse) GetEnd() int64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *HolesResponse) GetSparse() bool {
+	if x != nil {
+		return x.Sparse
+	}
+	return false
+}
+
 type DigestRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Volume []byte                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -1842,7 +1966,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1854,7 +1978,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1867,7 +1991,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DigestRequest) GetVolume() []byte {
@@ -1901,7 +2025,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +2037,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2050,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DigestResponse) GetSums() [][]byte {
@@ -1952,7 +2076,7 @@ type RelayoutState struct {
 
 func (x *RelayoutState) Reset() {
 	*x = RelayoutState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1964,7 +2088,7 @@ func (x *RelayoutState) String() string {
 func (*RelayoutState) ProtoMessage() {}
 
 func (x *RelayoutState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1977,7 +2101,7 @@ func (x *RelayoutState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutState.ProtoReflect.Descriptor instead.
 func (*RelayoutState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RelayoutState) GetCopied() int64 {
@@ -2017,7 +2141,7 @@ type RelayoutReady struct {
 
 func (x *RelayoutReady) Reset() {
 	*x = RelayoutReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2153,7 @@ func (x *RelayoutReady) String() string {
 func (*RelayoutReady) ProtoMessage() {}
 
 func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2166,7 @@ func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutReady.ProtoReflect.Descriptor instead.
 func (*RelayoutReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
 }
 
 type Counters struct {
@@ -2064,7 +2188,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2076,7 +2200,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2089,7 +2213,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Counters) GetReads() int64 {
@@ -2184,7 +2308,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2196,7 +2320,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2209,7 +2333,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *MirrorState) GetId() []byte {
@@ -2288,7 +2412,7 @@ type Damaged struct {
 
 func (x *Damaged) Reset() {
 	*x = Damaged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2424,7 @@ func (x *Damaged) String() string {
 func (*Damaged) ProtoMessage() {}
 
 func (x *Damaged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2437,7 @@ func (x *Damaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damaged.ProtoReflect.Descriptor instead.
 func (*Damaged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Damaged) GetOffset() int64 {
@@ -2353,7 +2477,7 @@ type PlexProgress struct {
 
 func (x *PlexProgress) Reset() {
 	*x = PlexProgress{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2365,7 +2489,7 @@ func (x *PlexProgress) String() string {
 func (*PlexProgress) ProtoMessage() {}
 
 func (x *PlexProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2378,7 +2502,7 @@ func (x *PlexProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexProgress.ProtoReflect.Descriptor instead.
 func (*PlexProgress) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PlexProgress) GetNumber() uint32 {
@@ -2433,7 +2557,7 @@ type ScrubState struct {
 
 func (x *ScrubState) Reset() {
 	*x = ScrubState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2445,7 +2569,7 @@ func (x *ScrubState) String() string {
 func (*ScrubState) ProtoMessage() {}
 
 func (x *ScrubState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2458,7 +2582,7 @@ func (x *ScrubState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubState.ProtoReflect.Descriptor instead.
 func (*ScrubState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ScrubState) GetRunning() bool {
@@ -2528,7 +2652,7 @@ type SnapshotsState struct {
 
 func (x *SnapshotsState) Reset() {
 	*x = SnapshotsState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2540,7 +2664,7 @@ func (x *SnapshotsState) String() string {
 func (*SnapshotsState) ProtoMessage() {}
 
 func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2553,7 +2677,7 @@ func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsState.ProtoReflect.Descriptor instead.
 func (*SnapshotsState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SnapshotsState) GetReady() bool {
@@ -2617,7 +2741,7 @@ type MomentState struct {
 
 func (x *MomentState) Reset() {
 	*x = MomentState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2753,7 @@ func (x *MomentState) String() string {
 func (*MomentState) ProtoMessage() {}
 
 func (x *MomentState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2766,7 @@ func (x *MomentState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentState.ProtoReflect.Descriptor instead.
 func (*MomentState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *MomentState) GetId() uint64 {
@@ -2710,7 +2834,7 @@ type FillState struct {
 
 func (x *FillState) Reset() {
 	*x = FillState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2722,7 +2846,7 @@ func (x *FillState) String() string {
 func (*FillState) ProtoMessage() {}
 
 func (x *FillState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2735,7 +2859,7 @@ func (x *FillState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillState.ProtoReflect.Descriptor instead.
 func (*FillState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *FillState) GetId() uint64 {
@@ -2791,7 +2915,7 @@ type CacheState struct {
 
 func (x *CacheState) Reset() {
 	*x = CacheState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2803,7 +2927,7 @@ func (x *CacheState) String() string {
 func (*CacheState) ProtoMessage() {}
 
 func (x *CacheState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2816,7 +2940,7 @@ func (x *CacheState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheState.ProtoReflect.Descriptor instead.
 func (*CacheState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *CacheState) GetReady() bool {
@@ -2869,7 +2993,7 @@ type SnapshotsChanged struct {
 
 func (x *SnapshotsChanged) Reset() {
 	*x = SnapshotsChanged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2881,7 +3005,7 @@ func (x *SnapshotsChanged) String() string {
 func (*SnapshotsChanged) ProtoMessage() {}
 
 func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2894,7 +3018,7 @@ func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsChanged.ProtoReflect.Descriptor instead.
 func (*SnapshotsChanged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
 }
 
 type ChangesRequest struct {
@@ -2914,7 +3038,7 @@ type ChangesRequest struct {
 
 func (x *ChangesRequest) Reset() {
 	*x = ChangesRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2926,7 +3050,7 @@ func (x *ChangesRequest) String() string {
 func (*ChangesRequest) ProtoMessage() {}
 
 func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2939,7 +3063,7 @@ func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
 func (*ChangesRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ChangesRequest) GetVolume() []byte {
@@ -2988,7 +3112,7 @@ type TrackRequest struct {
 
 func (x *TrackRequest) Reset() {
 	*x = TrackRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3000,7 +3124,7 @@ func (x *TrackRequest) String() string {
 func (*TrackRequest) ProtoMessage() {}
 
 func (x *TrackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3013,7 +3137,7 @@ func (x *TrackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackRequest.ProtoReflect.Descriptor instead.
 func (*TrackRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *TrackRequest) GetVolume() []byte {
@@ -3038,7 +3162,7 @@ type TrackResponse struct {
 
 func (x *TrackResponse) Reset() {
 	*x = TrackResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3050,7 +3174,7 @@ func (x *TrackResponse) String() string {
 func (*TrackResponse) ProtoMessage() {}
 
 func (x *TrackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3063,7 +3187,7 @@ func (x *TrackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackResponse.ProtoReflect.Descriptor instead.
 func (*TrackResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
 }
 
 type ChangesResponse struct {
@@ -3080,7 +3204,7 @@ type ChangesResponse struct {
 
 func (x *ChangesResponse) Reset() {
 	*x = ChangesResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3216,7 @@ func (x *ChangesResponse) String() string {
 func (*ChangesResponse) ProtoMessage() {}
 
 func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3229,7 @@ func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
 func (*ChangesResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ChangesResponse) GetRanges() []*Range {
@@ -3139,7 +3263,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3151,7 +3275,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3164,7 +3288,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Range) GetOffset() int64 {
@@ -3189,7 +3313,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3201,7 +3325,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3214,7 +3338,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
 }
 
 // Event is something that only vold can end, or wants to know. Those that wait are told again to each watcher.
@@ -3241,7 +3365,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3253,7 +3377,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3266,7 +3390,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Event) GetKind() isEvent_Kind {
@@ -3458,7 +3582,7 @@ type PlexFailed struct {
 
 func (x *PlexFailed) Reset() {
 	*x = PlexFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3470,7 +3594,7 @@ func (x *PlexFailed) String() string {
 func (*PlexFailed) ProtoMessage() {}
 
 func (x *PlexFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3483,7 +3607,7 @@ func (x *PlexFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexFailed.ProtoReflect.Descriptor instead.
 func (*PlexFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *PlexFailed) GetMirror() []byte {
@@ -3526,7 +3650,7 @@ type MapFailed struct {
 
 func (x *MapFailed) Reset() {
 	*x = MapFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3538,7 +3662,7 @@ func (x *MapFailed) String() string {
 func (*MapFailed) ProtoMessage() {}
 
 func (x *MapFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3551,7 +3675,7 @@ func (x *MapFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapFailed.ProtoReflect.Descriptor instead.
 func (*MapFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *MapFailed) GetMirror() []byte {
@@ -3585,7 +3709,7 @@ type PlexReady struct {
 
 func (x *PlexReady) Reset() {
 	*x = PlexReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3721,7 @@ func (x *PlexReady) String() string {
 func (*PlexReady) ProtoMessage() {}
 
 func (x *PlexReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3734,7 @@ func (x *PlexReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexReady.ProtoReflect.Descriptor instead.
 func (*PlexReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PlexReady) GetMirror() []byte {
@@ -3637,7 +3761,7 @@ type DiskFailed struct {
 
 func (x *DiskFailed) Reset() {
 	*x = DiskFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3649,7 +3773,7 @@ func (x *DiskFailed) String() string {
 func (*DiskFailed) ProtoMessage() {}
 
 func (x *DiskFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3662,7 +3786,7 @@ func (x *DiskFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFailed.ProtoReflect.Descriptor instead.
 func (*DiskFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DiskFailed) GetDisk() []byte {
@@ -3691,7 +3815,7 @@ type Healed struct {
 
 func (x *Healed) Reset() {
 	*x = Healed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3703,7 +3827,7 @@ func (x *Healed) String() string {
 func (*Healed) ProtoMessage() {}
 
 func (x *Healed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3716,7 +3840,7 @@ func (x *Healed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Healed.ProtoReflect.Descriptor instead.
 func (*Healed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Healed) GetMirror() []byte {
@@ -3760,7 +3884,7 @@ type PlexSlow struct {
 
 func (x *PlexSlow) Reset() {
 	*x = PlexSlow{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3772,7 +3896,7 @@ func (x *PlexSlow) String() string {
 func (*PlexSlow) ProtoMessage() {}
 
 func (x *PlexSlow) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3785,7 +3909,7 @@ func (x *PlexSlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexSlow.ProtoReflect.Descriptor instead.
 func (*PlexSlow) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PlexSlow) GetMirror() []byte {
@@ -3824,7 +3948,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3836,7 +3960,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3849,7 +3973,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
 }
 
 type ExportRequest struct {
@@ -3869,7 +3993,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3881,7 +4005,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3894,7 +4018,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ExportRequest) GetVolume() []byte {
@@ -3995,7 +4119,7 @@ type Lending struct {
 
 func (x *Lending) Reset() {
 	*x = Lending{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4131,7 @@ func (x *Lending) String() string {
 func (*Lending) ProtoMessage() {}
 
 func (x *Lending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4144,7 @@ func (x *Lending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lending.ProtoReflect.Descriptor instead.
 func (*Lending) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Lending) GetEpoch() uint64 {
@@ -4054,7 +4178,7 @@ type NBDSocket struct {
 
 func (x *NBDSocket) Reset() {
 	*x = NBDSocket{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4066,7 +4190,7 @@ func (x *NBDSocket) String() string {
 func (*NBDSocket) ProtoMessage() {}
 
 func (x *NBDSocket) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4079,7 +4203,7 @@ func (x *NBDSocket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDSocket.ProtoReflect.Descriptor instead.
 func (*NBDSocket) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *NBDSocket) GetPath() string {
@@ -4104,7 +4228,7 @@ type NBDListener struct {
 
 func (x *NBDListener) Reset() {
 	*x = NBDListener{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4116,7 +4240,7 @@ func (x *NBDListener) String() string {
 func (*NBDListener) ProtoMessage() {}
 
 func (x *NBDListener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4129,7 +4253,7 @@ func (x *NBDListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDListener.ProtoReflect.Descriptor instead.
 func (*NBDListener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *NBDListener) GetAddress() string {
@@ -4173,7 +4297,7 @@ type BlockDevice struct {
 
 func (x *BlockDevice) Reset() {
 	*x = BlockDevice{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4185,7 +4309,7 @@ func (x *BlockDevice) String() string {
 func (*BlockDevice) ProtoMessage() {}
 
 func (x *BlockDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4198,7 +4322,7 @@ func (x *BlockDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockDevice.ProtoReflect.Descriptor instead.
 func (*BlockDevice) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *BlockDevice) GetLink() string {
@@ -4224,7 +4348,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4236,7 +4360,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4249,7 +4373,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ExportResponse) GetExport() *ExportState {
@@ -4275,7 +4399,7 @@ type ExportState struct {
 
 func (x *ExportState) Reset() {
 	*x = ExportState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4287,7 +4411,7 @@ func (x *ExportState) String() string {
 func (*ExportState) ProtoMessage() {}
 
 func (x *ExportState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4300,7 +4424,7 @@ func (x *ExportState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
 func (*ExportState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *ExportState) GetName() string {
@@ -4350,7 +4474,7 @@ type UnexportRequest struct {
 
 func (x *UnexportRequest) Reset() {
 	*x = UnexportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4362,7 +4486,7 @@ func (x *UnexportRequest) String() string {
 func (*UnexportRequest) ProtoMessage() {}
 
 func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4375,7 +4499,7 @@ func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportRequest.ProtoReflect.Descriptor instead.
 func (*UnexportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *UnexportRequest) GetVolume() []byte {
@@ -4407,7 +4531,7 @@ type UnexportResponse struct {
 
 func (x *UnexportResponse) Reset() {
 	*x = UnexportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4543,7 @@ func (x *UnexportResponse) String() string {
 func (*UnexportResponse) ProtoMessage() {}
 
 func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4556,7 @@ func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportResponse.ProtoReflect.Descriptor instead.
 func (*UnexportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
 }
 
 type ScrubRequest struct {
@@ -4448,7 +4572,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4460,7 +4584,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4473,7 +4597,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ScrubRequest) GetVolume() []byte {
@@ -4505,7 +4629,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4517,7 +4641,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4530,7 +4654,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{72}
 }
 
 type TraceRequest struct {
@@ -4544,7 +4668,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4556,7 +4680,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4569,7 +4693,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *TraceRequest) GetVolume() []byte {
@@ -4595,7 +4719,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4607,7 +4731,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4620,7 +4744,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{72}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *TraceResponse) GetRecords() []*TraceRecord {
@@ -4647,7 +4771,7 @@ type TraceRecord struct {
 
 func (x *TraceRecord) Reset() {
 	*x = TraceRecord{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4659,7 +4783,7 @@ func (x *TraceRecord) String() string {
 func (*TraceRecord) ProtoMessage() {}
 
 func (x *TraceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4672,7 +4796,7 @@ func (x *TraceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRecord.ProtoReflect.Descriptor instead.
 func (*TraceRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{73}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *TraceRecord) GetAt() int64 {
@@ -4841,7 +4965,15 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x03log\x18\x01 \x01(\fR\x03log\x120\n" +
 	"\x05order\x18\x02 \x01(\v2\x1a.holdfast.replica.v1.OrderR\x05order\"H\n" +
 	"\x11ReplicateResponse\x123\n" +
-	"\x06answer\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.AnswerR\x06answer\"W\n" +
+	"\x06answer\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.AnswerR\x06answer\"T\n" +
+	"\fHolesRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x14\n" +
+	"\x05below\x18\x03 \x01(\bR\x05below\"Q\n" +
+	"\rHolesResponse\x12\x16\n" +
+	"\x06bounds\x18\x01 \x03(\x03R\x06bounds\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\x03R\x03end\x12\x16\n" +
+	"\x06sparse\x18\x03 \x01(\bR\x06sparse\"W\n" +
 	"\rDigestRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
@@ -5048,7 +5180,7 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x05 \x01(\x03R\x06length\x12\x12\n" +
 	"\x04took\x18\x06 \x01(\x03R\x04took\x12\x14\n" +
-	"\x05error\x18\a \x01(\tR\x05error2\x9a\f\n" +
+	"\x05error\x18\a \x01(\tR\x05error2\xe7\f\n" +
 	"\n" +
 	"IodService\x12R\n" +
 	"\tOpenDisks\x12!.holdfast.iod.v1.OpenDisksRequest\x1a\".holdfast.iod.v1.OpenDisksResponse\x12O\n" +
@@ -5069,7 +5201,8 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x05Scrub\x12\x1d.holdfast.iod.v1.ScrubRequest\x1a\x1e.holdfast.iod.v1.ScrubResponse\x12Q\n" +
 	"\aChanges\x12\x1f.holdfast.iod.v1.ChangesRequest\x1a .holdfast.iod.v1.ChangesResponse\"\x03\x90\x02\x01\x12F\n" +
 	"\x05Track\x12\x1d.holdfast.iod.v1.TrackRequest\x1a\x1e.holdfast.iod.v1.TrackResponse\x12R\n" +
-	"\tReplicate\x12!.holdfast.iod.v1.ReplicateRequest\x1a\".holdfast.iod.v1.ReplicateResponse\x12N\n" +
+	"\tReplicate\x12!.holdfast.iod.v1.ReplicateRequest\x1a\".holdfast.iod.v1.ReplicateResponse\x12K\n" +
+	"\x05Holes\x12\x1d.holdfast.iod.v1.HolesRequest\x1a\x1e.holdfast.iod.v1.HolesResponse\"\x03\x90\x02\x01\x12N\n" +
 	"\x06Digest\x12\x1e.holdfast.iod.v1.DigestRequest\x1a\x1f.holdfast.iod.v1.DigestResponse\"\x03\x90\x02\x01\x12K\n" +
 	"\x05Trace\x12\x1d.holdfast.iod.v1.TraceRequest\x1a\x1e.holdfast.iod.v1.TraceResponse\"\x03\x90\x02\x01B7Z5github.com/holdfast-ha/holdfast/internal/volume/iodpbb\x06proto3"
 
@@ -5085,7 +5218,7 @@ func file_internal_volume_iodpb_iod_proto_rawDescGZIP() []byte {
 	return file_internal_volume_iodpb_iod_proto_rawDescData
 }
 
-var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 76)
 var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*Disk)(nil),               // 0: holdfast.iod.v1.Disk
 	(*MeasureRequest)(nil),     // 1: holdfast.iod.v1.MeasureRequest
@@ -5119,54 +5252,56 @@ var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*VolumeState)(nil),        // 29: holdfast.iod.v1.VolumeState
 	(*ReplicateRequest)(nil),   // 30: holdfast.iod.v1.ReplicateRequest
 	(*ReplicateResponse)(nil),  // 31: holdfast.iod.v1.ReplicateResponse
-	(*DigestRequest)(nil),      // 32: holdfast.iod.v1.DigestRequest
-	(*DigestResponse)(nil),     // 33: holdfast.iod.v1.DigestResponse
-	(*RelayoutState)(nil),      // 34: holdfast.iod.v1.RelayoutState
-	(*RelayoutReady)(nil),      // 35: holdfast.iod.v1.RelayoutReady
-	(*Counters)(nil),           // 36: holdfast.iod.v1.Counters
-	(*MirrorState)(nil),        // 37: holdfast.iod.v1.MirrorState
-	(*Damaged)(nil),            // 38: holdfast.iod.v1.Damaged
-	(*PlexProgress)(nil),       // 39: holdfast.iod.v1.PlexProgress
-	(*ScrubState)(nil),         // 40: holdfast.iod.v1.ScrubState
-	(*SnapshotsState)(nil),     // 41: holdfast.iod.v1.SnapshotsState
-	(*MomentState)(nil),        // 42: holdfast.iod.v1.MomentState
-	(*FillState)(nil),          // 43: holdfast.iod.v1.FillState
-	(*CacheState)(nil),         // 44: holdfast.iod.v1.CacheState
-	(*SnapshotsChanged)(nil),   // 45: holdfast.iod.v1.SnapshotsChanged
-	(*ChangesRequest)(nil),     // 46: holdfast.iod.v1.ChangesRequest
-	(*TrackRequest)(nil),       // 47: holdfast.iod.v1.TrackRequest
-	(*TrackResponse)(nil),      // 48: holdfast.iod.v1.TrackResponse
-	(*ChangesResponse)(nil),    // 49: holdfast.iod.v1.ChangesResponse
-	(*Range)(nil),              // 50: holdfast.iod.v1.Range
-	(*WatchRequest)(nil),       // 51: holdfast.iod.v1.WatchRequest
-	(*Event)(nil),              // 52: holdfast.iod.v1.Event
-	(*PlexFailed)(nil),         // 53: holdfast.iod.v1.PlexFailed
-	(*MapFailed)(nil),          // 54: holdfast.iod.v1.MapFailed
-	(*PlexReady)(nil),          // 55: holdfast.iod.v1.PlexReady
-	(*DiskFailed)(nil),         // 56: holdfast.iod.v1.DiskFailed
-	(*Healed)(nil),             // 57: holdfast.iod.v1.Healed
-	(*PlexSlow)(nil),           // 58: holdfast.iod.v1.PlexSlow
-	(*Current)(nil),            // 59: holdfast.iod.v1.Current
-	(*ExportRequest)(nil),      // 60: holdfast.iod.v1.ExportRequest
-	(*Lending)(nil),            // 61: holdfast.iod.v1.Lending
-	(*NBDSocket)(nil),          // 62: holdfast.iod.v1.NBDSocket
-	(*NBDListener)(nil),        // 63: holdfast.iod.v1.NBDListener
-	(*BlockDevice)(nil),        // 64: holdfast.iod.v1.BlockDevice
-	(*ExportResponse)(nil),     // 65: holdfast.iod.v1.ExportResponse
-	(*ExportState)(nil),        // 66: holdfast.iod.v1.ExportState
-	(*UnexportRequest)(nil),    // 67: holdfast.iod.v1.UnexportRequest
-	(*UnexportResponse)(nil),   // 68: holdfast.iod.v1.UnexportResponse
-	(*ScrubRequest)(nil),       // 69: holdfast.iod.v1.ScrubRequest
-	(*ScrubResponse)(nil),      // 70: holdfast.iod.v1.ScrubResponse
-	(*TraceRequest)(nil),       // 71: holdfast.iod.v1.TraceRequest
-	(*TraceResponse)(nil),      // 72: holdfast.iod.v1.TraceResponse
-	(*TraceRecord)(nil),        // 73: holdfast.iod.v1.TraceRecord
-	(*tablepb.Table)(nil),      // 74: holdfast.table.v1.Table
-	(*replicapb.State)(nil),    // 75: holdfast.replica.v1.State
-	(*replicapb.Order)(nil),    // 76: holdfast.replica.v1.Order
-	(*replicapb.Answer)(nil),   // 77: holdfast.replica.v1.Answer
-	(tablepb.PlexState)(0),     // 78: holdfast.table.v1.PlexState
-	(*replicapb.News)(nil),     // 79: holdfast.replica.v1.News
+	(*HolesRequest)(nil),       // 32: holdfast.iod.v1.HolesRequest
+	(*HolesResponse)(nil),      // 33: holdfast.iod.v1.HolesResponse
+	(*DigestRequest)(nil),      // 34: holdfast.iod.v1.DigestRequest
+	(*DigestResponse)(nil),     // 35: holdfast.iod.v1.DigestResponse
+	(*RelayoutState)(nil),      // 36: holdfast.iod.v1.RelayoutState
+	(*RelayoutReady)(nil),      // 37: holdfast.iod.v1.RelayoutReady
+	(*Counters)(nil),           // 38: holdfast.iod.v1.Counters
+	(*MirrorState)(nil),        // 39: holdfast.iod.v1.MirrorState
+	(*Damaged)(nil),            // 40: holdfast.iod.v1.Damaged
+	(*PlexProgress)(nil),       // 41: holdfast.iod.v1.PlexProgress
+	(*ScrubState)(nil),         // 42: holdfast.iod.v1.ScrubState
+	(*SnapshotsState)(nil),     // 43: holdfast.iod.v1.SnapshotsState
+	(*MomentState)(nil),        // 44: holdfast.iod.v1.MomentState
+	(*FillState)(nil),          // 45: holdfast.iod.v1.FillState
+	(*CacheState)(nil),         // 46: holdfast.iod.v1.CacheState
+	(*SnapshotsChanged)(nil),   // 47: holdfast.iod.v1.SnapshotsChanged
+	(*ChangesRequest)(nil),     // 48: holdfast.iod.v1.ChangesRequest
+	(*TrackRequest)(nil),       // 49: holdfast.iod.v1.TrackRequest
+	(*TrackResponse)(nil),      // 50: holdfast.iod.v1.TrackResponse
+	(*ChangesResponse)(nil),    // 51: holdfast.iod.v1.ChangesResponse
+	(*Range)(nil),              // 52: holdfast.iod.v1.Range
+	(*WatchRequest)(nil),       // 53: holdfast.iod.v1.WatchRequest
+	(*Event)(nil),              // 54: holdfast.iod.v1.Event
+	(*PlexFailed)(nil),         // 55: holdfast.iod.v1.PlexFailed
+	(*MapFailed)(nil),          // 56: holdfast.iod.v1.MapFailed
+	(*PlexReady)(nil),          // 57: holdfast.iod.v1.PlexReady
+	(*DiskFailed)(nil),         // 58: holdfast.iod.v1.DiskFailed
+	(*Healed)(nil),             // 59: holdfast.iod.v1.Healed
+	(*PlexSlow)(nil),           // 60: holdfast.iod.v1.PlexSlow
+	(*Current)(nil),            // 61: holdfast.iod.v1.Current
+	(*ExportRequest)(nil),      // 62: holdfast.iod.v1.ExportRequest
+	(*Lending)(nil),            // 63: holdfast.iod.v1.Lending
+	(*NBDSocket)(nil),          // 64: holdfast.iod.v1.NBDSocket
+	(*NBDListener)(nil),        // 65: holdfast.iod.v1.NBDListener
+	(*BlockDevice)(nil),        // 66: holdfast.iod.v1.BlockDevice
+	(*ExportResponse)(nil),     // 67: holdfast.iod.v1.ExportResponse
+	(*ExportState)(nil),        // 68: holdfast.iod.v1.ExportState
+	(*UnexportRequest)(nil),    // 69: holdfast.iod.v1.UnexportRequest
+	(*UnexportResponse)(nil),   // 70: holdfast.iod.v1.UnexportResponse
+	(*ScrubRequest)(nil),       // 71: holdfast.iod.v1.ScrubRequest
+	(*ScrubResponse)(nil),      // 72: holdfast.iod.v1.ScrubResponse
+	(*TraceRequest)(nil),       // 73: holdfast.iod.v1.TraceRequest
+	(*TraceResponse)(nil),      // 74: holdfast.iod.v1.TraceResponse
+	(*TraceRecord)(nil),        // 75: holdfast.iod.v1.TraceRecord
+	(*tablepb.Table)(nil),      // 76: holdfast.table.v1.Table
+	(*replicapb.State)(nil),    // 77: holdfast.replica.v1.State
+	(*replicapb.Order)(nil),    // 78: holdfast.replica.v1.Order
+	(*replicapb.Answer)(nil),   // 79: holdfast.replica.v1.Answer
+	(tablepb.PlexState)(0),     // 80: holdfast.table.v1.PlexState
+	(*replicapb.News)(nil),     // 81: holdfast.replica.v1.News
 }
 var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	8,  // 0: holdfast.iod.v1.Disk.way:type_name -> holdfast.iod.v1.Way
@@ -5174,50 +5309,50 @@ var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	4,  // 2: holdfast.iod.v1.Paths.paths:type_name -> holdfast.iod.v1.Path
 	0,  // 3: holdfast.iod.v1.SetPathsRequest.disks:type_name -> holdfast.iod.v1.Disk
 	7,  // 4: holdfast.iod.v1.SetPathsResponse.paths:type_name -> holdfast.iod.v1.PathState
-	36, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
+	38, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
 	0,  // 6: holdfast.iod.v1.ShareRequest.disks:type_name -> holdfast.iod.v1.Disk
 	10, // 7: holdfast.iod.v1.ShareRequest.servers:type_name -> holdfast.iod.v1.DiskServer
 	0,  // 8: holdfast.iod.v1.OpenDisksRequest.disks:type_name -> holdfast.iod.v1.Disk
 	16, // 9: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	36, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
-	74, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
+	38, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
+	76, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
 	16, // 12: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
 	29, // 13: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
-	74, // 14: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
-	36, // 15: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
-	37, // 16: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
-	66, // 17: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
-	41, // 18: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
-	44, // 19: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
-	40, // 20: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	34, // 21: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
-	75, // 22: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
-	76, // 23: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
-	77, // 24: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
-	39, // 25: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
-	40, // 26: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	38, // 27: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
-	78, // 28: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
-	42, // 29: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
-	43, // 30: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
-	50, // 31: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
-	50, // 32: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
-	53, // 33: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
-	55, // 34: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
-	35, // 35: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
-	56, // 36: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
-	57, // 37: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
-	59, // 38: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
-	54, // 39: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
-	58, // 40: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
-	45, // 41: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
-	79, // 42: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
-	62, // 43: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
-	63, // 44: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
-	64, // 45: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
-	61, // 46: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
-	66, // 47: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
-	73, // 48: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
+	76, // 14: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
+	38, // 15: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
+	39, // 16: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
+	68, // 17: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
+	43, // 18: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
+	46, // 19: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
+	42, // 20: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	36, // 21: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
+	77, // 22: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
+	78, // 23: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
+	79, // 24: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
+	41, // 25: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
+	42, // 26: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	40, // 27: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
+	80, // 28: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
+	44, // 29: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
+	45, // 30: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
+	52, // 31: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
+	52, // 32: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
+	55, // 33: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
+	57, // 34: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
+	37, // 35: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
+	58, // 36: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
+	59, // 37: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
+	61, // 38: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
+	56, // 39: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
+	60, // 40: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
+	47, // 41: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
+	81, // 42: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
+	64, // 43: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
+	65, // 44: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
+	66, // 45: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
+	63, // 46: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
+	68, // 47: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
+	75, // 48: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
 	14, // 49: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
 	5,  // 50: holdfast.iod.v1.IodService.SetPaths:input_type -> holdfast.iod.v1.SetPathsRequest
 	1,  // 51: holdfast.iod.v1.IodService.Measure:input_type -> holdfast.iod.v1.MeasureRequest
@@ -5229,37 +5364,39 @@ var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	23, // 57: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
 	25, // 58: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
 	27, // 59: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
-	51, // 60: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
-	60, // 61: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
-	67, // 62: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
-	69, // 63: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
-	46, // 64: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
-	47, // 65: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
+	53, // 60: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
+	62, // 61: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
+	69, // 62: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
+	71, // 63: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
+	48, // 64: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
+	49, // 65: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
 	30, // 66: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
-	32, // 67: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
-	71, // 68: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
-	15, // 69: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
-	6,  // 70: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
-	2,  // 71: holdfast.iod.v1.IodService.Measure:output_type -> holdfast.iod.v1.MeasureResponse
-	18, // 72: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
-	20, // 73: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
-	11, // 74: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
-	13, // 75: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
-	22, // 76: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
-	24, // 77: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
-	26, // 78: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
-	28, // 79: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
-	52, // 80: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
-	65, // 81: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
-	68, // 82: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
-	70, // 83: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
-	49, // 84: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
-	48, // 85: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
-	31, // 86: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
-	33, // 87: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
-	72, // 88: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
-	69, // [69:89] is the sub-list for method output_type
-	49, // [49:69] is the sub-list for method input_type
+	32, // 67: holdfast.iod.v1.IodService.Holes:input_type -> holdfast.iod.v1.HolesRequest
+	34, // 68: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
+	73, // 69: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
+	15, // 70: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
+	6,  // 71: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
+	2,  // 72: holdfast.iod.v1.IodService.Measure:output_type -> holdfast.iod.v1.MeasureResponse
+	18, // 73: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
+	20, // 74: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
+	11, // 75: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
+	13, // 76: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
+	22, // 77: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
+	24, // 78: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
+	26, // 79: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
+	28, // 80: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
+	54, // 81: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
+	67, // 82: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
+	70, // 83: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
+	72, // 84: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
+	51, // 85: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
+	50, // 86: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
+	31, // 87: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
+	33, // 88: holdfast.iod.v1.IodService.Holes:output_type -> holdfast.iod.v1.HolesResponse
+	35, // 89: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
+	74, // 90: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
+	70, // [70:91] is the sub-list for method output_type
+	49, // [49:70] is the sub-list for method input_type
 	49, // [49:49] is the sub-list for extension type_name
 	49, // [49:49] is the sub-list for extension extendee
 	0,  // [0:49] is the sub-list for field type_name
@@ -5270,7 +5407,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 	if File_internal_volume_iodpb_iod_proto != nil {
 		return
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[52].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[54].OneofWrappers = []any{
 		(*Event_PlexFailed)(nil),
 		(*Event_PlexReady)(nil),
 		(*Event_RelayoutReady)(nil),
@@ -5282,7 +5419,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 		(*Event_SnapshotsChanged)(nil),
 		(*Event_Replica)(nil),
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[60].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[62].OneofWrappers = []any{
 		(*ExportRequest_NbdSocket)(nil),
 		(*ExportRequest_NbdListener)(nil),
 		(*ExportRequest_BlockDevice)(nil),
@@ -5294,7 +5431,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_iodpb_iod_proto_rawDesc), len(file_internal_volume_iodpb_iod_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   74,
+			NumMessages:   76,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -68,6 +68,16 @@ func Relayout(
 	return v, nil
 }
 
+// ThinStep is the step for a volume that uses so many bytes: on average it copies no more than a usual one. It is 0 if
+// that is no longer than usual.
+func ThinStep(length, used int64) int64 {
+	step := roundUp(length/max(usualSteps, (used+mostStep-1)/mostStep), Unit)
+	if step <= mostStep {
+		return 0
+	}
+	return step
+}
+
 // inherit the rules that a wish does not mention. Of the rules for disks, exclusions and domains stay.
 func inherit(old, wish *recordpb.Rules) *recordpb.Rules {
 	r := proto.CloneOf(wish)

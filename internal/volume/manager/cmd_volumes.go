@@ -20,13 +20,20 @@ import (
 func (s volumeService) List(ctx context.Context, q *v1.ListVolumesRequest) (*v1.ListVolumesResponse, error) {
 	if q.Group == "" {
 		here := s.volumeInfos(ctx, s.imported()...)
-		return &v1.ListVolumesResponse{Volumes: append(here, s.cluster.volumesElsewhere(ctx)...)}, nil
+		if q.Used {
+			s.addUsage(ctx, here, s.imported()...)
+		}
+		return &v1.ListVolumesResponse{Volumes: append(here, s.cluster.volumesElsewhere(ctx, q.Used)...)}, nil
 	}
 	g, err := s.group(q.Group)
 	if err != nil {
 		return nil, err
 	}
-	return &v1.ListVolumesResponse{Volumes: s.volumeInfos(ctx, g)}, nil
+	list := s.volumeInfos(ctx, g)
+	if q.Used {
+		s.addUsage(ctx, list, g)
+	}
+	return &v1.ListVolumesResponse{Volumes: list}, nil
 }
 
 func (s volumeService) Show(ctx context.Context, q *v1.ShowVolumeRequest) (*v1.ShowVolumeResponse, error) {
@@ -34,7 +41,11 @@ func (s volumeService) Show(ctx context.Context, q *v1.ShowVolumeRequest) (*v1.S
 	if err != nil {
 		return nil, err
 	}
-	return &v1.ShowVolumeResponse{Volume: s.info(ctx, g, v.Name)}, nil
+	info := s.info(ctx, g, v.Name)
+	if q.Used {
+		s.addUsage(ctx, []*v1.VolumeInfo{info}, g)
+	}
+	return &v1.ShowVolumeResponse{Volume: info}, nil
 }
 
 func rulesOf(r *v1.VolumeRules) *recordpb.Rules {

@@ -106,11 +106,12 @@ func (c *cluster) forward(
 }
 
 // volumesElsewhere are those of shared groups that other nodes have, as far as these answer.
-func (c *cluster) volumesElsewhere(ctx context.Context) (list []*v1.VolumeInfo) {
+func (c *cluster) volumesElsewhere(ctx context.Context, used bool) (list []*v1.VolumeInfo) {
 	groups, _ := c.sharedGroups(ctx)
 	for _, g := range groups {
 		if to := c.otherMaster(g); to != nil {
-			if r, err := c.forward(ctx, to, &v1.ListVolumesRequest{Group: g.Config.Name}, peerTimeout); err == nil {
+			q := &v1.ListVolumesRequest{Group: g.Config.Name, Used: used}
+			if r, err := c.forward(ctx, to, q, peerTimeout); err == nil {
 				list = append(list, r.(*v1.ListVolumesResponse).Volumes...)
 			}
 		}

@@ -33,6 +33,8 @@ type group struct {
 	zeroed []*recordpb.Subdisk
 	// zeroings are the running tasks that add to zeroed.
 	zeroings []*zeroing
+	// usages are those of the volumes that somebody has asked about, by identity.
+	usages map[string]*usage
 
 	// snapshots and replicas belong to those parts. The core only calls their entry points.
 	snapshots *snapshotWork

@@ -27,7 +27,7 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 	case q.Reverse && (proto.Size(q.Rules) > 0 || q.Step != 0):
 		return nil, invalid("--reverse returns to the layout that the volume had, and takes no other")
 	}
-	action := "relayout"
+	action, step := "relayout", g.relayoutStep(ctx, v, q)
 	plan := func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 		if q.Rate != nil {
 			v.CopyRate = *q.Rate
@@ -35,7 +35,7 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 		if q.Reverse {
 			return v, setDirection(v, !v.Relayout.GetReverse())
 		}
-		v, err := g.planRelayout(next, v, q)
+		v, err := g.planRelayout(next, v, q.Rules, step)
 		if err != nil || q.DryRun {
 			return v, err
 		}
@@ -57,7 +57,9 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 	return &v1.RelayoutResponse{Volume: info}, err
 }
 
-func (g *group) planRelayout(c *recordpb.Group, v *recordpb.Volume, q *v1.RelayoutRequest) (*recordpb.Volume, error) {
+func (g *group) planRelayout(
+	c *recordpb.Group, v *recordpb.Volume, rules *v1.VolumeRules, step int64,
+) (*recordpb.Volume, error) {
 	if err := needLevel(c, 2, "relayout"); err != nil {
 		return nil, err
 	}
@@ -67,7 +69,7 @@ func (g *group) planRelayout(c *recordpb.Group, v *recordpb.Volume, q *v1.Relayo
 	case scrubOf(c, v.Name) != nil:
 		return nil, refused("volume %s is being scrubbed: wait, or holdfast task abort scrub:%s", v.Name, name)
 	}
-	v, err := layout.Relayout(g.allocatable(c, nil), v, rulesOf(q.Rules), q.Step, g.m.newID)
+	v, err := layout.Relayout(g.allocatable(c, nil), v, rulesOf(rules), step, g.m.newID)
 	if err != nil {
 		return nil, err
 	}

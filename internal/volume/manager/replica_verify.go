@@ -129,10 +129,8 @@ func (v *verification) compare(ctx context.Context) (err error) {
 		v.Size += s.Length
 	}
 	for _, s := range snapshots {
-		for at := int64(0); at < s.Length; at += digestAtOnce {
-			if err := v.compareRange(ctx, layout.SourceOf(c, s), s, at, min(digestAtOnce, s.Length-at)); err != nil {
-				return err
-			}
+		if err := v.compareVolume(ctx, layout.SourceOf(c, s), s); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -171,15 +169,19 @@ func (v *verification) differs(volume string, offset, length int64) {
 	}
 }
 
-// remote hashes of a range. It waits while the Secondary is on its way to the message.
+// remote hashes of a range.
 func (v *verification) remote(ctx context.Context, volume uint32, at, length int64) ([][]byte, error) {
-	q := &sitepb.DigestRequest{
-		Replica: v.r.config().GetId(), Label: v.mark, Position: v.Position, Volume: volume, Offset: at, Length: length,
-	}
+	answer, err := v.askDigest(ctx, &sitepb.DigestRequest{Volume: volume, Offset: at, Length: length})
+	return answer.GetSums(), err
+}
+
+// askDigest of the Secondary. It waits while that is on its way to the message.
+func (v *verification) askDigest(ctx context.Context, q *sitepb.DigestRequest) (*sitepb.DigestResponse, error) {
+	q.Replica, q.Label, q.Position = v.r.config().GetId(), v.mark, v.Position
 	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
 		answer, err := askMember[*sitepb.DigestResponse](ctx, v.r, v.member, q)
 		if err != nil || !answer.Early {
-			return answer.GetSums(), err
+			return answer, err
 		}
 		live, ok := v.r.await(ctx, usualTimeout, func(s *replicapb.State) bool {
 			return linkTo(s, v.Member).GetPhase() == phaseReplicating
@@ -280,6 +282,9 @@ func (v siteCall) Digest(ctx context.Context, q *sitepb.DigestRequest) (*sitepb.
 		if layout.SourceOf(c, s).Binding.Number == q.Volume {
 			work.asked[q.Label] = r.g.m.Now()
 			r.g.awaitChange()
+			if q.Holes {
+				return r.holesForSite(ctx, s, q.Offset)
+			}
 			sums, err := r.digest(ctx, s, q.Offset, q.Length)
 			return &sitepb.DigestResponse{Sums: sums}, err
 		}

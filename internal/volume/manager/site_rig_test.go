@@ -415,6 +415,8 @@ func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error 
 		p.Changes(q, func(m *iodpb.ChangesResponse, err error) { reply(m, err) })
 	case *iodpb.TrackRequest:
 		p.Track(q, func(m *iodpb.TrackResponse, err error) { reply(m, err) })
+	case *iodpb.HolesRequest:
+		p.Holes(q, func(m *iodpb.HolesResponse, err error) { reply(m, err) })
 	case *iodpb.DigestRequest:
 		p.Digest(q, func(m *iodpb.DigestResponse, err error) { reply(m, err) })
 	default:

@@ -140,7 +140,14 @@ func greeted(b []byte) error {
 // ask for the export.
 func (c *Client) ask() {
 	data := append(be.AppendUint32(nil, uint32(len(c.Name))), c.Name...)
-	data = be.AppendUint16(be.AppendUint16(be.AppendUint16(data, 2), infoBlockSize), infoDescription)
+	wanted := []uint16{infoBlockSize, infoDescription}
+	if c.secure {
+		wanted = append(wanted, infoHoles)
+	}
+	data = be.AppendUint16(data, uint16(len(wanted)))
+	for _, kind := range wanted {
+		data = be.AppendUint16(data, kind)
+	}
 	b := be.AppendUint32(be.AppendUint64(nil, magicOption), optGo)
 	c.say(append(be.AppendUint32(b, uint32(len(data))), data...))
 	c.phase, c.flags = clientOptions, 0
@@ -243,7 +250,7 @@ func (c *Client) Submit(r *block.Request) {
 	case c.gone != nil:
 		c.Loop.Complete(r, c.gone)
 		return
-	case r.Op == block.Status:
+	case r.Op == block.Status && !c.info.Sparse:
 		r.Extents = append(r.Extents, block.Extent{Length: r.Length})
 		c.Loop.Complete(r, nil)
 		return
@@ -309,6 +316,8 @@ func (c *Client) request(slot uint32) {
 		command = cmdWrite
 	case block.Flush:
 		command, flags, offset, a.length = cmdFlush, 0, 0, 0 // servers refuse what has a range
+	case block.Status:
+		command, flags, a.length = cmdHoles, 0, min(a.length, mostHoles)/holesUnit
 	case block.Zero:
 		command = cmdWriteZeroes
 		if r.Flags&block.Unmap == 0 {
@@ -456,6 +465,8 @@ func (c *Client) option(b []byte) (int, error) {
 			return 0, err
 		}
 		c.info.BlockSize = size
+	case kind == infoHoles && !c.known:
+		c.info.Sparse = true
 	case kind == infoDescription:
 		if err := c.same(string(data) == c.description); err != nil {
 			return 0, err
@@ -504,6 +515,15 @@ func (c *Client) reply(b []byte) (int, error) {
 		return 0, errors.New("the server shuts down")
 	case e == errUnsupported && a.r.Flags&block.Fast == 0: // a fault of the disk, which a mirror can do without
 		c.finish(a, fmt.Errorf("%w: the server does not support %s", block.ErrIO, a.r.Op))
+	case e == errInvalid && a.r.Op == block.Status: // the server has gone back to an older release
+		a.r.Extents = append(a.r.Extents, block.Extent{Length: a.r.Length})
+		c.finish(a, nil)
+	case e == 0 && a.r.Op == block.Status:
+		n, err := c.holes(a, b[header:])
+		if n == 0 {
+			return 0, err
+		}
+		return header + n, nil
 	case e != 0:
 		err := failed(e)
 		c.fenced = c.fenced || err == block.ErrFenced
@@ -547,7 +567,7 @@ func (c *Client) fill(n int) {
 func (c *Client) finish(a *asked, err error) {
 	r := a.r
 	switch {
-	case err != nil, r.Op == block.Read:
+	case err != nil, r.Op == block.Read, r.Op == block.Status:
 	case r.Op == block.Flush:
 		c.flushed = max(c.flushed, a.covers)
 	case r.Flags&block.FUA == 0:

@@ -181,6 +181,10 @@ func (s *Session) info(option uint32, data []byte) {
 		switch be.Uint16(rest) {
 		case infoName:
 			s.answer(option, repInfo, append(be.AppendUint16(nil, infoName), e.Name...))
+		case infoHoles:
+			if device.Sparse {
+				s.answer(option, repInfo, be.AppendUint16(nil, infoHoles))
+			}
 		case infoDescription:
 			if e.Description != "" {
 				s.answer(option, repInfo, append(be.AppendUint16(nil, infoDescription), e.Description...))

@@ -185,6 +185,12 @@ func (s *Session) translate(r *request, flags uint16, length uint64) uint32 {
 		if s.context == nil {
 			return errInvalid
 		}
+	case cmdHoles:
+		r.Op = block.Status
+		length *= holesUnit
+		if s.structured {
+			return errInvalid
+		}
 	case cmdCache:
 		r.Op = block.Status // as far as the check is concerned
 	default:
@@ -244,6 +250,8 @@ func (s *Session) finish(r *request, e uint32) {
 		}
 	case r.command == cmdBlockStatus && e == 0:
 		h, data = s.status(h, r)
+	case r.command == cmdHoles && e == 0:
+		h, data = simple(h, r, 0), encodeHoles(r.Extents)
 	case e == 0 && s.extended:
 		h = s.chunk(h, r, chunkNone, 0)
 	case e != 0 && (s.extended || s.structured && r.command == cmdRead):

@@ -149,6 +149,9 @@ func TestDiskIsDevice(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if !d.Info().Sparse {
+			t.Error("another node's file does not tell its holes")
+		}
 		return &blocktest.Bench{Loop: l, Device: d, Do: do(l)}
 	})
 }

@@ -105,16 +105,18 @@ func (r *replica) copySome(v *replicapb.Volume) {
 	// A volume that was removed and added again meanwhile has the same number, and none of the progress.
 	sameCopy := func() bool { return r.primary() && r.epochEnd == epoch && r.additions == additions }
 	from := v.Length - v.Uncopied
-	to := min(v.Length, from+progressUnits*r.unit)
 	at := from
-	for at < to && sameCopy() && !r.closing() {
-		x := span{v, at, min(r.unit/2, to-at)}
+	for pieces := 0; pieces < 2*progressUnits && at < v.Length && sameCopy() && !r.closing(); pieces++ {
 		r.wait(func() bool { return !sameCopy() || r.roomToCopy() })
-		if r.closing() || !sameCopy() || r.copySpan(x) != nil {
+		n, err := int64(0), errStopped
+		if !r.closing() && sameCopy() {
+			n, err = r.copyNext(v, at)
+		}
+		if err != nil {
 			r.waitFor(retry, never)
 			break
 		}
-		at += x.length
+		at += n
 	}
 	if r.wait(func() bool { return len(r.notes) == 0 }) && at > from && sameCopy() {
 		r.noteCopied(v.Number, at)
@@ -129,7 +131,8 @@ func (r *replica) roomToCopy() bool {
 	return r.appendHolds == 0 && r.head.offset-r.applied.offset < 4*r.unit && !slices.ContainsFunc(r.links, crowded)
 }
 
-func (r *replica) copySpan(x span) error {
+// copySpan through the log. One that was a hole fails with errWritten if it is none any more.
+func (r *replica) copySpan(x span, wasHole bool) error {
 	v := r.volume(x.volume.Number)
 	sealed := r.head.offset
 	if v == nil || r.table.Leaving || volumeIn(r.head.config, x.volume.Number) == nil {
@@ -137,19 +140,22 @@ func (r *replica) copySpan(x span) error {
 	}
 	r.copying = x
 	defer func() { r.copying = span{} }()
-	buffer := r.Loop.Alloc(int(x.length))
-	defer r.Loop.Free(buffer)
 	if !r.wait(func() bool { return r.written >= sealed }) {
 		return errStopped
 	}
-	if err := r.readNow(v, request(block.Read, 0, x.offset, buffer)); err != nil {
-		return err
+	q := &block.Request{Op: block.Zero, Flags: block.Unmap, Offset: x.offset, Length: x.length}
+	if wasHole && r.holeAt(x) < x.length {
+		return errWritten
 	}
-	q := request(block.Write, 0, x.offset, buffer)
-	if !slices.ContainsFunc(buffer, func(b byte) bool { return b != 0 }) {
-		q.Op = block.Zero
-		q.Flags = block.Unmap
-		q.Data = nil
+	if !wasHole {
+		buffer := r.Loop.Alloc(int(x.length))
+		defer r.Loop.Free(buffer)
+		if err := r.readNow(v, request(block.Read, 0, x.offset, buffer)); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(buffer, func(b byte) bool { return b != 0 }) {
+			q = request(block.Write, 0, x.offset, buffer)
+		}
 	}
 	if !r.primary() || r.closing() || r.table.Leaving || volumeIn(r.head.config, x.volume.Number) == nil {
 		return errStopped

@@ -301,6 +301,7 @@ func (s *session) keepAcknowledging() {
 		next := &replicapb.Ack{
 			Written: s.written, Durable: s.durable, Applied: s.applied.offset, Writes: s.writesAt(s.durable),
 			Usable: s.usable(), Patches: s.patches, Ready: s.ready, Waiting: s.applyBlocker(),
+			LongestHole: s.longestHole(),
 		}
 		if urgent() || !proto.Equal(next, sent) {
 			sent, s.ack = next, next

@@ -75,19 +75,6 @@ func (x *index) remove(b *batch) {
 	}
 }
 
-// touches reports whether writes may lie in a range.
-func (x *index) touches(volume uint32, from, to int64) bool {
-	if (to-from)>>bucketShift > int64(len(x.buckets)) {
-		return len(x.buckets) > 0 // looking would take longer than it saves
-	}
-	for key := range buckets(volume, from, to) {
-		if x.buckets[key] != nil {
-			return true
-		}
-	}
-	return false
-}
-
 // overlapping yields the writes that reach into a range, in any order, and some more than once.
 func (x *index) overlapping(volume uint32, from, to int64) iter.Seq[*entry] {
 	keys := buckets(volume, from, to)

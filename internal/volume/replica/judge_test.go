@@ -285,6 +285,10 @@ func (s *site) use() {
 	}
 	volumes := s.table.Config.Volumes
 	v := volumes[w.rand.IntN(len(volumes))]
+	if w.thin && w.rand.IntN(6) == 0 {
+		s.useThinly(v)
+		return
+	}
 	length := int64(1+w.rand.IntN([]int{2, 16, 16, 160}[w.rand.IntN(4)])) * sector
 	offset := w.rand.Int64N([]int64{length + 16<<10, v.Length, v.Length}[w.rand.IntN(3)]-length+1) / sector * sector
 	q, ignore := request(block.Write, 0, offset, make([]byte, length)), func(error) {}

@@ -24,17 +24,11 @@ func (r *replica) readAt(v *Volume, q *block.Request, visible int64) {
 		r.Loop.Complete(q, fmt.Errorf("%w: it has failed a flush", block.ErrGone))
 		return
 	}
-	lost := len(r.bad) > 0 && r.lacks(v, q, visible)
 	if q.Op == block.Status {
-		if !lost && !r.index.touches(v.number(), q.Offset, q.End()) {
-			v.below(q)
-			return
-		}
-		q.Extents = append(q.Extents, block.Extent{Length: q.Length})
-		r.Loop.Complete(q, nil)
+		r.status(v, q)
 		return
 	}
-	if lost {
+	if len(r.bad) > 0 && r.lacks(v, q, visible) {
 		r.Loop.Complete(q, errLost)
 		return
 	}

@@ -232,6 +232,9 @@ func (s *session) endRepair(until int64) {
 // takeChunks answers comparisons and writes patches, side by side. It notes the comparisons that it has answered, so
 // that another try leaves them out.
 func (s *session) takeChunks(all []delivery, answered map[*replicapb.Frame]bool) error {
+	if err := s.clearHoles(all); err != nil {
+		return err
+	}
 	var bytes int64
 	for _, d := range all {
 		for _, run := range d.frame.GetPatch().GetRuns() {
@@ -324,14 +327,15 @@ func (s *session) readOwn(v *Volume, offset int64, data []byte) (unreadable []in
 }
 
 func (s *session) patch(p *replicapb.Patch, data []byte) error {
-	v, config, err := s.locate(p.Chunk, holeUnits*s.unit)
+	longest := holeUnits * s.unit
+	if p.Hole && len(p.Runs) == 0 {
+		longest = longHoleUnits * s.unit
+	}
+	v, config, err := s.locate(p.Chunk, longest)
 	if err != nil {
 		return err
 	}
-	if s.patched == nil {
-		s.patched = map[uint32]bool{}
-	}
-	s.patched[v.number()] = true
+	s.notePatched(v)
 	t := transfer{host: s.Host}
 	for _, run := range p.Runs {
 		if run.Offset < 0 || run.Offset%page != 0 || run.Length <= 0 || run.Length > p.Chunk.Length-run.Offset ||

@@ -38,13 +38,16 @@ type pass struct {
 	done int64
 	// copied counts the bytes of data in these patches.
 	copied int64
+	ahead  knownHoles
 }
 
 type job struct {
 	span
 	// sums are the member's hashes of the chunk, or nil until they arrive. A hole needs none.
-	sums  []byte
-	hole  bool
+	sums []byte
+	hole bool
+	// long is true for a hole of which the member zeroes only what it has to.
+	long  bool
 	patch *replicapb.Patch
 	data  []byte
 }
@@ -146,10 +149,8 @@ func (s *sender) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, int
 			if err := s.patchUntil(func() bool { return s.issued-s.ack.Patches < chunksAtOnce }); err != nil {
 				return err
 			}
-			j := &job{span: span{x.volume, x.offset, min(x.length, r.chunkSize())}}
-			if hole := s.hole(x); hole >= j.length {
-				j.length, j.hole = hole, true
-			} else {
+			j := s.cut(x)
+			if !j.hole {
 				s.say(&replicapb.Frame{Kind: &replicapb.Frame_Compare{Compare: j.chunk()}}, nil)
 			}
 			s.jobs, s.issued = append(s.jobs, j), s.issued+1
@@ -158,20 +159,6 @@ func (s *sender) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, int
 		}
 	}
 	return s.patchUntil(func() bool { return len(s.jobs) == 0 })
-}
-
-// hole returns how much at the beginning of a span is known to read as zeroes, if the member may simply zero that.
-func (s *sender) hole(x span) int64 {
-	r := s.replica
-	q := &block.Request{Op: block.Status, Offset: x.offset, Length: min(x.length, holeUnits*r.unit)}
-	v := r.volume(x.volume.Number)
-	if !s.asked.Unkept || v == nil || r.readNow(v, q) != nil || len(q.Extents) == 0 || !q.Extents[0].Zero {
-		return 0
-	}
-	if n := q.Extents[0].Length; n < x.length {
-		return n / page * page
-	}
-	return x.length
 }
 
 // patchUntil sends patches for the chunks whose sums have come, until a condition holds.
@@ -216,6 +203,10 @@ func (s *sender) compare(j *job) error {
 	r := s.replica
 	j.patch = &replicapb.Patch{Chunk: j.chunk()}
 	defer func() { j.patch.Changed = min(r.changes.last(j.volume, j.offset, j.length), r.written) }()
+	if j.hole && j.long {
+		j.patch.Hole = true
+		return nil
+	}
 	if j.hole {
 		j.patch.Runs = []*replicapb.Run{{Length: j.length, Zero: true}}
 		return nil

@@ -47,8 +47,10 @@ func TestSimulation(t *testing.T) {
 	}
 }
 
-func simulate(t *testing.T, seed uint64) *world {
-	w := newWorld(t, seed, options{sites: 2 + int(seed%2), log: 128 << 10 << (seed / 2 % 4)})
+func simulate(t *testing.T, seed uint64) *world { return simulateWith(t, seed, nil) }
+
+func simulateWith(t *testing.T, seed uint64, change func(*world)) *world {
+	w := newWorld(t, seed, options{sites: 2 + int(seed%2), log: 128 << 10 << (seed / 2 % 4), change: change})
 	m := &mischief{world: w, planned: seed%5 == 0}
 	for _, x := range w.wires {
 		x.latency, x.perKiB = w.between(0, 5*ms), w.between(0, 1)*w.between(0, 200*time.Microsecond)

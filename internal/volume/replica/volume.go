@@ -215,6 +215,14 @@ func (v *Volume) isReleased() bool {
 
 // Submit a request of a user.
 func (v *Volume) Submit(q *block.Request) {
+	if v.isDiscard(q) {
+		v.host.Spawn(func() { v.host.Loop.Complete(q, v.discard(q)) })
+	} else {
+		v.submit(q)
+	}
+}
+
+func (v *Volume) submit(q *block.Request) {
 	if len(v.waiting) == 0 && v.admits(q) {
 		v.take(q)
 	} else if v.waiting = append(v.waiting, q); len(v.waiting) == 1 {

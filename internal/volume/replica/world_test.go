@@ -44,6 +44,9 @@ type world struct {
 	commits bool
 	// champion has made the last takeover; nil: another one may be under way.
 	champion *site
+	// thin: volumes have holes, of which so many were told.
+	thin  bool
+	holes int
 }
 
 // A site is one member. Its process is host, its manager has table and snapshots.

@@ -747,7 +747,9 @@ type Ack struct {
 	// It has kept its old state, and the pass may begin.
 	Ready bool `protobuf:"varint,7,opt,name=ready,proto3" json:"ready,omitempty"`
 	// What it waits for, for people.
-	Waiting       string `protobuf:"bytes,8,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	Waiting string `protobuf:"bytes,8,opt,name=waiting,proto3" json:"waiting,omitempty"`
+	// With ready: it takes patches that are holes, of so many bytes at most.
+	LongestHole   int64 `protobuf:"varint,80,opt,name=longest_hole,json=longestHole,proto3" json:"longest_hole,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -836,6 +838,13 @@ func (x *Ack) GetWaiting() string {
 		return x.Waiting
 	}
 	return ""
+}
+
+func (x *Ack) GetLongestHole() int64 {
+	if x != nil {
+		return x.LongestHole
+	}
+	return 0
 }
 
 // Pass announces that the sender will bring all regions up to a mark, at least.
@@ -969,7 +978,9 @@ type Patch struct {
 	// What the sender's change map says of it.
 	Changed int64 `protobuf:"varint,3,opt,name=changed,proto3" json:"changed,omitempty"`
 	// Offsets in the chunk of blocks of 4 KiB that the sender can't read, nor get from another member.
-	Lost          []int64 `protobuf:"varint,60,rep,packed,name=lost,proto3" json:"lost,omitempty"`
+	Lost []int64 `protobuf:"varint,60,rep,packed,name=lost,proto3" json:"lost,omitempty"`
+	// Instead of runs: all of the chunk is zeroes. The receiver zeroes what is no hole there.
+	Hole          bool `protobuf:"varint,80,opt,name=hole,proto3" json:"hole,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1030,6 +1041,13 @@ func (x *Patch) GetLost() []int64 {
 		return x.Lost
 	}
 	return nil
+}
+
+func (x *Patch) GetHole() bool {
+	if x != nil {
+		return x.Hole
+	}
+	return false
 }
 
 type Run struct {
@@ -1296,7 +1314,7 @@ const file_internal_volume_replicapb_link_proto_rawDesc = "" +
 	"\adurable\x18\x01 \x01(\x03R\adurable\x12\x10\n" +
 	"\x03end\x18\x02 \x01(\x03R\x03end\x12\x14\n" +
 	"\x05flush\x18\x03 \x01(\x03R\x05flush\x12\x16\n" +
-	"\x06listed\x18\x04 \x01(\bR\x06listed\"\xcd\x01\n" +
+	"\x06listed\x18\x04 \x01(\bR\x06listed\"\xf0\x01\n" +
 	"\x03Ack\x12\x18\n" +
 	"\awritten\x18\x01 \x01(\x03R\awritten\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\x03R\adurable\x12\x18\n" +
@@ -1305,7 +1323,8 @@ const file_internal_volume_replicapb_link_proto_rawDesc = "" +
 	"\x06usable\x18\x05 \x01(\bR\x06usable\x12\x18\n" +
 	"\apatches\x18\x06 \x01(\x03R\apatches\x12\x14\n" +
 	"\x05ready\x18\a \x01(\bR\x05ready\x12\x18\n" +
-	"\awaiting\x18\b \x01(\tR\awaiting\"_\n" +
+	"\awaiting\x18\b \x01(\tR\awaiting\x12!\n" +
+	"\flongest_hole\x18P \x01(\x03R\vlongestHole\"_\n" +
 	"\x04Pass\x12-\n" +
 	"\x04mark\x18\x01 \x01(\v2\x19.holdfast.replica.v1.MarkR\x04mark\x12\x12\n" +
 	"\x04base\x18\x02 \x01(\x03R\x04base\x12\x14\n" +
@@ -1313,12 +1332,13 @@ const file_internal_volume_replicapb_link_proto_rawDesc = "" +
 	"\x05Chunk\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\aR\x06volume\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\x03R\x06length\"\x95\x01\n" +
+	"\x06length\x18\x03 \x01(\x03R\x06length\"\xa9\x01\n" +
 	"\x05Patch\x120\n" +
 	"\x05chunk\x18\x01 \x01(\v2\x1a.holdfast.replica.v1.ChunkR\x05chunk\x12,\n" +
 	"\x04runs\x18\x02 \x03(\v2\x18.holdfast.replica.v1.RunR\x04runs\x12\x18\n" +
 	"\achanged\x18\x03 \x01(\x03R\achanged\x12\x12\n" +
-	"\x04lost\x18< \x03(\x03R\x04lost\"I\n" +
+	"\x04lost\x18< \x03(\x03R\x04lost\x12\x12\n" +
+	"\x04hole\x18P \x01(\bR\x04hole\"I\n" +
 	"\x03Run\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\x03R\x06length\x12\x12\n" +

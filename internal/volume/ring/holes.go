@@ -84,6 +84,7 @@ func (d *Disk) seek(r *block.Request) {
 	s := &d.seeker
 	s.busy = true
 	d.flight++
+	d.handedOver++ // it holds the file's lock
 	s.timer.Fire = func() {
 		for _, r := range s.waiting {
 			d.sayData(r, block.Unsure)
@@ -102,6 +103,7 @@ func (d *Disk) sought(holes block.Spans, end int64, zeroings int) {
 	s, unit := &d.seeker, int64(d.info.BlockSize)
 	s.busy = false
 	d.flight--
+	d.handedOver--
 	d.loop.Stop(&s.timer)
 	if len(s.waiting) > 0 {
 		r := s.waiting[0]

@@ -1146,7 +1146,9 @@ type DigestRequest struct {
 	// Instead: the verification is over, and the snapshots can go.
 	Done bool `protobuf:"varint,6,opt,name=done,proto3" json:"done,omitempty"`
 	// Offset in the log at which the snapshots are taken.
-	Position      int64 `protobuf:"varint,7,opt,name=position,proto3" json:"position,omitempty"`
+	Position int64 `protobuf:"varint,7,opt,name=position,proto3" json:"position,omitempty"`
+	// Instead of sums: the holes from the offset on. Older releases answer with sums.
+	Holes         bool `protobuf:"varint,80,opt,name=holes,proto3" json:"holes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1230,9 +1232,19 @@ func (x *DigestRequest) GetPosition() int64 {
 	return 0
 }
 
+func (x *DigestRequest) GetHoles() bool {
+	if x != nil {
+		return x.Holes
+	}
+	return false
+}
+
 type DigestResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Sums  [][]byte               `protobuf:"bytes,1,rep,name=sums,proto3" json:"sums,omitempty"`
+	// As in iod's HolesResponse.
+	HoleBounds []int64 `protobuf:"varint,80,rep,packed,name=hole_bounds,json=holeBounds,proto3" json:"hole_bounds,omitempty"`
+	HolesEnd   int64   `protobuf:"varint,81,opt,name=holes_end,json=holesEnd,proto3" json:"holes_end,omitempty"`
 	// The site has not taken the snapshots yet.
 	Early         bool `protobuf:"varint,2,opt,name=early,proto3" json:"early,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1274,6 +1286,20 @@ func (x *DigestResponse) GetSums() [][]byte {
 		return x.Sums
 	}
 	return nil
+}
+
+func (x *DigestResponse) GetHoleBounds() []int64 {
+	if x != nil {
+		return x.HoleBounds
+	}
+	return nil
+}
+
+func (x *DigestResponse) GetHolesEnd() int64 {
+	if x != nil {
+		return x.HolesEnd
+	}
+	return 0
 }
 
 func (x *DigestResponse) GetEarly() bool {
@@ -1524,7 +1550,7 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\x04held\x18\x01 \x01(\x03R\x04held\")\n" +
 	"\rResumeRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\"\x10\n" +
-	"\x0eResumeResponse\"\xb7\x01\n" +
+	"\x0eResumeResponse\"\xcd\x01\n" +
 	"\rDigestRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x14\n" +
 	"\x05label\x18\x02 \x01(\tR\x05label\x12\x16\n" +
@@ -1532,9 +1558,13 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x05 \x01(\x03R\x06length\x12\x12\n" +
 	"\x04done\x18\x06 \x01(\bR\x04done\x12\x1a\n" +
-	"\bposition\x18\a \x01(\x03R\bposition\":\n" +
+	"\bposition\x18\a \x01(\x03R\bposition\x12\x14\n" +
+	"\x05holes\x18P \x01(\bR\x05holes\"x\n" +
 	"\x0eDigestResponse\x12\x12\n" +
-	"\x04sums\x18\x01 \x03(\fR\x04sums\x12\x14\n" +
+	"\x04sums\x18\x01 \x03(\fR\x04sums\x12\x1f\n" +
+	"\vhole_bounds\x18P \x03(\x03R\n" +
+	"holeBounds\x12\x1b\n" +
+	"\tholes_end\x18Q \x01(\x03R\bholesEnd\x12\x14\n" +
 	"\x05early\x18\x02 \x01(\bR\x05early\")\n" +
 	"\rMountsRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\"&\n" +

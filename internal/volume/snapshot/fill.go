@@ -102,7 +102,7 @@ func (f *fill) work() {
 			err = f.copy(wanted.From, f.demanded())
 			f.release(n, err)
 		case !wanted.Paused:
-			err = f.copy(wanted.From, f.upcoming(wanted.Rate))
+			err = f.copy(wanted.From, f.upcoming(wanted.From, wanted.Rate))
 			if wanted.Rate > 0 {
 				next = begun + time.Duration(float64(f.copied-copied)/float64(wanted.Rate)*1e9)
 			}
@@ -263,17 +263,19 @@ func (f *fill) demanded() (regions []int64) {
 }
 
 // upcoming regions for one step. The cursor goes round, so that a bad block holds up no others.
-func (f *fill) upcoming(rate int64) (regions []int64) {
+func (f *fill) upcoming(from *tablepb.Point, rate int64) (regions []int64) {
 	most := int64(f.source.Memory / 8)
 	if rate > 0 {
 		most = min(most, rate/10)
 	}
+	holes, bytes := f.holesAhead(from), int64(0)
 	for range f.plan.values {
 		if f.plan.values[f.cursor] != 0 {
 			regions = append(regions, f.cursor)
+			bytes += holes.Gaps(f.cursor<<f.plan.shift, (f.cursor+1)<<f.plan.shift).Bytes()
 		}
 		f.cursor = (f.cursor + 1) % int64(len(f.plan.values))
-		if int64(len(regions))<<f.plan.shift >= max(most, 1) {
+		if bytes >= max(most, 1) {
 			break
 		}
 	}
@@ -293,7 +295,7 @@ func (f *fill) copyAll(from *tablepb.Point, regions []int64) error {
 	s := f.source
 	size := int64(min(longest, s.Memory/16)) / page * page
 	var pieces []Range
-	for _, r := range f.rangesToCopy(from, regions) {
+	for _, r := range f.withoutCommonHoles(from, f.rangesToCopy(from, regions)) {
 		end := r.Offset + r.Length
 		for at := r.Offset; at < end; at += size {
 			pieces = join(pieces, at, min(at+size, end), size)
@@ -410,7 +412,8 @@ func (f *fill) intercept(o *op) bool {
 	case f.appendPlanned(nil, r) == nil:
 		return false
 	case r.Op == block.Status:
-		o.allData()
+		from := s.wanted.Fill.From
+		s.Spawn(func() { o.end(f.status(from, r)) })
 	case r.Op == block.Read:
 		from := s.wanted.Fill.From
 		s.Spawn(func() { o.end(s.readPages(r, func(b []byte, at int64) error { return f.read(from, b, at) })) })

@@ -36,6 +36,7 @@ type model struct {
 	// fragile: the cache fails or is too small, so snapshots may break. faulty: any request may fail.
 	fragile, faulty bool
 	restoring       *image
+	holes           int // that were told
 }
 
 func newModel(t *testing.T, seed uint64, length, cache int64) *model {
@@ -79,6 +80,10 @@ func (m *model) request(im *image) {
 		first, n, dice = im.cursor%len(im.now), 16+8*m.rand.IntN(2), 4+m.rand.IntN(6)
 		im.streak, im.cursor = im.streak-1, first+n
 	}
+	asks := m.thin && m.rand.IntN(4) == 0
+	if asks || m.thin && m.rand.IntN(3) == 0 {
+		n, dice = 3*n, 3
+	}
 	n = min(n, len(im.now)-first)
 	for i := range n {
 		if im.busy[first+i] {
@@ -89,6 +94,8 @@ func (m *model) request(im *image) {
 	r.Data = m.pattern(r.Length)
 	values := m.numbers(r.Data)
 	switch {
+	case asks:
+		r.Op, r.Data = block.Status, nil
 	case dice < 3 || im == m.restoring:
 		r.Op = block.Read
 	case dice == 3:
@@ -97,7 +104,7 @@ func (m *model) request(im *image) {
 		r.Flags = block.FUA
 	}
 	for i, value := range values {
-		if im.busy[first+i] = true; r.Op != block.Read {
+		if im.busy[first+i] = true; r.Op != block.Read && !asks {
 			im.unanswered[first+i] = append(im.unanswered[first+i], value)
 		}
 	}
@@ -109,6 +116,8 @@ func (m *model) request(im *image) {
 		}
 		switch {
 		case m.excused(im, r.Err):
+		case asks:
+			m.judgeHoles(im, first, r.Extents)
 		case r.Op == block.Read:
 			m.judge(im, first, m.numbers(r.Data))
 		default:
@@ -406,18 +415,22 @@ func TestRandomHistories(t *testing.T) {
 			}
 			m := newModel(t, seed, 192<<10, cache)
 			m.fragile = seed%3 == 0
-			for range 30 {
-				if m.fuse == 0 {
-					m.fuse = m.writes + 1 + m.rand.IntN(600)
-				}
-				for ok := m.survives(m.step); !ok; ok = m.survives(m.verify) {
-					m.fuse = m.rand.IntN(2) * (m.writes + 1 + m.rand.IntN(40))
-				}
-			}
-			m.fuse = 0
-			m.quiet()
-			m.audit()
-			m.verify()
+			m.randomHistory()
 		})
 	}
+}
+
+func (m *model) randomHistory() {
+	for range 30 {
+		if m.fuse == 0 {
+			m.fuse = m.writes + 1 + m.rand.IntN(600)
+		}
+		for ok := m.survives(m.step); !ok; ok = m.survives(m.verify) {
+			m.fuse = m.rand.IntN(2) * (m.writes + 1 + m.rand.IntN(40))
+		}
+	}
+	m.fuse = 0
+	m.quiet()
+	m.audit()
+	m.verify()
 }

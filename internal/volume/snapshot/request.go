@@ -76,17 +76,9 @@ func (o *op) begin() {
 		s.Spawn(func() { o.end(s.all(s.log.flush, s.flushHome)) })
 	case r.Op == block.Read && s.log.has(r):
 		s.Spawn(func() { o.end(s.readPages(r, s.log.readThrough)) })
-	case r.Op == block.Status && s.log.has(r):
-		o.allData()
 	default:
 		o.submitHome()
 	}
-}
-
-// allData answers Status with what is never wrong.
-func (o *op) allData() {
-	o.user.Extents = append(o.user.Extents, block.Extent{Length: o.user.Length})
-	o.end(nil)
 }
 
 func (o *op) write() {
@@ -124,6 +116,9 @@ func (o *op) write() {
 func (o *op) submitHome() {
 	o.Request = *o.user
 	o.Owner = o
+	if o.Op == block.Status {
+		block.MaskHoles(&o.Request, o.source.log.spans(o.user))
+	}
 	o.source.volume.home(&o.Request)
 }
 

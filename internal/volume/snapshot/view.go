@@ -102,8 +102,7 @@ func (w *view) submit(r *block.Request) {
 	case r.Op == block.Flush:
 		w.end(r, nil)
 	case r.Op == block.Status:
-		r.Extents = append(r.Extents, block.Extent{Length: r.Length})
-		w.end(r, nil)
+		s.Spawn(func() { w.end(r, w.status(r)) })
 	case r.Op == block.Read:
 		s.Spawn(func() { w.end(r, s.readPages(r, w.read)) })
 	case r.Flags&block.Fast != 0:

@@ -35,6 +35,7 @@ type world struct {
 	told   map[ID]int
 	// writes that the disks were asked for. At the one numbered fuse, if any, run panics with crashed.
 	writes, fuse int
+	thin         bool
 }
 
 func init() { invariant.Thorough = true }
@@ -52,7 +53,7 @@ func newWorld(t testing.TB, seed uint64, length, cache int64) *world {
 	w := &world{
 		TB: t, rand: rand.New(rand.NewPCG(seed, 14)), loop: volsim.NewLoop(time.Second), length: length,
 		disks: map[string]*volsim.Disk{}, tables: map[string]*tablepb.Table{}, told: map[ID]int{},
-		memory: int(max(length, 512<<10)),
+		memory: int(max(length, 512<<10)), thin: seed&thinSeeds != 0,
 	}
 	w.create("cache", cache).Cache = &tablepb.Cache{}
 	w.create("v", length)
@@ -72,8 +73,11 @@ func (w *world) newDisk(name string, length int64) *volsim.Disk {
 	if d.Jitter = 300 * time.Microsecond; length == w.length {
 		d.Garbage()
 	}
+	if w.thin {
+		w.thinOut(d)
+	}
 	d.Log = func(r *block.Request) {
-		if r.Op != block.Read {
+		if r.Op != block.Read && r.Op != block.Status {
 			w.writes++
 		}
 	}

@@ -63,7 +63,8 @@ func (r *thinRig) load(states ...tablepb.PlexState) {
 			Sums: extentOf(i, thinSize+maps, SumsLength(thinSize)),
 		})
 	}
-	r.volume.Prepare(tableOf(&tablepb.Target{Length: thinSize, Kind: &tablepb.Target_Mirror{Mirror: m}}), func(err error) {
+	root := &tablepb.Target{Length: thinSize, Kind: &tablepb.Target_Mirror{Mirror: m}}
+	r.volume.Prepare(tableOf(root), func(err error) {
 		if err != nil {
 			r.t.Fatal(err)
 		}
