@@ -77,3 +77,22 @@ func TestDiffHasWhatOnlyTheReplicasLogHas(t *testing.T) {
 		t.Error("the volume has got the write too early for this test")
 	}
 }
+
+func TestDifferingBytes(t *testing.T) {
+	s := newCountry(t).site("east", false, 2)
+	s.create("db", 2)
+	s.snapshot("db", "first")
+	write := block.Request{Op: block.Write, Offset: mib, Length: 4096, Data: make([]byte, 4096)}
+	if err := s.submit("db", write); err != nil {
+		t.Fatal(err)
+	}
+	s.do(&v1.ResizeVolumeRequest{Volume: "data/db", Size: 4 * mib, NoZero: true}) // a restore leaves that part alone
+	first := layout.Find(s.config(), "first")
+	for group, want := range map[string]int64{"data": 4096, "unknown": 2 * mib} {
+		var got int64
+		s.inFiber(func() { got = snapshotService{s.m}.differingBytes(t.Context(), group, first) })
+		if got != want {
+			t.Errorf("in group %s %d bytes differ, want %d", group, got, want)
+		}
+	}
+}
