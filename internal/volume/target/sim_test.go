@@ -124,28 +124,6 @@ func newWorld(t testing.TB, seed uint64, plexes int) *world {
 	return w
 }
 
-// marked: the regions of a user's write are dirty in all maps in force before any disk has it (M3).
-func (w *world) marked(r *block.Request) {
-	leg, ok := r.Owner.(*writeLeg)
-	if !ok {
-		return
-	}
-	for _, p := range leg.w.m.plexes {
-		if !p.active() {
-			continue
-		}
-		im, err := w.mapOn(w.disks[p.number].Bytes())
-		if err != nil {
-			continue // then everything may differ
-		}
-		for region := (r.Offset - 8192) / simRegion; region <= (r.End()-8192-1)/simRegion; region++ {
-			if !im.planes[planeActive].has(region) {
-				w.fail("region %d is written, and the map of plex %d does not say so", region, p.number)
-			}
-		}
-	}
-}
-
 func (w *world) plex(i int, state tablepb.PlexState) *tablepb.Plex {
 	a := w.areas()
 	p := &tablepb.Plex{Number: uint32(i), State: state, Data: extentOf(i, 8192, w.size),

@@ -3,6 +3,7 @@ package target
 import (
 	"slices"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
@@ -36,6 +37,28 @@ func (w *world) areas() areas {
 func (w *world) mapOn(disk []byte) (*image, error) {
 	a := w.areas()
 	return parseMap(disk[a.maps:a.sums], ID(w.table.Root.GetMirror().Id))
+}
+
+// marked: the regions of a user's write are dirty in all maps in force before any disk has it (M3).
+func (w *world) marked(r *block.Request) {
+	leg, ok := r.Owner.(*writeLeg)
+	if !ok {
+		return
+	}
+	for _, p := range leg.w.m.plexes {
+		if !p.active() {
+			continue
+		}
+		im, err := w.mapOn(w.disks[p.number].Bytes())
+		if err != nil {
+			continue // then everything may differ
+		}
+		for region := (r.Offset - 8192) / simRegion; region <= (r.End()-8192-1)/simRegion; region++ {
+			if !im.planes[planeActive].has(region) {
+				w.fail("region %d is written, and the map of plex %d does not say so", region, p.number)
+			}
+		}
+	}
 }
 
 // oldDisk is a copy that somebody has made of a disk.
