@@ -55,6 +55,8 @@ type world struct {
 	last      bool          // the last plex in service may fail a flush
 	owed      bool          // it has, and no user knows
 	old       []oldDisk
+	// oldActive lists the disks that were put back from an old copy, until the table says so.
+	oldActive []int
 	thin      bool // the disks have holes
 
 	users   []*user
@@ -251,6 +253,7 @@ func (w *world) change(table *tablepb.Table, mayAbort bool) {
 		default:
 			w.say("table %d: %s", table.Generation, states(table))
 			w.table = table
+			w.noteOldDisks()
 			if m := w.volume.next.mirrors[0]; !m.begun && w.sums && w.rand.IntN(4) == 0 {
 				w.seen["start.upgrade"]++
 				m.mirror.sums.unsure = true
@@ -492,6 +495,7 @@ func (w *world) crash(power bool) {
 		}
 		w.users[i] = &user{w: w}
 	}
+	w.keepWitnesses()
 	w.meanwhile(whole)
 	w.boot()
 }

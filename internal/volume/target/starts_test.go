@@ -167,6 +167,23 @@ func (w *world) putBack(disk, keep int) {
 		w.say("disk %c is put back from an old copy", 'a'+disk)
 		w.disks[disk].PutBack(old.all)
 		w.trouble[keep] = trouble{} // or its map can't be read, and nobody knows
+		w.oldActive = append(w.oldActive, disk)
+	}
+}
+
+// noteOldDisks that a new table no longer calls ACTIVE.
+func (w *world) noteOldDisks() {
+	plexes := w.table.Root.GetMirror().Plexes
+	w.oldActive = slices.DeleteFunc(w.oldActive, func(disk int) bool { return plexes[disk].State != active })
+}
+
+// keepWitnesses lets all maps be read at a start while the table still calls an old disk ACTIVE. Without the others, no
+// mirror could tell that disk from the last good one.
+func (w *world) keepWitnesses() {
+	for i := range w.trouble {
+		if len(w.oldActive) > 0 {
+			w.trouble[i].reads = 0
+		}
 	}
 }
 
