@@ -41,6 +41,7 @@ var manual = []struct {
 	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk", "tasks/disk-size"}},
 	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-disk-group"}},
 	{"relayout", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/move-data"}},
+	{"tiers", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/tiers"}},
 	{"split", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/split-disk-group"}},
 	{"replica", Options{Sample: "volumes"},
 		[]string{"tasks/replicate", "tasks/replica-messages", "tasks/replica-repair", "tasks/replica-roles"}},

@@ -352,7 +352,9 @@ type PlexMove struct {
 	From   []string `protobuf:"bytes,4,rep,name=from,proto3" json:"from,omitempty"`
 	To     []string `protobuf:"bytes,5,rep,name=to,proto3" json:"to,omitempty"`
 	// Bytes.
-	Size          int64 `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
+	Size int64 `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
+	// The plex lies on both tiers and stays. Only what it has on the disks in from moves.
+	Partial       bool `protobuf:"varint,7,opt,name=partial,proto3" json:"partial,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -427,6 +429,13 @@ func (x *PlexMove) GetSize() int64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *PlexMove) GetPartial() bool {
+	if x != nil {
+		return x.Partial
+	}
+	return false
 }
 
 type ReportDiskRequest struct {
@@ -786,14 +795,15 @@ const file_api_holdfast_v1_moves_proto_rawDesc = "" +
 	"\x06remove\x18\x05 \x01(\bR\x06remove\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"?\n" +
 	"\x10EvacuateResponse\x12+\n" +
-	"\x05moves\x18\x01 \x03(\v2\x15.holdfast.v1.PlexMoveR\x05moves\"\x82\x01\n" +
+	"\x05moves\x18\x01 \x03(\v2\x15.holdfast.v1.PlexMoveR\x05moves\"\x9c\x01\n" +
 	"\bPlexMove\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04part\x18\x02 \x01(\tR\x04part\x12\x12\n" +
 	"\x04plex\x18\x03 \x01(\rR\x04plex\x12\x12\n" +
 	"\x04from\x18\x04 \x03(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x05 \x03(\tR\x02to\x12\x12\n" +
-	"\x04size\x18\x06 \x01(\x03R\x04size\"U\n" +
+	"\x04size\x18\x06 \x01(\x03R\x04size\x12\x18\n" +
+	"\apartial\x18\a \x01(\bR\apartial\"U\n" +
 	"\x11ReportDiskRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x16\n" +

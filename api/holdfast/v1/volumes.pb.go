@@ -560,7 +560,9 @@ type DiskInfo struct {
 	// Other nodes of the cluster can use it.
 	Shared bool `protobuf:"varint,15,opt,name=shared,proto3" json:"shared,omitempty"`
 	// Bytes by which the device has grown, and that its group does not have yet.
-	Grown         int64 `protobuf:"varint,70,opt,name=grown,proto3" json:"grown,omitempty"`
+	Grown int64 `protobuf:"varint,70,opt,name=grown,proto3" json:"grown,omitempty"`
+	// "fast" or "slow". Empty: not known, which counts as slow.
+	Tier          string `protobuf:"bytes,60,opt,name=tier,proto3" json:"tier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -705,6 +707,13 @@ func (x *DiskInfo) GetGrown() int64 {
 		return x.Grown
 	}
 	return 0
+}
+
+func (x *DiskInfo) GetTier() string {
+	if x != nil {
+		return x.Tier
+	}
+	return ""
 }
 
 type InitDiskRequest struct {
@@ -2717,7 +2726,9 @@ type SetDiskRequest struct {
 	// "host=n1"; replaces all. One empty string: none.
 	Domains []string `protobuf:"bytes,7,rep,name=domains,proto3" json:"domains,omitempty"`
 	// What spares have taken over from it comes back.
-	TakeBack      bool `protobuf:"varint,8,opt,name=take_back,json=takeBack,proto3" json:"take_back,omitempty"`
+	TakeBack bool `protobuf:"varint,8,opt,name=take_back,json=takeBack,proto3" json:"take_back,omitempty"`
+	// "fast", "slow", or "auto": what the device says.
+	Tier          *string `protobuf:"bytes,60,opt,name=tier,proto3,oneof" json:"tier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2806,6 +2817,13 @@ func (x *SetDiskRequest) GetTakeBack() bool {
 		return x.TakeBack
 	}
 	return false
+}
+
+func (x *SetDiskRequest) GetTier() string {
+	if x != nil && x.Tier != nil {
+		return *x.Tier
+	}
+	return ""
 }
 
 type SetDiskResponse struct {
@@ -3599,6 +3617,8 @@ type VolumeInfo struct {
 	SoleNodes []string `protobuf:"bytes,20,rep,name=sole_nodes,json=soleNodes,proto3" json:"sole_nodes,omitempty"`
 	// Bytes that fast random writes may leave to the recovery after a crash. 0: no limit.
 	DirtyLimit int64 `protobuf:"varint,21,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
+	// Why it does not get off a disk that it is leaving piece by piece; empty: nothing of the kind.
+	VacateObstacle string `protobuf:"bytes,65,opt,name=vacate_obstacle,json=vacateObstacle,proto3" json:"vacate_obstacle,omitempty"`
 	// Bytes that are no holes, if that was asked for. Each copy takes so much. Unset: its disks can't tell, it has none,
 	// it is not served, or the first count has not ended.
 	Used          *int64 `protobuf:"varint,80,opt,name=used,proto3,oneof" json:"used,omitempty"`
@@ -3795,6 +3815,13 @@ func (x *VolumeInfo) GetDirtyLimit() int64 {
 		return x.DirtyLimit
 	}
 	return 0
+}
+
+func (x *VolumeInfo) GetVacateObstacle() string {
+	if x != nil {
+		return x.VacateObstacle
+	}
+	return ""
 }
 
 func (x *VolumeInfo) GetUsed() int64 {
@@ -6524,7 +6551,7 @@ func (x *RunVolumeSetResponse) GetVolumes() []*VolumeInfo {
 type TaskInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	// "copy", "recover", "relayout", "scrub", "zero".
+	// "copy", "recover", "relayout", "scrub", "tier", "vacate", "zero".
 	Kind    string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	Volume  string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
 	Plex    uint32                 `protobuf:"varint,4,opt,name=plex,proto3" json:"plex,omitempty"`
@@ -6912,7 +6939,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x12ShareDisksResponse\"\x12\n" +
 	"\x10ListDisksRequest\"@\n" +
 	"\x11ListDisksResponse\x12+\n" +
-	"\x05disks\x18\x01 \x03(\v2\x15.holdfast.v1.DiskInfoR\x05disks\"\x96\x03\n" +
+	"\x05disks\x18\x01 \x03(\v2\x15.holdfast.v1.DiskInfoR\x05disks\"\xaa\x03\n" +
 	"\bDiskInfo\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -6932,7 +6959,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\vimported_by\x18\x0e \x01(\tR\n" +
 	"importedBy\x12\x16\n" +
 	"\x06shared\x18\x0f \x01(\bR\x06shared\x12\x14\n" +
-	"\x05grown\x18F \x01(\x03R\x05grown\"^\n" +
+	"\x05grown\x18F \x01(\x03R\x05grown\x12\x12\n" +
+	"\x04tier\x18< \x01(\tR\x04tier\"^\n" +
 	"\x0fInitDiskRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1f\n" +
@@ -7076,7 +7104,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\x12\x12\n" +
 	"\x04lost\x18\x02 \x03(\tR\x04lost\x12\x16\n" +
 	"\x06former\x18\x03 \x01(\tR\x06former\x12\x14\n" +
-	"\x05notes\x18< \x03(\tR\x05notes\"\x99\x02\n" +
+	"\x05notes\x18< \x03(\tR\x05notes\"\xbb\x02\n" +
 	"\x0eSetDiskRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x19\n" +
@@ -7085,13 +7113,15 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\afailing\x18\x05 \x01(\bH\x02R\afailing\x88\x01\x01\x12\x1e\n" +
 	"\bnew_name\x18\x06 \x01(\tH\x03R\anewName\x88\x01\x01\x12\x18\n" +
 	"\adomains\x18\a \x03(\tR\adomains\x12\x1b\n" +
-	"\ttake_back\x18\b \x01(\bR\btakeBackB\b\n" +
+	"\ttake_back\x18\b \x01(\bR\btakeBack\x12\x17\n" +
+	"\x04tier\x18< \x01(\tH\x04R\x04tier\x88\x01\x01B\b\n" +
 	"\x06_spareB\n" +
 	"\n" +
 	"\b_reserveB\n" +
 	"\n" +
 	"\b_failingB\v\n" +
-	"\t_new_name\"<\n" +
+	"\t_new_nameB\a\n" +
+	"\x05_tier\"<\n" +
 	"\x0fSetDiskResponse\x12)\n" +
 	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\x82\x02\n" +
 	"\x13SetDiskGroupRequest\x12\x12\n" +
@@ -7144,7 +7174,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xec\x06\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\x95\a\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -7175,7 +7205,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\n" +
 	"sole_nodes\x18\x14 \x03(\tR\tsoleNodes\x12\x1f\n" +
 	"\vdirty_limit\x18\x15 \x01(\x03R\n" +
-	"dirtyLimit\x12\x17\n" +
+	"dirtyLimit\x12'\n" +
+	"\x0fvacate_obstacle\x18A \x01(\tR\x0evacateObstacle\x12\x17\n" +
 	"\x04used\x18P \x01(\x03H\x00R\x04used\x88\x01\x01\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

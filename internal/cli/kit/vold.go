@@ -29,6 +29,7 @@ type VolumeClient struct {
 	Loads    v1.LoadServiceClient
 
 	Moves   v1.MoveServiceClient
+	Tiers   v1.TierServiceClient
 	Disks   v1.DiskServiceClient
 	Groups  v1.DiskGroupServiceClient
 	Volumes v1.VolumeServiceClient
@@ -74,6 +75,7 @@ func (a *App) DialVolumes() (*VolumeClient, error) {
 
 		Client:  &Client{Address: address, start: startVolumes},
 		Moves:   v1.NewMoveServiceClient(h, base),
+		Tiers:   v1.NewTierServiceClient(h, base),
 		Disks:   v1.NewDiskServiceClient(h, base),
 		Groups:  v1.NewDiskGroupServiceClient(h, base),
 		Volumes: v1.NewVolumeServiceClient(h, base),

@@ -409,10 +409,10 @@ func dgReplaceDisk(a *kit.App) *cobra.Command {
 
 func dgSetDisk(a *kit.App) *cobra.Command {
 	var spare, reserve, mended, back bool
-	var name string
+	var name, tier string
 	var domains []string
 	c := a.WithOutput(&cobra.Command{
-		Use: "set-disk GROUP DISK", Short: "Change a disk's name, flags and domains", Args: kit.Args(2, 2),
+		Use: "set-disk GROUP DISK", Short: "Change a disk's name, flags, domains and tier", Args: kit.Args(2, 2),
 		ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
 	})
 	f := c.Flags()
@@ -420,6 +420,7 @@ func dgSetDisk(a *kit.App) *cobra.Command {
 	f.BoolVar(&back, "take-back", false, "move its data back from spares")
 	f.BoolVar(&reserve, "reserve", false, "use it only for volumes that name it")
 	f.BoolVar(&mended, "mended", false, "clear the failing flag")
+	f.StringVar(&tier, "tier", "", "fast, slow, or auto: what the device says")
 	f.StringVar(&name, "name", "", "another name")
 	f.StringSliceVar(&domains, "domain", nil, `failure domain, such as "host=n1"; replaces all, and "" clears them`)
 	c.RunE = a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
@@ -429,6 +430,9 @@ func dgSetDisk(a *kit.App) *cobra.Command {
 		}
 		if f.Changed("reserve") {
 			q.Reserve = &reserve
+		}
+		if f.Changed("tier") {
+			q.Tier = &tier
 		}
 		if mended {
 			q.Failing = new(bool)

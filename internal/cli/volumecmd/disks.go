@@ -134,6 +134,9 @@ func writeDisks(w io.Writer, disks []*v1.DiskInfo) {
 				flags = append(flags, f.name)
 			}
 		}
+		if d.GetTier() != "" {
+			flags = append(flags, d.GetTier())
+		}
 		flags = append(flags, d.GetDomains()...)
 		free := ""
 		if d.GetGroup() != "" && d.GetState() == v1.DiskState_DISK_STATE_ONLINE {

@@ -179,6 +179,10 @@ func writeTarget(w io.Writer, t *tablepb.Target, indent string, disks map[string
 	case *tablepb.Target_Relayout:
 		line("relayout, %s; the second layout has %s", kit.Size(t.GetLength()), kit.Size(k.Relayout.GetBorder()))
 		below([]*tablepb.Target{k.Relayout.GetFrom(), k.Relayout.GetTo()})
+	case *tablepb.Target_Shift:
+		from, to := k.Shift.GetFrom(), k.Shift.GetTo()
+		line("%s of %s from byte %d on, moving to byte %d of %s", kit.Size(t.GetLength()),
+			disks[string(from.GetDisk())], from.GetOffset(), to.GetOffset(), disks[string(to.GetDisk())])
 	case *tablepb.Target_Missing:
 		line("%s missing: %s", kit.Size(t.GetLength()), k.Missing.GetReason())
 	default:

@@ -2,6 +2,7 @@ package volumecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -238,9 +239,12 @@ func evacuate(
 	return a.Show("moves/1", all, func(w io.Writer) {
 		rows := [][]string{{"VOLUME", "PLEX", "SIZE", "FROM", "TO"}}
 		for _, m := range all.Moves {
+			to := strings.Join(m.To, ",")
+			if m.Partial {
+				to = "other disks, piece by piece"
+			}
 			rows = append(rows, []string{
-				m.Volume, fmt.Sprintf("%s:%d", m.Part, m.Plex), kit.Size(m.Size),
-				strings.Join(m.From, ","), strings.Join(m.To, ","),
+				m.Volume, fmt.Sprintf("%s:%d", m.Part, m.Plex), kit.Size(m.Size), strings.Join(m.From, ","), to,
 			})
 		}
 		if len(rows) > 1 {
@@ -253,6 +257,9 @@ func evacuate(
 // hasMoved: the old plex is gone. It fails if the new one needs a person.
 func hasMoved(m *v1.PlexMove) func(*v1.VolumeInfo) (bool, error) {
 	return func(x *v1.VolumeInfo) (bool, error) {
+		if m.Partial {
+			return hasVacated(m, x)
+		}
 		gone, coming := true, false
 		for _, p := range x.GetPlexes() {
 			gone = gone && (p.Number != m.Plex || !slices.Equal(p.Disks, m.From))
@@ -264,4 +271,16 @@ func hasMoved(m *v1.PlexMove) func(*v1.VolumeInfo) (bool, error) {
 		}
 		return gone, nil
 	}
+}
+
+// hasVacated: the plex has nothing on the disks that it leaves. It fails if the move needs a person.
+func hasVacated(m *v1.PlexMove, x *v1.VolumeInfo) (bool, error) {
+	stays := slices.ContainsFunc(x.GetPlexes(), func(p *v1.PlexInfo) bool {
+		return p.Volume == m.Part && p.Number == m.Plex &&
+			slices.ContainsFunc(p.Disks, func(disk string) bool { return slices.Contains(m.From, disk) })
+	})
+	if stays && x.GetVacateObstacle() != "" {
+		return false, errors.New(x.GetVacateObstacle())
+	}
+	return !stays, nil
 }

@@ -40,7 +40,7 @@ func volumeCommand(a *kit.App) *cobra.Command {
 		volumeSnapshot(a), volumeDiff(a),
 		volumeList(a), volumeShow(a), volumeCreate(a), volumeDelete(a), volumeStart(a), volumeStop(a), volumeResize(a),
 		volumeSet(a),
-		volumeRelayout(a), volumeMove(a),
+		volumeRelayout(a), volumeMove(a), volumeTiers(a).show(a), volumeTiers(a).set(a),
 		volumeAttach(a), volumeDetach(a), volumeExport(a), volumeUnexport(a), volumeScrub(a), volumeLargest(a),
 		volumeClusterCommand(a))
 }

@@ -72,6 +72,7 @@ func volumeSetCommand(a *kit.App) *cobra.Command {
 			func(names []string) *v1.ChangeVolumeSetRequest {
 				return &v1.ChangeVolumeSetRequest{Remove: names}
 			}),
+		volumeSetTiers(a).show(a), volumeSetTiers(a).set(a),
 		run("start", "Serve all volumes of a set, or none", false),
 		run("stop", "Stop all volumes of a set, or none", true))
 }

@@ -58,6 +58,10 @@ var topics = []topic{
 		product + "-jobs mirrors " + inMemory,
 		"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/pgbench.sh",
 	}},
+	{"tiers", []string{
+		goBench + "Tiers -benchtime 1x ./internal/volume/manager",
+		goBench + "CountAccess ./internal/volume/target",
+	}},
 	{"memory", []string{"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/memory.sh"}},
 	{"pauses", []string{
 		goBench + "Pause -benchtime 15x ./internal/node/iod",

@@ -61,6 +61,13 @@ func (d *daemon) Replicate(
 	return ask(ctx, d, q, d.Path.Replicate)
 }
 
+// Heat implements iodpb.IodServiceHandler.
+func (d *daemon) Heat(
+	ctx context.Context, q *connect.Request[iodpb.HeatRequest],
+) (*connect.Response[iodpb.HeatResponse], error) {
+	return ask(ctx, d, q, d.Path.Heat)
+}
+
 // Digest implements iodpb.IodServiceHandler.
 func (d *daemon) Digest(
 	ctx context.Context, q *connect.Request[iodpb.DigestRequest],

@@ -66,6 +66,7 @@ func (v *vold) newServices(first connect.Interceptor) http.Handler {
 	mux.Handle(v1.NewSnapshotServiceHandler(v1.UnimplementedSnapshotServiceHandler{}, managed))
 	mux.Handle(v1.NewVolumeServiceHandler(v1.UnimplementedVolumeServiceHandler{}, managed))
 	mux.Handle(v1.NewMoveServiceHandler(v1.UnimplementedMoveServiceHandler{}, managed))
+	mux.Handle(v1.NewTierServiceHandler(v1.UnimplementedTierServiceHandler{}, managed))
 	mux.Handle(v1.NewSiteServiceHandler(v1.UnimplementedSiteServiceHandler{}, managed))
 	mux.Handle(v1.NewReplicaServiceHandler(v1.UnimplementedReplicaServiceHandler{}, managed))
 	mux.Handle(v1.NewMessageServiceHandler(v1.UnimplementedMessageServiceHandler{}, managed))

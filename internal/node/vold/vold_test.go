@@ -55,6 +55,7 @@ type host struct {
 	volumes v1.VolumeServiceClient
 	tasks   v1.TaskServiceClient
 	moves   v1.MoveServiceClient
+	tiers   v1.TierServiceClient
 	health  manager.Health
 	iod     *exec.Cmd
 	cancel  context.CancelFunc
@@ -72,6 +73,7 @@ func newHostIn(t testing.TB, dir string) *host {
 	h.disks, h.groups = v1.NewDiskServiceClient(client, "http://vold"), v1.NewDiskGroupServiceClient(client, "http://vold")
 	h.volumes, h.tasks = v1.NewVolumeServiceClient(client, "http://vold"), v1.NewTaskServiceClient(client, "http://vold")
 	h.moves = v1.NewMoveServiceClient(client, "http://vold")
+	h.tiers = v1.NewTierServiceClient(client, "http://vold")
 	h.startIod()
 	h.startVold()
 	t.Cleanup(func() {

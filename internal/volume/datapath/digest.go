@@ -52,7 +52,7 @@ func (d *digesting) read(at int64) {
 		return
 	}
 	d.Request = block.Request{Op: block.Read, Offset: at, Length: n, Data: d.buffer[:n], Owner: d}
-	d.volume.Submit(&d.Request)
+	d.volume.SubmitCold(&d.Request)
 }
 
 // Completed implements [block.Owner].

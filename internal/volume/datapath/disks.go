@@ -190,6 +190,9 @@ func uses(t *tablepb.Target, disk target.ID) bool {
 	switch kind := t.GetKind().(type) {
 	case *tablepb.Target_Extent:
 		return string(kind.Extent.GetDisk()) == string(disk[:])
+	case *tablepb.Target_Shift:
+		return string(kind.Shift.GetFrom().GetDisk()) == string(disk[:]) ||
+			string(kind.Shift.GetTo().GetDisk()) == string(disk[:])
 	case *tablepb.Target_Concat:
 		return any(kind.Concat.GetParts())
 	case *tablepb.Target_Stripe:

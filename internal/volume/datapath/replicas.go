@@ -39,7 +39,12 @@ func (p *Path) newReplicas() *replica.Host {
 // unreplicated is a volume as its replica sees it: with its snapshots. It implements [replica.Body].
 type unreplicated struct{ *Volume }
 
-func (v unreplicated) Submit(r *block.Request) { v.layer.Submit(r) }
+func (v unreplicated) Submit(r *block.Request) {
+	if r.Op == block.Write && v.replicated.Follows() { // the Primary's writes are a Secondary's load
+		v.CountAccess(r)
+	}
+	v.layer.Submit(r)
+}
 
 // Offer implements [replica.Prover]. It passes the snapshots by: the block gets back what it had, and they share it.
 func (v unreplicated) Offer(r *block.Request) { v.Volume.Volume.Offer(r) }

@@ -51,6 +51,7 @@ func (v *Volume) state() *iodpb.VolumeState {
 	p := &iodpb.VolumeState{Table: v.Table, Counters: CountersOf(s.Counters), Leaving: v.leaving}
 	p.Snapshots, p.Cache, p.Replica = v.layer.State(), v.layer.CacheState(), v.replicated.State()
 	p.Scrub = v.layer.ScrubState()
+	p.Shifting = shiftingState(s.Shifting)
 	if v.Table.Replica != nil { // people print this
 		p.Table = proto.CloneOf(v.Table)
 		p.Table.Replica.Key = nil

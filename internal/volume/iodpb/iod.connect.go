@@ -74,6 +74,8 @@ const (
 	IodServiceHolesProcedure = "/holdfast.iod.v1.IodService/Holes"
 	// IodServiceDigestProcedure is the fully-qualified name of the IodService's Digest RPC.
 	IodServiceDigestProcedure = "/holdfast.iod.v1.IodService/Digest"
+	// IodServiceHeatProcedure is the fully-qualified name of the IodService's Heat RPC.
+	IodServiceHeatProcedure = "/holdfast.iod.v1.IodService/Heat"
 	// IodServiceTraceProcedure is the fully-qualified name of the IodService's Trace RPC.
 	IodServiceTraceProcedure = "/holdfast.iod.v1.IodService/Trace"
 )
@@ -121,6 +123,8 @@ type IodServiceClient interface {
 	Holes(context.Context, *connect.Request[HolesRequest]) (*connect.Response[HolesResponse], error)
 	// Digest returns hashes of a range of a volume.
 	Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error)
+	// Heat returns how often the regions of a volume were used lately.
+	Heat(context.Context, *connect.Request[HeatRequest]) (*connect.Response[HeatResponse], error)
 	// Trace returns the last requests.
 	Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error)
 }
@@ -260,6 +264,12 @@ func NewIodServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		heat: connect.NewClient[HeatRequest, HeatResponse](
+			httpClient,
+			baseURL+IodServiceHeatProcedure,
+			connect.WithSchema(iodServiceMethods.ByName("Heat")),
+			connect.WithClientOptions(opts...),
+		),
 		trace: connect.NewClient[TraceRequest, TraceResponse](
 			httpClient,
 			baseURL+IodServiceTraceProcedure,
@@ -292,6 +302,7 @@ type iodServiceClient struct {
 	replicate  *connect.Client[ReplicateRequest, ReplicateResponse]
 	holes      *connect.Client[HolesRequest, HolesResponse]
 	digest     *connect.Client[DigestRequest, DigestResponse]
+	heat       *connect.Client[HeatRequest, HeatResponse]
 	trace      *connect.Client[TraceRequest, TraceResponse]
 }
 
@@ -395,6 +406,11 @@ func (c *iodServiceClient) Digest(ctx context.Context, req *connect.Request[Dige
 	return c.digest.CallUnary(ctx, req)
 }
 
+// Heat calls holdfast.iod.v1.IodService.Heat.
+func (c *iodServiceClient) Heat(ctx context.Context, req *connect.Request[HeatRequest]) (*connect.Response[HeatResponse], error) {
+	return c.heat.CallUnary(ctx, req)
+}
+
 // Trace calls holdfast.iod.v1.IodService.Trace.
 func (c *iodServiceClient) Trace(ctx context.Context, req *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error) {
 	return c.trace.CallUnary(ctx, req)
@@ -443,6 +459,8 @@ type IodServiceHandler interface {
 	Holes(context.Context, *connect.Request[HolesRequest]) (*connect.Response[HolesResponse], error)
 	// Digest returns hashes of a range of a volume.
 	Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error)
+	// Heat returns how often the regions of a volume were used lately.
+	Heat(context.Context, *connect.Request[HeatRequest]) (*connect.Response[HeatResponse], error)
 	// Trace returns the last requests.
 	Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error)
 }
@@ -578,6 +596,12 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	iodServiceHeatHandler := connect.NewUnaryHandler(
+		IodServiceHeatProcedure,
+		svc.Heat,
+		connect.WithSchema(iodServiceMethods.ByName("Heat")),
+		connect.WithHandlerOptions(opts...),
+	)
 	iodServiceTraceHandler := connect.NewUnaryHandler(
 		IodServiceTraceProcedure,
 		svc.Trace,
@@ -627,6 +651,8 @@ func NewIodServiceHandler(svc IodServiceHandler, opts ...connect.HandlerOption) 
 			iodServiceHolesHandler.ServeHTTP(w, r)
 		case IodServiceDigestProcedure:
 			iodServiceDigestHandler.ServeHTTP(w, r)
+		case IodServiceHeatProcedure:
+			iodServiceHeatHandler.ServeHTTP(w, r)
 		case IodServiceTraceProcedure:
 			iodServiceTraceHandler.ServeHTTP(w, r)
 		default:
@@ -716,6 +742,10 @@ func (UnimplementedIodServiceHandler) Holes(context.Context, *connect.Request[Ho
 
 func (UnimplementedIodServiceHandler) Digest(context.Context, *connect.Request[DigestRequest]) (*connect.Response[DigestResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Digest is not implemented"))
+}
+
+func (UnimplementedIodServiceHandler) Heat(context.Context, *connect.Request[HeatRequest]) (*connect.Response[HeatResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.iod.v1.IodService.Heat is not implemented"))
 }
 
 func (UnimplementedIodServiceHandler) Trace(context.Context, *connect.Request[TraceRequest]) (*connect.Response[TraceResponse], error) {

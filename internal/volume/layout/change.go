@@ -60,9 +60,10 @@ func Resize(g *recordpb.Group, name string, length int64) (*recordpb.Volume, err
 	}
 	old := columnLength(below(v)[0].Plexes[0].Columns[0])
 	s := newSpace(g)
+	s.growSlow(g, v)
 	for _, part := range below(v) {
 		if err := s.resize(g, v, part, p.column-old); err != nil {
-			return nil, err
+			return nil, s.explain(err)
 		}
 	}
 	v.Length = p.length()
@@ -354,6 +355,7 @@ func ReplaceDisk(g *recordpb.Group, name string, with *recordpb.Disk) (next *rec
 	old := next.Disks[i]
 	with = proto.CloneOf(with)
 	with.Name, with.Domains, with.Reserve, with.Spare = old.Name, old.Domains, old.Reserve, old.Spare
+	with.Tier = old.Tier
 	var end int64
 	for _, v := range next.Volumes {
 		walk(v, func(s *recordpb.Subdisk) {

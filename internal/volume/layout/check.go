@@ -30,6 +30,7 @@ func Check(g *recordpb.Group) error {
 		c.relayout(v)
 		c.replica(v)
 	}
+	c.shiftings()
 	c.transfer()
 	c.site()
 	return errors.Join(c.faults...)

@@ -14,6 +14,8 @@
 //	    when it is complete. The two may share disks and domains, as they are one copy in the end
 //	Y6  a replicated volume changes only through its log: nothing deletes, renames, stops, shrinks, restores or moves
 //	    it at one site
+//	Y7  a run of a plex changes its tier by a shift: to free space with the same host, site and domains kept apart,
+//	    on a disk that no other mirror uses. Any other change of the volume's plexes ends its shifts
 //
 // [Check] holds Y1 and Y2 against any group. Layouts are those of Veritas
 // Volume Manager: concat, stripe, mirror, mirror-stripe, and

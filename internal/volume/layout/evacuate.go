@@ -25,7 +25,7 @@ type Evacuation struct {
 	Spares bool
 }
 
-// A Move is a plex that has got a successor (Y5).
+// A Move is a plex that has got a successor (Y5). To is nil if the plex stays, and vacates some of its disks.
 type Move struct {
 	Volume, Part *recordpb.Volume
 	From, To     *recordpb.Plex
@@ -50,6 +50,10 @@ func (e Evacuation) Plan(g *recordpb.Group, here func(disk []byte) bool) (*recor
 				if succeeded(part, p) || !slices.ContainsFunc(s.disks, leaves) {
 					continue
 				}
+				if len(e.To) == 0 && s.vacate(g, v, p, e.empties, here) {
+					moves = append(moves, Move{Volume: v, Part: part, From: p})
+					continue
+				}
 				if err := e.move(s, g, Move{Volume: v, Part: part, From: p}, here); err != nil {
 					return nil, nil, fmt.Errorf("plex %d of volume %s can't move: %w", p.Number, part.Name, err)
 				}
@@ -58,7 +62,9 @@ func (e Evacuation) Plan(g *recordpb.Group, here func(disk []byte) bool) (*recor
 		}
 	}
 	for _, m := range moves {
-		e.follow(g, rulesFor(m.Volume, m.Part), m.To)
+		if m.To != nil {
+			e.follow(g, rulesFor(m.Volume, m.Part), m.To)
+		}
 	}
 	for _, d := range g.Disks {
 		if e.empties(d) && len(e.Volumes) == 0 {

@@ -104,9 +104,9 @@ func Complete(r *recordpb.Rules) (*recordpb.Rules, error) {
 	return r, nil
 }
 
-// eligible disks: those that the rules name or do not exclude. Reserved, spare and
+// allowed disks: those that the rules name or do not exclude. Reserved, spare and
 // failing ones only if named.
-func (s *space) eligible(g *recordpb.Group, rules []string) ([]*disk, error) {
+func (s *space) allowed(g *recordpb.Group, rules []string) ([]*disk, error) {
 	var only, not []string
 	for _, r := range rules {
 		name, excluded := strings.CutPrefix(r, "!")
@@ -273,7 +273,7 @@ func (s *space) place(disks []*disk, p plan, parts []*recordpb.Volume, count int
 			plexes, ok = s.placePlexes(all, p.need(), count)
 		}
 		if !ok {
-			return refusal(all, p.need(), count, p.rules.Apart)
+			return s.explain(refusal(all, p.need(), count, p.rules.Apart))
 		}
 		if len(part.Plexes) == 0 {
 			part.Checksums = p.sums

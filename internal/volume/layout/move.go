@@ -72,6 +72,7 @@ func Exchange(
 	}
 	with = proto.CloneOf(with)
 	with.Name, with.Domains, with.Reserve, with.Spare = old.Name, old.Domains, old.Reserve, old.Spare
+	with.Tier = old.Tier
 	next.Disks = append(next.Disks, with)
 	for n := 1; slices.ContainsFunc(next.Disks, func(d *recordpb.Disk) bool {
 		return d != old && d.Name == old.Name
@@ -104,8 +105,10 @@ func find(g *recordpb.Group, name string) (*recordpb.Disk, error) {
 func empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) bool) error {
 	old.Leaving = true
 	s := newSpace(g)
+	leaves := func(d *recordpb.Disk) bool { return d == old }
+	takes := func(disk []byte) bool { return here(disk) || string(disk) == string(first.GetId()) }
 	for _, v := range g.Volumes {
-		others, err := s.eligible(g, v.Rules.GetDisks())
+		others, err := s.allowed(g, v.Rules.GetDisks())
 		if err != nil {
 			return err
 		}
@@ -118,7 +121,7 @@ func empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) 
 		}
 		for _, part := range below(v) {
 			for _, p := range slices.Clone(part.Plexes) {
-				if !PlexUses(p, old.Id) || succeeded(part, p) {
+				if !PlexUses(p, old.Id) || succeeded(part, p) || s.vacate(g, v, p, leaves, takes) {
 					continue
 				}
 				err := s.move(g, v, part, p, alone, "")
@@ -141,6 +144,10 @@ func (s *space) move(
 	g *recordpb.Group, whole, part *recordpb.Volume, p *recordpb.Plex, disks []*disk, home string,
 ) error {
 	disks = fitting(slices.Clone(disks), blockSize(g, whole))
+	if alike := s.onMainTier(p, disks); len(Pools(g)) > 0 && len(alike) < len(disks) &&
+		s.move(g, whole, part, p, alike, home) == nil {
+		return nil
+	}
 	var free []*bucket
 	for _, b := range buckets(s.disks, rulesFor(whole, part).GetApart()) {
 		if slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool {

@@ -40,6 +40,8 @@ func (d *disk) total() (n int64) {
 type space struct {
 	disks []*disk // sorted by name
 	taken []taking
+	// keptFast is true once a fast disk was left out for the sake of tier policies.
+	keptFast bool
 }
 
 type taking struct {
@@ -55,6 +57,9 @@ func newSpace(g *recordpb.Group) *space {
 			used[string(s.Disk)] = append(used[string(s.Disk)], run{s.Offset, s.Length})
 		})
 	}
+	eachIdle(g, func(_ *recordpb.Shifting, s *recordpb.Subdisk) {
+		used[string(s.GetDisk())] = append(used[string(s.GetDisk())], run{s.GetOffset(), s.GetLength()})
+	})
 	s := &space{}
 	for _, r := range g.Disks {
 		d := &disk{record: r}
@@ -200,7 +205,7 @@ type Use struct {
 	// Volume or part of one; empty: free.
 	Volume string
 	Plex   uint32
-	Kind   string // "data", "checksums" or "map"
+	Kind   string // "data", "checksums", "map", or "move": the other place of a shift
 }
 
 // Uses of a disk, in order and without gaps.
@@ -226,6 +231,11 @@ func Uses(g *recordpb.Group, d *recordpb.Disk) []Use {
 			}
 		}
 	}
+	eachIdle(g, func(s *recordpb.Shifting, place *recordpb.Subdisk) {
+		if v := ByID(g, s.Volume); v != nil && !Void(g, s) {
+			add(v, &recordpb.Plex{}, "move")(place)
+		}
+	})
 	slices.SortFunc(used, func(a, b Use) int { return cmp.Compare(a.Offset, b.Offset) })
 	var all []Use
 	at, end := d.PublicOffset, d.PublicOffset+d.PublicLength

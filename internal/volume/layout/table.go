@@ -29,6 +29,7 @@ func Table(g *recordpb.Group, v *recordpb.Volume) (*tablepb.Table, error) {
 		return nil, fmt.Errorf("volume %s: %w", t.Name, err)
 	}
 	t.Root = root
+	addShifts(g, t)
 	return t, nil
 }
 

@@ -125,6 +125,7 @@ func (g *group) draft(f edit) (*draft, error) {
 	if err := f(next); err != nil || proto.Equal(old, next) {
 		return nil, err
 	}
+	layout.Yield(old, next)
 	if err := layout.Change(old, next); err != nil {
 		return nil, err
 	}

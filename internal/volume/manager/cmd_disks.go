@@ -56,6 +56,7 @@ func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
 			x.Free = free[d.Name]
 			x.Name = d.Name
 			x.Domains = d.Domains
+			x.Tier = layout.KnownTier(d)
 			x.Spare = d.Spare
 			x.Reserve = d.Reserve
 			x.Failing = d.Failing

@@ -167,6 +167,11 @@ func (s groupService) SetDisk(ctx context.Context, q *v1.SetDiskRequest) (*v1.Se
 			d.Domains = slices.Sorted(slices.Values(slices.DeleteFunc(q.Domains,
 				func(s string) bool { return s == "" })))
 		}
+		if q.Tier != nil {
+			if err := g.setTier(ctx, d, *q.Tier); err != nil {
+				return err
+			}
+		}
 		if q.TakeBack {
 			return adoptLayout(next)(layout.GoHome(next, d.Name))
 		}

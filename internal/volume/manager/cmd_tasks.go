@@ -49,6 +49,9 @@ func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []
 	if r := v.Relayout; r != nil {
 		add("relayout", v.Name, relaid(v, live), v.Length, live.GetRelayout().GetRate()).Started = r.Started
 	}
+	if t := shiftTask(g, v, live); t != nil {
+		list = append(list, t)
+	}
 	if v.Tracking.GetFill().GetFrom() != nil && v.Snapshot.GetBroken() == "" {
 		left, total := fillProgress(v, live)
 		add(fillKind(v), v.Name, total-left, total, 0).Obstacle = fillTaskObstacle(g, v, live)
@@ -114,6 +117,9 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 		return nil, notFound("there is no task %s now; holdfast task list shows them", q.Id)
 	}
 	t := m.Tasks[i]
+	if err := checkShiftTask(t, q); err != nil {
+		return nil, err
+	}
 	if t.Kind == "zero" {
 		return nil, refused("zeroing can't be paused or paced: interrupt the command that waits for it")
 	}

@@ -98,6 +98,7 @@ func (m *Manager) commands() []command {
 		repeatable(t.List), once(t.Set), repeatable(loadService{m}.Collect), repeatable(loadService{m}.Advise),
 		once(moves.Relayout), repeatable(moves.Evacuate), repeatable(moves.ReportDisk),
 		once(moves.Transfer), repeatable(moves.RecoverTransfer),
+		repeatable(tierService{m}.Show), repeatable(tierService{m}.SetPolicy),
 	}
 }
 

@@ -31,10 +31,7 @@ func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.E
 		wish.Volumes = layout.WithCompanions(next, q.Volumes, len(q.From) > 0)
 		changed, moves, err := wish.Plan(next, g.isOpen)
 		for _, m := range moves {
-			answer.Moves = append(answer.Moves, &v1.PlexMove{
-				Volume: next.Name + "/" + m.Volume.Name, Part: m.Part.Name, Plex: m.From.Number,
-				From: diskNames(next, m.From), To: diskNames(next, m.To), Size: m.Part.Length,
-			})
+			answer.Moves = append(answer.Moves, plexMove(next, m))
 		}
 		return adoptLayout(next)(changed, err)
 	}
@@ -46,6 +43,22 @@ func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.E
 		return answer, plan(proto.CloneOf(g.Config()))
 	}
 	return answer, g.edit(ctx, byCaller(ctx, action), false, plan)
+}
+
+func plexMove(c *recordpb.Group, m layout.Move) *v1.PlexMove {
+	move := &v1.PlexMove{Volume: c.Name + "/" + m.Volume.Name, Part: m.Part.Name, Plex: m.From.Number}
+	if m.To != nil {
+		move.From, move.To, move.Size = diskNames(c, m.From), diskNames(c, m.To), m.Part.Length
+		return move
+	}
+	move.Partial = true
+	move.Size = layout.Unvacated(&recordpb.Volume{Plexes: []*recordpb.Plex{m.From}, Vacates: m.Volume.Vacates})
+	for _, d := range c.Disks {
+		if containsID(m.Volume.Vacates, d.Id) && layout.PlexUses(m.From, d.Id) {
+			move.From = append(move.From, d.Name)
+		}
+	}
+	return move
 }
 
 // checkLogMoves refuses to move a log without mirrors away from its volume. It would get a mirror there again.

@@ -39,6 +39,7 @@ type group struct {
 	// snapshots and replicas belong to those parts. The core only calls their entry points.
 	snapshots *snapshotWork
 	replicas  *replicaWork
+	tiers     tierWork
 
 	// disks has the state of each disk, by its identity.
 	disks map[string]*disk
@@ -74,7 +75,7 @@ type group struct {
 
 // add a group that was imported. The caller starts it.
 func (m *Manager) add(s *session.Group, scan *session.Scan) *group {
-	g := &group{Group: s, m: m, disks: map[string]*disk{}, absences: absences{}}
+	g := &group{Group: s, m: m, disks: map[string]*disk{}, absences: absences{}, tiers: newTierWork()}
 	g.snapshots = newSnapshotWork(g)
 	g.replicas = newReplicaWork(g)
 	g.inherited = m.awaits(g.ID().String()) != nil
@@ -107,6 +108,7 @@ func (g *group) start() {
 	})
 	g.m.Until(g.life, func() bool { return tried })
 	g.m.Go(g.keepTending)
+	g.m.Go(g.keepTiering)
 	g.m.Go(g.snapshots.run)
 	g.m.Go(g.replicas.run)
 	if g.m.FileSystems != nil {

@@ -133,6 +133,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 			"or move a copy with holdfast volume move")
 	}
 	j.judgeRelayout(v, live)
+	info.VacateObstacle = g.judgeVacating(&j, v)
 	if doubt := scrubState(v, live).doubt(c, v); doubt != "" {
 		j.degraded = true
 		j.say("%s", doubt)

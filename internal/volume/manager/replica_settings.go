@@ -2,7 +2,6 @@ package manager
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -143,15 +142,6 @@ func setWindows(s *replicapb.Settings, q *v1.ReplicaSettings) error {
 	return nil
 }
 
-// minuteOf the day.
-func minuteOf(text string) (uint32, error) {
-	t, err := time.Parse("15:04", text)
-	if err != nil && text != "24:00" {
-		return 0, invalid("%q is not a time of day: write HH:MM", text)
-	}
-	return uint32(t.Hour()*60 + t.Minute()), nil
-}
-
 func milliseconds(n int64) *durationpb.Duration {
 	return durationpb.New(time.Duration(n) * time.Millisecond)
 }
@@ -167,7 +157,6 @@ func settingsInfo(s *replicapb.Settings) *v1.ReplicaSettings {
 		Timeout:    milliseconds(cmp.Or(int64(s.GetTimeout()), usualTimeout.Milliseconds())),
 		LogFailure: new(wordFor(logFailureNames, logFailureOf(s))),
 	}
-	clock := func(minute uint32) string { return fmt.Sprintf("%02d:%02d", minute/60, minute%60) }
 	for _, w := range s.GetWindows() {
 		info.Windows = append(info.Windows,
 			&v1.BandwidthWindow{From: clock(w.From), To: clock(w.To), Bandwidth: w.Bandwidth})

@@ -29,7 +29,7 @@ import (
 type rig struct {
 	Machine
 	*fiber.Scheduler
-	t       *testing.T
+	t       testing.TB
 	m       *Manager
 	now     time.Duration
 	ids     uint64

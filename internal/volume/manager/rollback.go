@@ -125,13 +125,9 @@ func stillActive(p *recordpb.Plex, now *recordpb.Volume) bool {
 	if p.State != plexActive {
 		return false
 	}
-	place := func(p *recordpb.Plex) string {
-		first := p.Columns[0].Pieces[0].GetSubdisk()
-		return fmt.Sprint(first.GetDisk(), first.GetOffset(), len(p.Columns), p.StripeUnit)
-	}
 	for _, part := range layout.Parts(now) {
 		for _, q := range part.Plexes {
-			if q.State == plexActive && place(q) == place(p) {
+			if q.State == plexActive && layout.SamePlaces(p, q) {
 				return true
 			}
 		}

@@ -37,7 +37,7 @@ const mib = 1 << 20
 
 // A country is some sites in one virtual time. Each is a rig with the real data path, and has a group "data".
 type country struct {
-	t     *testing.T
+	t     testing.TB
 	now   time.Duration
 	rand  *rand.Rand
 	sites []*rigSite
@@ -69,7 +69,7 @@ type rigSite struct {
 	members map[core.ID]*replicapb.Table
 }
 
-func newCountry(t *testing.T) *country {
+func newCountry(t testing.TB) *country {
 	return &country{t: t, rand: rand.New(rand.NewPCG(1, 2)), diskSize: 64 * mib}
 }
 
@@ -411,6 +411,8 @@ func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error 
 			err = v.Scrub(q.Stop, q.From)
 		}
 		done(err)
+	case *iodpb.HeatRequest:
+		p.Heat(q, func(m *iodpb.HeatResponse, err error) { reply(m, err) })
 	case *iodpb.ChangesRequest:
 		p.Changes(q, func(m *iodpb.ChangesResponse, err error) { reply(m, err) })
 	case *iodpb.TrackRequest:

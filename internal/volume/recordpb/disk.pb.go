@@ -161,7 +161,9 @@ type DiskHeader struct {
 	Level uint32 `protobuf:"varint,10,opt,name=level,proto3" json:"level,omitempty"`
 	Lock  *Lock  `protobuf:"bytes,11,opt,name=lock,proto3" json:"lock,omitempty"`
 	// Set in the file that is a host's own record: the host's name.
-	HostRecord    string `protobuf:"bytes,12,opt,name=host_record,json=hostRecord,proto3" json:"host_record,omitempty"`
+	HostRecord string `protobuf:"bytes,12,opt,name=host_record,json=hostRecord,proto3" json:"host_record,omitempty"`
+	// What the device said when it was made a disk: "fast" or "slow". Other nodes can't ask it.
+	InitialTier   string `protobuf:"bytes,60,opt,name=initial_tier,json=initialTier,proto3" json:"initial_tier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,6 +278,13 @@ func (x *DiskHeader) GetLock() *Lock {
 func (x *DiskHeader) GetHostRecord() string {
 	if x != nil {
 		return x.HostRecord
+	}
+	return ""
+}
+
+func (x *DiskHeader) GetInitialTier() string {
+	if x != nil {
+		return x.InitialTier
 	}
 	return ""
 }
@@ -689,7 +698,7 @@ var File_internal_volume_recordpb_disk_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_disk_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/recordpb/disk.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a%internal/volume/recordpb/record.proto\"\x9a\x03\n" +
+	"#internal/volume/recordpb/disk.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a%internal/volume/recordpb/record.proto\"\xbd\x03\n" +
 	"\n" +
 	"DiskHeader\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
@@ -707,7 +716,8 @@ const file_internal_volume_recordpb_disk_proto_rawDesc = "" +
 	" \x01(\rR\x05level\x12,\n" +
 	"\x04lock\x18\v \x01(\v2\x18.holdfast.record.v1.LockR\x04lock\x12\x1f\n" +
 	"\vhost_record\x18\f \x01(\tR\n" +
-	"hostRecord\"l\n" +
+	"hostRecord\x12!\n" +
+	"\finitial_tier\x18< \x01(\tR\vinitialTier\"l\n" +
 	"\x06Region\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.holdfast.record.v1.RegionKindR\x04kind\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +

@@ -29,6 +29,59 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// ShiftPhase is as in tables. The volume's plexes name the old places until it is SWITCHED, and then the new ones.
+type ShiftPhase int32
+
+const (
+	ShiftPhase_SHIFT_PHASE_UNSPECIFIED ShiftPhase = 0
+	ShiftPhase_SHIFT_PHASE_COPYING     ShiftPhase = 1
+	ShiftPhase_SHIFT_PHASE_PAIRED      ShiftPhase = 2
+	ShiftPhase_SHIFT_PHASE_SWITCHED    ShiftPhase = 3
+)
+
+// Enum value maps for ShiftPhase.
+var (
+	ShiftPhase_name = map[int32]string{
+		0: "SHIFT_PHASE_UNSPECIFIED",
+		1: "SHIFT_PHASE_COPYING",
+		2: "SHIFT_PHASE_PAIRED",
+		3: "SHIFT_PHASE_SWITCHED",
+	}
+	ShiftPhase_value = map[string]int32{
+		"SHIFT_PHASE_UNSPECIFIED": 0,
+		"SHIFT_PHASE_COPYING":     1,
+		"SHIFT_PHASE_PAIRED":      2,
+		"SHIFT_PHASE_SWITCHED":    3,
+	}
+)
+
+func (x ShiftPhase) Enum() *ShiftPhase {
+	p := new(ShiftPhase)
+	*p = x
+	return p
+}
+
+func (x ShiftPhase) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ShiftPhase) Descriptor() protoreflect.EnumDescriptor {
+	return file_internal_volume_recordpb_record_proto_enumTypes[0].Descriptor()
+}
+
+func (ShiftPhase) Type() protoreflect.EnumType {
+	return &file_internal_volume_recordpb_record_proto_enumTypes[0]
+}
+
+func (x ShiftPhase) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ShiftPhase.Descriptor instead.
+func (ShiftPhase) EnumDescriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{0}
+}
+
 // SnapshotUse says for what a replica keeps a snapshot.
 type SnapshotUse int32
 
@@ -69,11 +122,11 @@ func (x SnapshotUse) String() string {
 }
 
 func (SnapshotUse) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_recordpb_record_proto_enumTypes[0].Descriptor()
+	return file_internal_volume_recordpb_record_proto_enumTypes[1].Descriptor()
 }
 
 func (SnapshotUse) Type() protoreflect.EnumType {
-	return &file_internal_volume_recordpb_record_proto_enumTypes[0]
+	return &file_internal_volume_recordpb_record_proto_enumTypes[1]
 }
 
 func (x SnapshotUse) Number() protoreflect.EnumNumber {
@@ -82,7 +135,7 @@ func (x SnapshotUse) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SnapshotUse.Descriptor instead.
 func (SnapshotUse) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{0}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
 }
 
 type SnapshotKind int32
@@ -123,11 +176,11 @@ func (x SnapshotKind) String() string {
 }
 
 func (SnapshotKind) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_recordpb_record_proto_enumTypes[1].Descriptor()
+	return file_internal_volume_recordpb_record_proto_enumTypes[2].Descriptor()
 }
 
 func (SnapshotKind) Type() protoreflect.EnumType {
-	return &file_internal_volume_recordpb_record_proto_enumTypes[1]
+	return &file_internal_volume_recordpb_record_proto_enumTypes[2]
 }
 
 func (x SnapshotKind) Number() protoreflect.EnumNumber {
@@ -136,7 +189,7 @@ func (x SnapshotKind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SnapshotKind.Descriptor instead.
 func (SnapshotKind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
 }
 
 // SnapshotPhase says why users can't have a snapshot.
@@ -179,11 +232,11 @@ func (x SnapshotPhase) String() string {
 }
 
 func (SnapshotPhase) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_recordpb_record_proto_enumTypes[2].Descriptor()
+	return file_internal_volume_recordpb_record_proto_enumTypes[3].Descriptor()
 }
 
 func (SnapshotPhase) Type() protoreflect.EnumType {
-	return &file_internal_volume_recordpb_record_proto_enumTypes[2]
+	return &file_internal_volume_recordpb_record_proto_enumTypes[3]
 }
 
 func (x SnapshotPhase) Number() protoreflect.EnumNumber {
@@ -192,7 +245,7 @@ func (x SnapshotPhase) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use SnapshotPhase.Descriptor instead.
 func (SnapshotPhase) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
 }
 
 // PlexState has VxVM's names.
@@ -247,11 +300,11 @@ func (x PlexState) String() string {
 }
 
 func (PlexState) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_recordpb_record_proto_enumTypes[3].Descriptor()
+	return file_internal_volume_recordpb_record_proto_enumTypes[4].Descriptor()
 }
 
 func (PlexState) Type() protoreflect.EnumType {
-	return &file_internal_volume_recordpb_record_proto_enumTypes[3]
+	return &file_internal_volume_recordpb_record_proto_enumTypes[4]
 }
 
 func (x PlexState) Number() protoreflect.EnumNumber {
@@ -260,7 +313,7 @@ func (x PlexState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PlexState.Descriptor instead.
 func (PlexState) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{4}
 }
 
 // Group is the unit of import, ownership, configuration and failure.
@@ -313,6 +366,8 @@ type Group struct {
 	Transfer *Transfer `protobuf:"bytes,61,opt,name=transfer,proto3" json:"transfer,omitempty"`
 	// Level 2. The copies at a site leave service together, and return together.
 	SiteConsistent bool `protobuf:"varint,62,opt,name=site_consistent,json=siteConsistent,proto3" json:"site_consistent,omitempty"`
+	// At most one for each volume.
+	Shiftings []*Shifting `protobuf:"bytes,63,rep,name=shiftings,proto3" json:"shiftings,omitempty"`
 	// Level 2.
 	Site          *Site `protobuf:"bytes,90,opt,name=site,proto3" json:"site,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -508,6 +563,13 @@ func (x *Group) GetSiteConsistent() bool {
 		return x.SiteConsistent
 	}
 	return false
+}
+
+func (x *Group) GetShiftings() []*Shifting {
+	if x != nil {
+		return x.Shiftings
+	}
+	return nil
 }
 
 func (x *Group) GetSite() *Site {
@@ -1469,7 +1531,10 @@ type Disk struct {
 	Domains  []string `protobuf:"bytes,14,rep,name=domains,proto3" json:"domains,omitempty"`
 	Rotating bool     `protobuf:"varint,15,opt,name=rotating,proto3" json:"rotating,omitempty"`
 	// Goes as soon as nothing lies there: what does is being copied to other disks.
-	Leaving       bool `protobuf:"varint,16,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	Leaving bool `protobuf:"varint,16,opt,name=leaving,proto3" json:"leaving,omitempty"`
+	// "fast" or "slow": as set by hand, which counts, and as the device has said. With neither it is slow.
+	Tier          string `protobuf:"bytes,60,opt,name=tier,proto3" json:"tier,omitempty"`
+	DeviceTier    string `protobuf:"bytes,61,opt,name=device_tier,json=deviceTier,proto3" json:"device_tier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1616,6 +1681,20 @@ func (x *Disk) GetLeaving() bool {
 	return false
 }
 
+func (x *Disk) GetTier() string {
+	if x != nil {
+		return x.Tier
+	}
+	return ""
+}
+
+func (x *Disk) GetDeviceTier() string {
+	if x != nil {
+		return x.DeviceTier
+	}
+	return ""
+}
+
 // Volume is what users see, or (below a piece) a part of a layered one.
 type Volume struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1661,6 +1740,10 @@ type Volume struct {
 	DirtyLimit int64 `protobuf:"varint,23,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
 	// Level 2.
 	Relayout *Relayout `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
+	// It takes the place of its volume set's.
+	TierPolicy *TierPolicy `protobuf:"bytes,61,opt,name=tier_policy,json=tierPolicy,proto3" json:"tier_policy,omitempty"`
+	// Identities of disks that its subdisks leave one by one.
+	Vacates [][]byte `protobuf:"bytes,62,rep,name=vacates,proto3" json:"vacates,omitempty"`
 	// Level 2. It is the log of a replica, or its writes go through one.
 	Replica *Replica           `protobuf:"bytes,90,opt,name=replica,proto3" json:"replica,omitempty"`
 	Binding *replicapb.Binding `protobuf:"bytes,91,opt,name=binding,proto3" json:"binding,omitempty"`
@@ -1884,6 +1967,20 @@ func (x *Volume) GetRelayout() *Relayout {
 	return nil
 }
 
+func (x *Volume) GetTierPolicy() *TierPolicy {
+	if x != nil {
+		return x.TierPolicy
+	}
+	return nil
+}
+
+func (x *Volume) GetVacates() [][]byte {
+	if x != nil {
+		return x.Vacates
+	}
+	return nil
+}
+
 func (x *Volume) GetReplica() *Replica {
 	if x != nil {
 		return x.Replica
@@ -1993,6 +2090,244 @@ func (x *Relayout) GetStarted() *timestamppb.Timestamp {
 	return nil
 }
 
+// TierPolicy says how much of a volume, or of a volume set, may lie on fast disks, and when data moves.
+type TierPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Bytes of data. Each copy takes that much.
+	FastLimit int64 `protobuf:"varint,1,opt,name=fast_limit,json=fastLimit,proto3" json:"fast_limit,omitempty"`
+	// Minutes after midnight, local time of the master. Equal: always.
+	WindowStart uint32 `protobuf:"varint,2,opt,name=window_start,json=windowStart,proto3" json:"window_start,omitempty"`
+	WindowEnd   uint32 `protobuf:"varint,3,opt,name=window_end,json=windowEnd,proto3" json:"window_end,omitempty"`
+	// Bytes per second. 0: what the load leaves.
+	Rate int64 `protobuf:"varint,4,opt,name=rate,proto3" json:"rate,omitempty"`
+	// Seconds after which an access counts half.
+	HalfLife      int64 `protobuf:"varint,5,opt,name=half_life,json=halfLife,proto3" json:"half_life,omitempty"`
+	Paused        bool  `protobuf:"varint,6,opt,name=paused,proto3" json:"paused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TierPolicy) Reset() {
+	*x = TierPolicy{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TierPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TierPolicy) ProtoMessage() {}
+
+func (x *TierPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TierPolicy.ProtoReflect.Descriptor instead.
+func (*TierPolicy) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *TierPolicy) GetFastLimit() int64 {
+	if x != nil {
+		return x.FastLimit
+	}
+	return 0
+}
+
+func (x *TierPolicy) GetWindowStart() uint32 {
+	if x != nil {
+		return x.WindowStart
+	}
+	return 0
+}
+
+func (x *TierPolicy) GetWindowEnd() uint32 {
+	if x != nil {
+		return x.WindowEnd
+	}
+	return 0
+}
+
+func (x *TierPolicy) GetRate() int64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+func (x *TierPolicy) GetHalfLife() int64 {
+	if x != nil {
+		return x.HalfLife
+	}
+	return 0
+}
+
+func (x *TierPolicy) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+// Shifting takes some runs of a volume's subdisks to other places. See docs/design/tiers.md.
+type Shifting struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Identity of the volume.
+	Volume []byte `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// The import and the generation that began it. Under another import it only keeps its places from being used.
+	Import     []byte     `protobuf:"bytes,2,opt,name=import,proto3" json:"import,omitempty"`
+	Generation uint64     `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"`
+	Phase      ShiftPhase `protobuf:"varint,4,opt,name=phase,proto3,enum=holdfast.record.v1.ShiftPhase" json:"phase,omitempty"`
+	Shifts     []*Shift   `protobuf:"bytes,5,rep,name=shifts,proto3" json:"shifts,omitempty"`
+	// Bytes per second. 0: what the load leaves.
+	Rate          int64                  `protobuf:"varint,6,opt,name=rate,proto3" json:"rate,omitempty"`
+	Started       *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=started,proto3" json:"started,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shifting) Reset() {
+	*x = Shifting{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shifting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shifting) ProtoMessage() {}
+
+func (x *Shifting) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shifting.ProtoReflect.Descriptor instead.
+func (*Shifting) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Shifting) GetVolume() []byte {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *Shifting) GetImport() []byte {
+	if x != nil {
+		return x.Import
+	}
+	return nil
+}
+
+func (x *Shifting) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *Shifting) GetPhase() ShiftPhase {
+	if x != nil {
+		return x.Phase
+	}
+	return ShiftPhase_SHIFT_PHASE_UNSPECIFIED
+}
+
+func (x *Shifting) GetShifts() []*Shift {
+	if x != nil {
+		return x.Shifts
+	}
+	return nil
+}
+
+func (x *Shifting) GetRate() int64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+func (x *Shifting) GetStarted() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Started
+	}
+	return nil
+}
+
+// Shift of a run. Both places have one length.
+type Shift struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          *Subdisk               `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            *Subdisk               `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shift) Reset() {
+	*x = Shift{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shift) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shift) ProtoMessage() {}
+
+func (x *Shift) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shift.ProtoReflect.Descriptor instead.
+func (*Shift) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *Shift) GetFrom() *Subdisk {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *Shift) GetTo() *Subdisk {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
 // Limits of what all users of a volume get together, as in its table.
 type Limits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2007,7 +2342,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2019,7 +2354,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2032,7 +2367,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Limits) GetIops() int64 {
@@ -2085,7 +2420,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2432,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2445,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Snapshot) GetSource() []byte {
@@ -2214,7 +2549,7 @@ type Tracking struct {
 
 func (x *Tracking) Reset() {
 	*x = Tracking{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2226,7 +2561,7 @@ func (x *Tracking) String() string {
 func (*Tracking) ProtoMessage() {}
 
 func (x *Tracking) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2239,7 +2574,7 @@ func (x *Tracking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracking.ProtoReflect.Descriptor instead.
 func (*Tracking) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Tracking) GetLog() []byte {
@@ -2294,7 +2629,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2306,7 +2641,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2319,7 +2654,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -2368,7 +2703,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2380,7 +2715,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2393,7 +2728,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Point) GetVolume() []byte {
@@ -2429,7 +2764,7 @@ type Cache struct {
 
 func (x *Cache) Reset() {
 	*x = Cache{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2776,7 @@ func (x *Cache) String() string {
 func (*Cache) ProtoMessage() {}
 
 func (x *Cache) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2789,7 @@ func (x *Cache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cache.ProtoReflect.Descriptor instead.
 func (*Cache) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Cache) GetLimit() int64 {
@@ -2511,7 +2846,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2858,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2871,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Schedule) GetName() string {
@@ -2603,7 +2938,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2615,7 +2950,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2628,7 +2963,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *User) GetNode() string {
@@ -2675,7 +3010,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2687,7 +3022,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2700,7 +3035,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Listener) GetAddress() string {
@@ -2756,7 +3091,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2768,7 +3103,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2781,7 +3116,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Rules) GetLayout() string {
@@ -2856,7 +3191,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2868,7 +3203,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2881,7 +3216,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -2978,7 +3313,7 @@ type Area struct {
 
 func (x *Area) Reset() {
 	*x = Area{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3325,7 @@ func (x *Area) String() string {
 func (*Area) ProtoMessage() {}
 
 func (x *Area) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3338,7 @@ func (x *Area) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Area.ProtoReflect.Descriptor instead.
 func (*Area) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Area) GetSubdisks() []*Subdisk {
@@ -3022,7 +3357,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3034,7 +3369,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3047,7 +3382,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Column) GetPieces() []*Piece {
@@ -3071,7 +3406,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3083,7 +3418,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3096,7 +3431,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Piece) GetKind() isPiece_Kind {
@@ -3153,7 +3488,7 @@ type Subdisk struct {
 
 func (x *Subdisk) Reset() {
 	*x = Subdisk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3165,7 +3500,7 @@ func (x *Subdisk) String() string {
 func (*Subdisk) ProtoMessage() {}
 
 func (x *Subdisk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3178,7 +3513,7 @@ func (x *Subdisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subdisk.ProtoReflect.Descriptor instead.
 func (*Subdisk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Subdisk) GetDisk() []byte {
@@ -3208,14 +3543,16 @@ type VolumeSet struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Id    []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// Names, in the order of their places.
-	Volumes       []string `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Volumes []string `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// For its volumes together.
+	TierPolicy    *TierPolicy `protobuf:"bytes,60,opt,name=tier_policy,json=tierPolicy,proto3" json:"tier_policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3227,7 +3564,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3240,7 +3577,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -3264,6 +3601,13 @@ func (x *VolumeSet) GetVolumes() []string {
 	return nil
 }
 
+func (x *VolumeSet) GetTierPolicy() *TierPolicy {
+	if x != nil {
+		return x.TierPolicy
+	}
+	return nil
+}
+
 // Task is long work on a volume that goes on after a restart. Copies need none: what is missing stands in the maps.
 type Task struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3280,7 +3624,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3636,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3649,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Task) GetKind() string {
@@ -3347,7 +3691,7 @@ var File_internal_volume_recordpb_record_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
-	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a&internal/volume/replicapb/config.proto\"\xe0\a\n" +
+	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a&internal/volume/replicapb/config.proto\"\x9c\b\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -3376,7 +3720,8 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\ahistory\x18\x14 \x03(\v2\x18.holdfast.record.v1.PastR\ahistory\x12)\n" +
 	"\x10evacuate_failing\x18< \x01(\bR\x0fevacuateFailing\x128\n" +
 	"\btransfer\x18= \x01(\v2\x1c.holdfast.record.v1.TransferR\btransfer\x12'\n" +
-	"\x0fsite_consistent\x18> \x01(\bR\x0esiteConsistent\x12,\n" +
+	"\x0fsite_consistent\x18> \x01(\bR\x0esiteConsistent\x12:\n" +
+	"\tshiftings\x18? \x03(\v2\x1c.holdfast.record.v1.ShiftingR\tshiftings\x12,\n" +
 	"\x04site\x18Z \x01(\v2\x18.holdfast.record.v1.SiteR\x04siteJ\x04\b\x0e\x10\x0f\"\xd9\x01\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
@@ -3459,7 +3804,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x03 \x01(\tR\x06action\x12\x1a\n" +
-	"\bprogress\x18\x04 \x01(\bR\bprogress\"\xad\x03\n" +
+	"\bprogress\x18\x04 \x01(\bR\bprogress\"\xe2\x03\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -3478,7 +3823,11 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aremoved\x18\r \x01(\bR\aremoved\x12\x18\n" +
 	"\adomains\x18\x0e \x03(\tR\adomains\x12\x1a\n" +
 	"\brotating\x18\x0f \x01(\bR\brotating\x12\x18\n" +
-	"\aleaving\x18\x10 \x01(\bR\aleaving\"\xc4\t\n" +
+	"\aleaving\x18\x10 \x01(\bR\aleaving\x12\x12\n" +
+	"\x04tier\x18< \x01(\tR\x04tier\x12\x1f\n" +
+	"\vdevice_tier\x18= \x01(\tR\n" +
+	"deviceTier\"\x9f\n" +
+	"\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -3510,7 +3859,10 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06limits\x18\x16 \x01(\v2\x1a.holdfast.record.v1.LimitsR\x06limits\x12\x1f\n" +
 	"\vdirty_limit\x18\x17 \x01(\x03R\n" +
 	"dirtyLimit\x128\n" +
-	"\brelayout\x18< \x01(\v2\x1c.holdfast.record.v1.RelayoutR\brelayout\x125\n" +
+	"\brelayout\x18< \x01(\v2\x1c.holdfast.record.v1.RelayoutR\brelayout\x12?\n" +
+	"\vtier_policy\x18= \x01(\v2\x1e.holdfast.record.v1.TierPolicyR\n" +
+	"tierPolicy\x12\x18\n" +
+	"\avacates\x18> \x03(\fR\avacates\x125\n" +
 	"\areplica\x18Z \x01(\v2\x1b.holdfast.record.v1.ReplicaR\areplica\x126\n" +
 	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\x12\x1e\n" +
 	"\n" +
@@ -3525,7 +3877,30 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06border\x18\x02 \x01(\x03R\x06border\x12\x12\n" +
 	"\x04step\x18\x03 \x01(\x03R\x04step\x12\x18\n" +
 	"\areverse\x18\x04 \x01(\bR\areverse\x124\n" +
-	"\astarted\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\"P\n" +
+	"\astarted\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\astarted\"\xb6\x01\n" +
+	"\n" +
+	"TierPolicy\x12\x1d\n" +
+	"\n" +
+	"fast_limit\x18\x01 \x01(\x03R\tfastLimit\x12!\n" +
+	"\fwindow_start\x18\x02 \x01(\rR\vwindowStart\x12\x1d\n" +
+	"\n" +
+	"window_end\x18\x03 \x01(\rR\twindowEnd\x12\x12\n" +
+	"\x04rate\x18\x04 \x01(\x03R\x04rate\x12\x1b\n" +
+	"\thalf_life\x18\x05 \x01(\x03R\bhalfLife\x12\x16\n" +
+	"\x06paused\x18\x06 \x01(\bR\x06paused\"\x8d\x02\n" +
+	"\bShifting\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x16\n" +
+	"\x06import\x18\x02 \x01(\fR\x06import\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x03 \x01(\x04R\n" +
+	"generation\x124\n" +
+	"\x05phase\x18\x04 \x01(\x0e2\x1e.holdfast.record.v1.ShiftPhaseR\x05phase\x121\n" +
+	"\x06shifts\x18\x05 \x03(\v2\x19.holdfast.record.v1.ShiftR\x06shifts\x12\x12\n" +
+	"\x04rate\x18\x06 \x01(\x03R\x04rate\x124\n" +
+	"\astarted\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\astarted\"e\n" +
+	"\x05Shift\x12/\n" +
+	"\x04from\x18\x01 \x01(\v2\x1b.holdfast.record.v1.SubdiskR\x04from\x12+\n" +
+	"\x02to\x18\x02 \x01(\v2\x1b.holdfast.record.v1.SubdiskR\x02to\"P\n" +
 	"\x06Limits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12\x14\n" +
@@ -3624,11 +3999,13 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aSubdisk\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06length\x18\x03 \x01(\x03R\x06length\"I\n" +
+	"\x06length\x18\x03 \x01(\x03R\x06length\"\x8a\x01\n" +
 	"\tVolumeSet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x18\n" +
-	"\avolumes\x18\x03 \x03(\tR\avolumes\"\xb8\x01\n" +
+	"\avolumes\x18\x03 \x03(\tR\avolumes\x12?\n" +
+	"\vtier_policy\x18< \x01(\v2\x1e.holdfast.record.v1.TierPolicyR\n" +
+	"tierPolicy\"\xb8\x01\n" +
 	"\x04Task\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06volume\x18\x03 \x01(\tR\x06volume\x124\n" +
@@ -3636,7 +4013,13 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06paused\x18\x06 \x01(\bR\x06paused\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\t \x01(\x03R\n" +
-	"checkpointJ\x04\b\x01\x10\x02J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\b\x10\t*v\n" +
+	"checkpointJ\x04\b\x01\x10\x02J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\b\x10\t*t\n" +
+	"\n" +
+	"ShiftPhase\x12\x1b\n" +
+	"\x17SHIFT_PHASE_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13SHIFT_PHASE_COPYING\x10\x01\x12\x16\n" +
+	"\x12SHIFT_PHASE_PAIRED\x10\x02\x12\x18\n" +
+	"\x14SHIFT_PHASE_SWITCHED\x10\x03*v\n" +
 	"\vSnapshotUse\x12\x1c\n" +
 	"\x18SNAPSHOT_USE_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13SNAPSHOT_USE_RESYNC\x10\x01\x12\x17\n" +
@@ -3673,113 +4056,125 @@ func file_internal_volume_recordpb_record_proto_rawDescGZIP() []byte {
 	return file_internal_volume_recordpb_record_proto_rawDescData
 }
 
-var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_internal_volume_recordpb_record_proto_goTypes = []any{
-	(SnapshotUse)(0),              // 0: holdfast.record.v1.SnapshotUse
-	(SnapshotKind)(0),             // 1: holdfast.record.v1.SnapshotKind
-	(SnapshotPhase)(0),            // 2: holdfast.record.v1.SnapshotPhase
-	(PlexState)(0),                // 3: holdfast.record.v1.PlexState
-	(*Group)(nil),                 // 4: holdfast.record.v1.Group
-	(*Site)(nil),                  // 5: holdfast.record.v1.Site
-	(*Peer)(nil),                  // 6: holdfast.record.v1.Peer
-	(*Invitation)(nil),            // 7: holdfast.record.v1.Invitation
-	(*Replica)(nil),               // 8: holdfast.record.v1.Replica
-	(*Verification)(nil),          // 9: holdfast.record.v1.Verification
-	(*Difference)(nil),            // 10: holdfast.record.v1.Difference
-	(*Transfer)(nil),              // 11: holdfast.record.v1.Transfer
-	(*Past)(nil),                  // 12: holdfast.record.v1.Past
-	(*Ancestor)(nil),              // 13: holdfast.record.v1.Ancestor
-	(*Copy)(nil),                  // 14: holdfast.record.v1.Copy
-	(*Cause)(nil),                 // 15: holdfast.record.v1.Cause
-	(*Disk)(nil),                  // 16: holdfast.record.v1.Disk
-	(*Volume)(nil),                // 17: holdfast.record.v1.Volume
-	(*Relayout)(nil),              // 18: holdfast.record.v1.Relayout
-	(*Limits)(nil),                // 19: holdfast.record.v1.Limits
-	(*Snapshot)(nil),              // 20: holdfast.record.v1.Snapshot
-	(*Tracking)(nil),              // 21: holdfast.record.v1.Tracking
-	(*Fill)(nil),                  // 22: holdfast.record.v1.Fill
-	(*Point)(nil),                 // 23: holdfast.record.v1.Point
-	(*Cache)(nil),                 // 24: holdfast.record.v1.Cache
-	(*Schedule)(nil),              // 25: holdfast.record.v1.Schedule
-	(*User)(nil),                  // 26: holdfast.record.v1.User
-	(*Listener)(nil),              // 27: holdfast.record.v1.Listener
-	(*Rules)(nil),                 // 28: holdfast.record.v1.Rules
-	(*Plex)(nil),                  // 29: holdfast.record.v1.Plex
-	(*Area)(nil),                  // 30: holdfast.record.v1.Area
-	(*Column)(nil),                // 31: holdfast.record.v1.Column
-	(*Piece)(nil),                 // 32: holdfast.record.v1.Piece
-	(*Subdisk)(nil),               // 33: holdfast.record.v1.Subdisk
-	(*VolumeSet)(nil),             // 34: holdfast.record.v1.VolumeSet
-	(*Task)(nil),                  // 35: holdfast.record.v1.Task
-	nil,                           // 36: holdfast.record.v1.Volume.TagsEntry
-	(*timestamppb.Timestamp)(nil), // 37: google.protobuf.Timestamp
-	(*replicapb.Config)(nil),      // 38: holdfast.replica.v1.Config
-	(*replicapb.Renewal)(nil),     // 39: holdfast.replica.v1.Renewal
-	(*replicapb.Binding)(nil),     // 40: holdfast.replica.v1.Binding
+	(ShiftPhase)(0),               // 0: holdfast.record.v1.ShiftPhase
+	(SnapshotUse)(0),              // 1: holdfast.record.v1.SnapshotUse
+	(SnapshotKind)(0),             // 2: holdfast.record.v1.SnapshotKind
+	(SnapshotPhase)(0),            // 3: holdfast.record.v1.SnapshotPhase
+	(PlexState)(0),                // 4: holdfast.record.v1.PlexState
+	(*Group)(nil),                 // 5: holdfast.record.v1.Group
+	(*Site)(nil),                  // 6: holdfast.record.v1.Site
+	(*Peer)(nil),                  // 7: holdfast.record.v1.Peer
+	(*Invitation)(nil),            // 8: holdfast.record.v1.Invitation
+	(*Replica)(nil),               // 9: holdfast.record.v1.Replica
+	(*Verification)(nil),          // 10: holdfast.record.v1.Verification
+	(*Difference)(nil),            // 11: holdfast.record.v1.Difference
+	(*Transfer)(nil),              // 12: holdfast.record.v1.Transfer
+	(*Past)(nil),                  // 13: holdfast.record.v1.Past
+	(*Ancestor)(nil),              // 14: holdfast.record.v1.Ancestor
+	(*Copy)(nil),                  // 15: holdfast.record.v1.Copy
+	(*Cause)(nil),                 // 16: holdfast.record.v1.Cause
+	(*Disk)(nil),                  // 17: holdfast.record.v1.Disk
+	(*Volume)(nil),                // 18: holdfast.record.v1.Volume
+	(*Relayout)(nil),              // 19: holdfast.record.v1.Relayout
+	(*TierPolicy)(nil),            // 20: holdfast.record.v1.TierPolicy
+	(*Shifting)(nil),              // 21: holdfast.record.v1.Shifting
+	(*Shift)(nil),                 // 22: holdfast.record.v1.Shift
+	(*Limits)(nil),                // 23: holdfast.record.v1.Limits
+	(*Snapshot)(nil),              // 24: holdfast.record.v1.Snapshot
+	(*Tracking)(nil),              // 25: holdfast.record.v1.Tracking
+	(*Fill)(nil),                  // 26: holdfast.record.v1.Fill
+	(*Point)(nil),                 // 27: holdfast.record.v1.Point
+	(*Cache)(nil),                 // 28: holdfast.record.v1.Cache
+	(*Schedule)(nil),              // 29: holdfast.record.v1.Schedule
+	(*User)(nil),                  // 30: holdfast.record.v1.User
+	(*Listener)(nil),              // 31: holdfast.record.v1.Listener
+	(*Rules)(nil),                 // 32: holdfast.record.v1.Rules
+	(*Plex)(nil),                  // 33: holdfast.record.v1.Plex
+	(*Area)(nil),                  // 34: holdfast.record.v1.Area
+	(*Column)(nil),                // 35: holdfast.record.v1.Column
+	(*Piece)(nil),                 // 36: holdfast.record.v1.Piece
+	(*Subdisk)(nil),               // 37: holdfast.record.v1.Subdisk
+	(*VolumeSet)(nil),             // 38: holdfast.record.v1.VolumeSet
+	(*Task)(nil),                  // 39: holdfast.record.v1.Task
+	nil,                           // 40: holdfast.record.v1.Volume.TagsEntry
+	(*timestamppb.Timestamp)(nil), // 41: google.protobuf.Timestamp
+	(*replicapb.Config)(nil),      // 42: holdfast.replica.v1.Config
+	(*replicapb.Renewal)(nil),     // 43: holdfast.replica.v1.Renewal
+	(*replicapb.Binding)(nil),     // 44: holdfast.replica.v1.Binding
 }
 var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
-	13, // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
-	16, // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
-	17, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
-	34, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
-	35, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
-	25, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
-	15, // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
-	14, // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
-	14, // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
-	12, // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
-	11, // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
-	5,  // 11: holdfast.record.v1.Group.site:type_name -> holdfast.record.v1.Site
-	6,  // 12: holdfast.record.v1.Site.peers:type_name -> holdfast.record.v1.Peer
-	7,  // 13: holdfast.record.v1.Site.invitations:type_name -> holdfast.record.v1.Invitation
-	37, // 14: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
-	37, // 15: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	38, // 16: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
-	9,  // 17: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
-	39, // 18: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
-	37, // 19: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
-	37, // 20: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
-	10, // 21: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
-	4,  // 22: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
-	15, // 23: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
-	37, // 24: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
-	29, // 25: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
-	36, // 26: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
-	28, // 27: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
-	20, // 28: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
-	24, // 29: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
-	21, // 30: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
-	27, // 31: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
-	26, // 32: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
-	19, // 33: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
-	18, // 34: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
-	8,  // 35: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
-	40, // 36: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
-	17, // 37: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
-	37, // 38: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
-	1,  // 39: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
-	37, // 40: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
-	2,  // 41: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
-	0,  // 42: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
-	22, // 43: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
-	23, // 44: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
-	23, // 45: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
-	37, // 46: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
-	3,  // 47: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
-	31, // 48: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
-	30, // 49: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
-	30, // 50: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	33, // 51: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	32, // 52: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	33, // 53: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	17, // 54: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	37, // 55: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	14, // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
+	17, // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
+	18, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
+	38, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
+	39, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
+	29, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
+	16, // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
+	15, // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
+	15, // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
+	13, // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
+	12, // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
+	21, // 11: holdfast.record.v1.Group.shiftings:type_name -> holdfast.record.v1.Shifting
+	6,  // 12: holdfast.record.v1.Group.site:type_name -> holdfast.record.v1.Site
+	7,  // 13: holdfast.record.v1.Site.peers:type_name -> holdfast.record.v1.Peer
+	8,  // 14: holdfast.record.v1.Site.invitations:type_name -> holdfast.record.v1.Invitation
+	41, // 15: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
+	41, // 16: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	42, // 17: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
+	10, // 18: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
+	43, // 19: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
+	41, // 20: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
+	41, // 21: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
+	11, // 22: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
+	5,  // 23: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
+	16, // 24: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
+	41, // 25: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
+	33, // 26: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
+	40, // 27: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
+	32, // 28: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
+	24, // 29: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
+	28, // 30: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
+	25, // 31: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
+	31, // 32: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
+	30, // 33: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
+	23, // 34: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
+	19, // 35: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
+	20, // 36: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	9,  // 37: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
+	44, // 38: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
+	18, // 39: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
+	41, // 40: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
+	0,  // 41: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
+	22, // 42: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
+	41, // 43: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
+	37, // 44: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
+	37, // 45: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
+	2,  // 46: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
+	41, // 47: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
+	3,  // 48: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
+	1,  // 49: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
+	26, // 50: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
+	27, // 51: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
+	27, // 52: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
+	41, // 53: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	4,  // 54: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
+	35, // 55: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
+	34, // 56: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
+	34, // 57: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
+	37, // 58: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	36, // 59: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	37, // 60: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	18, // 61: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	20, // 62: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	41, // 63: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }
@@ -3787,7 +4182,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 	if File_internal_volume_recordpb_record_proto != nil {
 		return
 	}
-	file_internal_volume_recordpb_record_proto_msgTypes[28].OneofWrappers = []any{
+	file_internal_volume_recordpb_record_proto_msgTypes[31].OneofWrappers = []any{
 		(*Piece_Subdisk)(nil),
 		(*Piece_Volume)(nil),
 	}
@@ -3796,8 +4191,8 @@ func file_internal_volume_recordpb_record_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_recordpb_record_proto_rawDesc), len(file_internal_volume_recordpb_record_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   33,
+			NumEnums:      5,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -26,6 +26,61 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type ShiftPhase int32
+
+const (
+	ShiftPhase_SHIFT_PHASE_UNSPECIFIED ShiftPhase = 0
+	// The old places count. An error of a new one only ends the copy.
+	ShiftPhase_SHIFT_PHASE_COPYING ShiftPhase = 1
+	// The old places are read. A write fails unless both have it.
+	ShiftPhase_SHIFT_PHASE_PAIRED ShiftPhase = 2
+	// The new places count.
+	ShiftPhase_SHIFT_PHASE_SWITCHED ShiftPhase = 3
+)
+
+// Enum value maps for ShiftPhase.
+var (
+	ShiftPhase_name = map[int32]string{
+		0: "SHIFT_PHASE_UNSPECIFIED",
+		1: "SHIFT_PHASE_COPYING",
+		2: "SHIFT_PHASE_PAIRED",
+		3: "SHIFT_PHASE_SWITCHED",
+	}
+	ShiftPhase_value = map[string]int32{
+		"SHIFT_PHASE_UNSPECIFIED": 0,
+		"SHIFT_PHASE_COPYING":     1,
+		"SHIFT_PHASE_PAIRED":      2,
+		"SHIFT_PHASE_SWITCHED":    3,
+	}
+)
+
+func (x ShiftPhase) Enum() *ShiftPhase {
+	p := new(ShiftPhase)
+	*p = x
+	return p
+}
+
+func (x ShiftPhase) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ShiftPhase) Descriptor() protoreflect.EnumDescriptor {
+	return file_internal_volume_tablepb_table_proto_enumTypes[0].Descriptor()
+}
+
+func (ShiftPhase) Type() protoreflect.EnumType {
+	return &file_internal_volume_tablepb_table_proto_enumTypes[0]
+}
+
+func (x ShiftPhase) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ShiftPhase.Descriptor instead.
+func (ShiftPhase) EnumDescriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{0}
+}
+
 type ReadPolicy int32
 
 const (
@@ -63,11 +118,11 @@ func (x ReadPolicy) String() string {
 }
 
 func (ReadPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_tablepb_table_proto_enumTypes[0].Descriptor()
+	return file_internal_volume_tablepb_table_proto_enumTypes[1].Descriptor()
 }
 
 func (ReadPolicy) Type() protoreflect.EnumType {
-	return &file_internal_volume_tablepb_table_proto_enumTypes[0]
+	return &file_internal_volume_tablepb_table_proto_enumTypes[1]
 }
 
 func (x ReadPolicy) Number() protoreflect.EnumNumber {
@@ -76,7 +131,7 @@ func (x ReadPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ReadPolicy.Descriptor instead.
 func (ReadPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{0}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{1}
 }
 
 type PlexState int32
@@ -123,11 +178,11 @@ func (x PlexState) String() string {
 }
 
 func (PlexState) Descriptor() protoreflect.EnumDescriptor {
-	return file_internal_volume_tablepb_table_proto_enumTypes[1].Descriptor()
+	return file_internal_volume_tablepb_table_proto_enumTypes[2].Descriptor()
 }
 
 func (PlexState) Type() protoreflect.EnumType {
-	return &file_internal_volume_tablepb_table_proto_enumTypes[1]
+	return &file_internal_volume_tablepb_table_proto_enumTypes[2]
 }
 
 func (x PlexState) Number() protoreflect.EnumNumber {
@@ -136,7 +191,7 @@ func (x PlexState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PlexState.Descriptor instead.
 func (PlexState) EnumDescriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{2}
 }
 
 // Table of one volume.
@@ -159,6 +214,8 @@ type Table struct {
 	Cache *Cache `protobuf:"bytes,41,opt,name=cache,proto3" json:"cache,omitempty"`
 	// It is a cache or a log, whose user has checksums and can tell which copy of a page is right.
 	Checked bool `protobuf:"varint,42,opt,name=checked,proto3" json:"checked,omitempty"`
+	// Set if the tree has shifts.
+	Shifting *Shifting `protobuf:"bytes,60,opt,name=shifting,proto3" json:"shifting,omitempty"`
 	// Set: the volume is the log of a replica.
 	Replica *replicapb.Table `protobuf:"bytes,90,opt,name=replica,proto3" json:"replica,omitempty"`
 	// Set: its writes go through such a log.
@@ -265,6 +322,13 @@ func (x *Table) GetChecked() bool {
 		return x.Checked
 	}
 	return false
+}
+
+func (x *Table) GetShifting() *Shifting {
+	if x != nil {
+		return x.Shifting
+	}
+	return nil
 }
 
 func (x *Table) GetReplica() *replicapb.Table {
@@ -790,6 +854,7 @@ type Target struct {
 	//	*Target_Missing
 	//	*Target_View
 	//	*Target_Relayout
+	//	*Target_Shift
 	Kind          isTarget_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -911,6 +976,15 @@ func (x *Target) GetRelayout() *Relayout {
 	return nil
 }
 
+func (x *Target) GetShift() *Shift {
+	if x != nil {
+		if x, ok := x.Kind.(*Target_Shift); ok {
+			return x.Shift
+		}
+	}
+	return nil
+}
+
 type isTarget_Kind interface {
 	isTarget_Kind()
 }
@@ -950,6 +1024,10 @@ type Target_Relayout struct {
 	Relayout *Relayout `protobuf:"bytes,60,opt,name=relayout,proto3,oneof"`
 }
 
+type Target_Shift struct {
+	Shift *Shift `protobuf:"bytes,61,opt,name=shift,proto3,oneof"`
+}
+
 func (*Target_Extent) isTarget_Kind() {}
 
 func (*Target_Concat) isTarget_Kind() {}
@@ -965,6 +1043,8 @@ func (*Target_Missing) isTarget_Kind() {}
 func (*Target_View) isTarget_Kind() {}
 
 func (*Target_Relayout) isTarget_Kind() {}
+
+func (*Target_Shift) isTarget_Kind() {}
 
 // Extent of a disk: what VxVM calls a subdisk.
 type Extent struct {
@@ -1218,6 +1298,122 @@ func (x *Relayout) GetCopyPaused() bool {
 	return false
 }
 
+// Shift is an extent on its way to another place.
+type Shift struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	From          *Extent                `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`
+	To            *Extent                `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shift) Reset() {
+	*x = Shift{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shift) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shift) ProtoMessage() {}
+
+func (x *Shift) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shift.ProtoReflect.Descriptor instead.
+func (*Shift) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Shift) GetFrom() *Extent {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *Shift) GetTo() *Extent {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
+// Shifting is what all shifts of a table share.
+type Shifting struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A table with the same number goes on with the copy.
+	Id    uint64     `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Phase ShiftPhase `protobuf:"varint,2,opt,name=phase,proto3,enum=holdfast.table.v1.ShiftPhase" json:"phase,omitempty"`
+	// Bytes per second. 0: as much as the load leaves.
+	CopyRate      int64 `protobuf:"varint,3,opt,name=copy_rate,json=copyRate,proto3" json:"copy_rate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shifting) Reset() {
+	*x = Shifting{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shifting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shifting) ProtoMessage() {}
+
+func (x *Shifting) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shifting.ProtoReflect.Descriptor instead.
+func (*Shifting) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Shifting) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Shifting) GetPhase() ShiftPhase {
+	if x != nil {
+		return x.Phase
+	}
+	return ShiftPhase_SHIFT_PHASE_UNSPECIFIED
+}
+
+func (x *Shifting) GetCopyRate() int64 {
+	if x != nil {
+		return x.CopyRate
+	}
+	return 0
+}
+
 type Zero struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -1226,7 +1422,7 @@ type Zero struct {
 
 func (x *Zero) Reset() {
 	*x = Zero{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1434,7 @@ func (x *Zero) String() string {
 func (*Zero) ProtoMessage() {}
 
 func (x *Zero) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1447,7 @@ func (x *Zero) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Zero.ProtoReflect.Descriptor instead.
 func (*Zero) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{15}
 }
 
 // Missing stands for what is on no disk that is here.
@@ -1264,7 +1460,7 @@ type Missing struct {
 
 func (x *Missing) Reset() {
 	*x = Missing{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1276,7 +1472,7 @@ func (x *Missing) String() string {
 func (*Missing) ProtoMessage() {}
 
 func (x *Missing) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1289,7 +1485,7 @@ func (x *Missing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Missing.ProtoReflect.Descriptor instead.
 func (*Missing) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Missing) GetReason() string {
@@ -1327,7 +1523,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1339,7 +1535,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1352,7 +1548,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Mirror) GetId() []byte {
@@ -1447,7 +1643,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1655,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1668,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -1521,7 +1717,7 @@ var File_internal_volume_tablepb_table_proto protoreflect.FileDescriptor
 
 const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\xe5\x03\n" +
+	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\x9e\x04\n" +
 	"\x05Table\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1535,7 +1731,8 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x06limits\x18\a \x01(\v2\x19.holdfast.table.v1.LimitsR\x06limits\x12:\n" +
 	"\tsnapshots\x18( \x01(\v2\x1c.holdfast.table.v1.SnapshotsR\tsnapshots\x12.\n" +
 	"\x05cache\x18) \x01(\v2\x18.holdfast.table.v1.CacheR\x05cache\x12\x18\n" +
-	"\achecked\x18* \x01(\bR\achecked\x124\n" +
+	"\achecked\x18* \x01(\bR\achecked\x127\n" +
+	"\bshifting\x18< \x01(\v2\x1b.holdfast.table.v1.ShiftingR\bshifting\x124\n" +
 	"\areplica\x18Z \x01(\v2\x1a.holdfast.replica.v1.TableR\areplica\x126\n" +
 	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\"\xc8\x01\n" +
 	"\tSnapshots\x12\x10\n" +
@@ -1571,7 +1768,7 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x06Limits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12\x14\n" +
-	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\xce\x03\n" +
+	"\x05burst\x18\x03 \x01(\x03R\x05burst\"\x80\x04\n" +
 	"\x06Target\x12\x16\n" +
 	"\x06length\x18\x01 \x01(\x03R\x06length\x123\n" +
 	"\x06extent\x18\x02 \x01(\v2\x19.holdfast.table.v1.ExtentH\x00R\x06extent\x123\n" +
@@ -1581,7 +1778,8 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x04zero\x18\x06 \x01(\v2\x17.holdfast.table.v1.ZeroH\x00R\x04zero\x126\n" +
 	"\amissing\x18\a \x01(\v2\x1a.holdfast.table.v1.MissingH\x00R\amissing\x12.\n" +
 	"\x04view\x18( \x01(\v2\x18.holdfast.table.v1.PointH\x00R\x04view\x129\n" +
-	"\brelayout\x18< \x01(\v2\x1b.holdfast.table.v1.RelayoutH\x00R\brelayoutB\x06\n" +
+	"\brelayout\x18< \x01(\v2\x1b.holdfast.table.v1.RelayoutH\x00R\brelayout\x120\n" +
+	"\x05shift\x18= \x01(\v2\x18.holdfast.table.v1.ShiftH\x00R\x05shiftB\x06\n" +
 	"\x04kind\"4\n" +
 	"\x06Extent\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x16\n" +
@@ -1599,7 +1797,14 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x04goal\x18\x04 \x01(\x03R\x04goal\x12\x1b\n" +
 	"\tcopy_rate\x18\x05 \x01(\x03R\bcopyRate\x12\x1f\n" +
 	"\vcopy_paused\x18\x06 \x01(\bR\n" +
-	"copyPaused\"\x06\n" +
+	"copyPaused\"a\n" +
+	"\x05Shift\x12-\n" +
+	"\x04from\x18\x01 \x01(\v2\x19.holdfast.table.v1.ExtentR\x04from\x12)\n" +
+	"\x02to\x18\x02 \x01(\v2\x19.holdfast.table.v1.ExtentR\x02to\"l\n" +
+	"\bShifting\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x123\n" +
+	"\x05phase\x18\x02 \x01(\x0e2\x1d.holdfast.table.v1.ShiftPhaseR\x05phase\x12\x1b\n" +
+	"\tcopy_rate\x18\x03 \x01(\x03R\bcopyRate\"\x06\n" +
 	"\x04Zero\"!\n" +
 	"\aMissing\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"\xe3\x02\n" +
@@ -1625,7 +1830,13 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\x04data\x18\x03 \x01(\v2\x19.holdfast.table.v1.TargetR\x04data\x12-\n" +
 	"\x04sums\x18\x04 \x01(\v2\x19.holdfast.table.v1.TargetR\x04sums\x12+\n" +
 	"\x03map\x18\x05 \x01(\v2\x19.holdfast.table.v1.TargetR\x03map\x12\x14\n" +
-	"\x05begun\x18\x06 \x01(\x04R\x05begun*p\n" +
+	"\x05begun\x18\x06 \x01(\x04R\x05begun*t\n" +
+	"\n" +
+	"ShiftPhase\x12\x1b\n" +
+	"\x17SHIFT_PHASE_UNSPECIFIED\x10\x00\x12\x17\n" +
+	"\x13SHIFT_PHASE_COPYING\x10\x01\x12\x16\n" +
+	"\x12SHIFT_PHASE_PAIRED\x10\x02\x12\x18\n" +
+	"\x14SHIFT_PHASE_SWITCHED\x10\x03*p\n" +
 	"\n" +
 	"ReadPolicy\x12\x1b\n" +
 	"\x17READ_POLICY_UNSPECIFIED\x10\x00\x12\x16\n" +
@@ -1651,67 +1862,75 @@ func file_internal_volume_tablepb_table_proto_rawDescGZIP() []byte {
 	return file_internal_volume_tablepb_table_proto_rawDescData
 }
 
-var file_internal_volume_tablepb_table_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_internal_volume_tablepb_table_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_internal_volume_tablepb_table_proto_goTypes = []any{
-	(ReadPolicy)(0),           // 0: holdfast.table.v1.ReadPolicy
-	(PlexState)(0),            // 1: holdfast.table.v1.PlexState
-	(*Table)(nil),             // 2: holdfast.table.v1.Table
-	(*Snapshots)(nil),         // 3: holdfast.table.v1.Snapshots
-	(*Moment)(nil),            // 4: holdfast.table.v1.Moment
-	(*Point)(nil),             // 5: holdfast.table.v1.Point
-	(*Fill)(nil),              // 6: holdfast.table.v1.Fill
-	(*Cache)(nil),             // 7: holdfast.table.v1.Cache
-	(*Kept)(nil),              // 8: holdfast.table.v1.Kept
-	(*Limits)(nil),            // 9: holdfast.table.v1.Limits
-	(*Target)(nil),            // 10: holdfast.table.v1.Target
-	(*Extent)(nil),            // 11: holdfast.table.v1.Extent
-	(*Concat)(nil),            // 12: holdfast.table.v1.Concat
-	(*Stripe)(nil),            // 13: holdfast.table.v1.Stripe
-	(*Relayout)(nil),          // 14: holdfast.table.v1.Relayout
-	(*Zero)(nil),              // 15: holdfast.table.v1.Zero
-	(*Missing)(nil),           // 16: holdfast.table.v1.Missing
-	(*Mirror)(nil),            // 17: holdfast.table.v1.Mirror
-	(*Plex)(nil),              // 18: holdfast.table.v1.Plex
-	(*replicapb.Table)(nil),   // 19: holdfast.replica.v1.Table
-	(*replicapb.Binding)(nil), // 20: holdfast.replica.v1.Binding
+	(ShiftPhase)(0),           // 0: holdfast.table.v1.ShiftPhase
+	(ReadPolicy)(0),           // 1: holdfast.table.v1.ReadPolicy
+	(PlexState)(0),            // 2: holdfast.table.v1.PlexState
+	(*Table)(nil),             // 3: holdfast.table.v1.Table
+	(*Snapshots)(nil),         // 4: holdfast.table.v1.Snapshots
+	(*Moment)(nil),            // 5: holdfast.table.v1.Moment
+	(*Point)(nil),             // 6: holdfast.table.v1.Point
+	(*Fill)(nil),              // 7: holdfast.table.v1.Fill
+	(*Cache)(nil),             // 8: holdfast.table.v1.Cache
+	(*Kept)(nil),              // 9: holdfast.table.v1.Kept
+	(*Limits)(nil),            // 10: holdfast.table.v1.Limits
+	(*Target)(nil),            // 11: holdfast.table.v1.Target
+	(*Extent)(nil),            // 12: holdfast.table.v1.Extent
+	(*Concat)(nil),            // 13: holdfast.table.v1.Concat
+	(*Stripe)(nil),            // 14: holdfast.table.v1.Stripe
+	(*Relayout)(nil),          // 15: holdfast.table.v1.Relayout
+	(*Shift)(nil),             // 16: holdfast.table.v1.Shift
+	(*Shifting)(nil),          // 17: holdfast.table.v1.Shifting
+	(*Zero)(nil),              // 18: holdfast.table.v1.Zero
+	(*Missing)(nil),           // 19: holdfast.table.v1.Missing
+	(*Mirror)(nil),            // 20: holdfast.table.v1.Mirror
+	(*Plex)(nil),              // 21: holdfast.table.v1.Plex
+	(*replicapb.Table)(nil),   // 22: holdfast.replica.v1.Table
+	(*replicapb.Binding)(nil), // 23: holdfast.replica.v1.Binding
 }
 var file_internal_volume_tablepb_table_proto_depIdxs = []int32{
-	10, // 0: holdfast.table.v1.Table.root:type_name -> holdfast.table.v1.Target
-	9,  // 1: holdfast.table.v1.Table.limits:type_name -> holdfast.table.v1.Limits
-	3,  // 2: holdfast.table.v1.Table.snapshots:type_name -> holdfast.table.v1.Snapshots
-	7,  // 3: holdfast.table.v1.Table.cache:type_name -> holdfast.table.v1.Cache
-	19, // 4: holdfast.table.v1.Table.replica:type_name -> holdfast.replica.v1.Table
-	20, // 5: holdfast.table.v1.Table.binding:type_name -> holdfast.replica.v1.Binding
-	4,  // 6: holdfast.table.v1.Snapshots.moments:type_name -> holdfast.table.v1.Moment
-	6,  // 7: holdfast.table.v1.Snapshots.fill:type_name -> holdfast.table.v1.Fill
-	6,  // 8: holdfast.table.v1.Snapshots.rewrite:type_name -> holdfast.table.v1.Fill
-	5,  // 9: holdfast.table.v1.Fill.from:type_name -> holdfast.table.v1.Point
-	5,  // 10: holdfast.table.v1.Fill.since:type_name -> holdfast.table.v1.Point
-	8,  // 11: holdfast.table.v1.Cache.kept:type_name -> holdfast.table.v1.Kept
-	11, // 12: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
-	12, // 13: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
-	13, // 14: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
-	17, // 15: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
-	15, // 16: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
-	16, // 17: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
-	5,  // 18: holdfast.table.v1.Target.view:type_name -> holdfast.table.v1.Point
-	14, // 19: holdfast.table.v1.Target.relayout:type_name -> holdfast.table.v1.Relayout
-	10, // 20: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
-	10, // 21: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
-	10, // 22: holdfast.table.v1.Relayout.from:type_name -> holdfast.table.v1.Target
-	10, // 23: holdfast.table.v1.Relayout.to:type_name -> holdfast.table.v1.Target
-	18, // 24: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
-	0,  // 25: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
-	1,  // 26: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
-	10, // 27: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
-	10, // 28: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
-	10, // 29: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
-	30, // [30:30] is the sub-list for method output_type
-	30, // [30:30] is the sub-list for method input_type
-	30, // [30:30] is the sub-list for extension type_name
-	30, // [30:30] is the sub-list for extension extendee
-	0,  // [0:30] is the sub-list for field type_name
+	11, // 0: holdfast.table.v1.Table.root:type_name -> holdfast.table.v1.Target
+	10, // 1: holdfast.table.v1.Table.limits:type_name -> holdfast.table.v1.Limits
+	4,  // 2: holdfast.table.v1.Table.snapshots:type_name -> holdfast.table.v1.Snapshots
+	8,  // 3: holdfast.table.v1.Table.cache:type_name -> holdfast.table.v1.Cache
+	17, // 4: holdfast.table.v1.Table.shifting:type_name -> holdfast.table.v1.Shifting
+	22, // 5: holdfast.table.v1.Table.replica:type_name -> holdfast.replica.v1.Table
+	23, // 6: holdfast.table.v1.Table.binding:type_name -> holdfast.replica.v1.Binding
+	5,  // 7: holdfast.table.v1.Snapshots.moments:type_name -> holdfast.table.v1.Moment
+	7,  // 8: holdfast.table.v1.Snapshots.fill:type_name -> holdfast.table.v1.Fill
+	7,  // 9: holdfast.table.v1.Snapshots.rewrite:type_name -> holdfast.table.v1.Fill
+	6,  // 10: holdfast.table.v1.Fill.from:type_name -> holdfast.table.v1.Point
+	6,  // 11: holdfast.table.v1.Fill.since:type_name -> holdfast.table.v1.Point
+	9,  // 12: holdfast.table.v1.Cache.kept:type_name -> holdfast.table.v1.Kept
+	12, // 13: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
+	13, // 14: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
+	14, // 15: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
+	20, // 16: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
+	18, // 17: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
+	19, // 18: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
+	6,  // 19: holdfast.table.v1.Target.view:type_name -> holdfast.table.v1.Point
+	15, // 20: holdfast.table.v1.Target.relayout:type_name -> holdfast.table.v1.Relayout
+	16, // 21: holdfast.table.v1.Target.shift:type_name -> holdfast.table.v1.Shift
+	11, // 22: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
+	11, // 23: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
+	11, // 24: holdfast.table.v1.Relayout.from:type_name -> holdfast.table.v1.Target
+	11, // 25: holdfast.table.v1.Relayout.to:type_name -> holdfast.table.v1.Target
+	12, // 26: holdfast.table.v1.Shift.from:type_name -> holdfast.table.v1.Extent
+	12, // 27: holdfast.table.v1.Shift.to:type_name -> holdfast.table.v1.Extent
+	0,  // 28: holdfast.table.v1.Shifting.phase:type_name -> holdfast.table.v1.ShiftPhase
+	21, // 29: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
+	1,  // 30: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
+	2,  // 31: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
+	11, // 32: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
+	11, // 33: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
+	11, // 34: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_tablepb_table_proto_init() }
@@ -1728,14 +1947,15 @@ func file_internal_volume_tablepb_table_proto_init() {
 		(*Target_Missing)(nil),
 		(*Target_View)(nil),
 		(*Target_Relayout)(nil),
+		(*Target_Shift)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_tablepb_table_proto_rawDesc), len(file_internal_volume_tablepb_table_proto_rawDesc)),
-			NumEnums:      2,
-			NumMessages:   17,
+			NumEnums:      3,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

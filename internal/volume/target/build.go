@@ -18,6 +18,7 @@ type plan struct {
 	info         block.Info
 	mirrors      []*mirrorPlan
 	relayout     *relayoutPlan
+	shifting     *shiftingPlan
 	disks        disks // of what is in no mirror
 	diskReopened bool  // a disk of what nobody stands in for is back, as another device
 }
@@ -66,9 +67,13 @@ func (v *Volume) build(t *tablepb.Table) (*plan, error) {
 		volume: v, plan: p, blockSize: int64(t.GetBlockSize()),
 		had: v.disks, uses: p.disks, diskReopened: &p.diskReopened,
 	}
+	if p.shifting, err = planShifting(t.GetShifting()); err != nil {
+		return nil, err
+	}
 	if p.root, err = b.target(t.GetRoot(), 0); err != nil {
 		return nil, err
 	}
+	p.shifting.join(v)
 	if err := v.relayout.mayEnd(p); err != nil {
 		return nil, err
 	}
@@ -109,6 +114,8 @@ func (b *builder) target(t *tablepb.Target, depth int) (block.Device, error) {
 		return b.mirror(kind.Mirror, info, depth)
 	case *tablepb.Target_Relayout:
 		return b.relayout(kind.Relayout, info, depth)
+	case *tablepb.Target_Shift:
+		return b.shift(kind.Shift, info)
 	case *tablepb.Target_Zero:
 		info.ReadOnly, info.Sparse = true, true
 		return &zero{core: &b.volume.core, info: info}, nil
@@ -188,6 +195,7 @@ func (b *builder) concat(c *tablepb.Concat, info block.Info, depth int) (block.D
 		return nil, err
 	}
 	t := &concat{core: &b.volume.core, info: info, parts: parts, starts: make([]int64, len(parts)+1)}
+	t.flushed = onePerDisk(parts)
 	for i, part := range parts {
 		t.starts[i+1] = t.starts[i] + part.Info().Size
 	}

@@ -63,13 +63,15 @@ type concat struct {
 	info   block.Info
 	parts  []block.Device
 	starts []int64 // of each part, and the end
+	// flushed are the parts that get a flush.
+	flushed []block.Device
 }
 
 func (c *concat) Info() block.Info { return c.info }
 
 func (c *concat) Submit(r *block.Request) {
 	if r.Op == block.Flush {
-		c.core.flush(r, c.parts)
+		c.core.flush(r, c.flushed)
 		return
 	}
 	first := c.at(r.Offset)
@@ -97,4 +99,23 @@ func (c *concat) at(offset int64) int {
 		return 0
 	}
 	return sort.Search(len(c.parts), func(i int) bool { return c.starts[i+1] > offset })
+}
+
+// onePerDisk leaves out the extents whose disk an earlier one has. A flush covers a whole disk, and a volume on two
+// tiers has hundreds of extents.
+func onePerDisk(parts []block.Device) (some []block.Device) {
+	seen := map[ID]bool{}
+	for _, part := range parts {
+		if x, ok := part.(*shift); ok {
+			part = x.live
+		}
+		if e, ok := part.(*extent); ok {
+			if seen[e.id] {
+				continue
+			}
+			seen[e.id] = true
+		}
+		some = append(some, part)
+	}
+	return some
 }

@@ -42,7 +42,8 @@ const (
 	newTree
 )
 
-// RelayoutReady is the event by which [RelayoutState.Ready] becomes true.
+// RelayoutReady is the event by which [RelayoutState.Ready] becomes true. Shifts send it, too, when they
+// are ready or have failed.
 type RelayoutReady struct{}
 
 func (RelayoutReady) event() {}

@@ -16,11 +16,13 @@ type State struct {
 	Counters block.Counters // since it was made
 	Mirrors  []MirrorState
 	Relayout *RelayoutState // nil: none
+	Shifting *ShiftingState // nil: none
 }
 
 // State of the volume now.
 func (v *Volume) State() State {
 	s := State{ID: v.id, Table: v.table, Counters: v.counters, Relayout: v.relayout.state()}
+	s.Shifting = v.shifting.state()
 	if v.held {
 		s.Held = max(v.Loop.Now()-v.heldSince, 1)
 	}

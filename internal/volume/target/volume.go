@@ -111,6 +111,8 @@ type Volume struct {
 	// mirrors of the table in force.
 	mirrors  []*mirror
 	relayout *relayout // nil: none
+	shifting *shifting // nil: none
+	heat     heat
 
 	// next is the table that is prepared or being prepared, or nil.
 	next     *plan
@@ -209,7 +211,10 @@ func New(config Config) *Volume {
 func (v *Volume) Info() block.Info { return v.info }
 
 // Submit implements [block.Device].
-func (v *Volume) Submit(r *block.Request) { v.submit(r, false) }
+func (v *Volume) Submit(r *block.Request) {
+	v.CountAccess(r)
+	v.submit(r, false)
+}
 
 func (v *Volume) submit(r *block.Request, below bool) {
 	o := v.freeOps
@@ -382,6 +387,11 @@ func (v *Volume) Prepare(t *tablepb.Table, done func(error)) {
 	v.next = next
 	v.hold()
 	v.quiesce(func() {
+		if err := v.checkShifts(next.shifting); err != nil {
+			v.Resume(true)
+			fail(err)
+			return
+		}
 		next.ready(func(err error) {
 			if v.next != next {
 				return
@@ -447,6 +457,8 @@ func (v *Volume) Resume(abort bool) {
 			v.recordPossibleLoss(errDiskReopened)
 		}
 		v.relayout = next.relayout.adopt()
+		v.shifting = next.shifting.adopt()
+		v.heat.cover(v.info.Size, v.Loop.Now())
 	}
 	v.resume()
 }
@@ -460,6 +472,7 @@ func (v *Volume) resume() {
 		m.resume()
 	}
 	v.relayout.resume()
+	v.shifting.resume()
 	v.admit()
 }
 
@@ -470,6 +483,7 @@ var errDiskReopened = errors.New("a disk was disconnected, and may have lost unf
 func (v *Volume) Refuse(err error) {
 	v.refusal = err
 	if err == nil {
+		v.shifting.resume()
 		return
 	}
 	for _, m := range v.mirrors {

@@ -334,6 +334,9 @@ var Table = []Code{
 	{"volume.spare", one(warning), "Spare disks take over from copies that are out of service.",
 		"Replace the disk that has failed, and add a new spare."},
 
+	{"volume.tier-blocked", one(warning),
+		"A tier policy is not met, or a move has failed. The data stays where it is.",
+		"`holdfast volume tiers` says why. Add a disk to the tier that is full, or change the limit."},
 	{"watchdog.armed", one(information), "A node's watchdog resets the machine if it can't stop its groups.", ""},
 	{"watchdog.disarmed", one(warning), "A node's watchdog is not armed any more.",
 		"`holdfast status` says why; docs/tasks/fencing.md says what it is for."},

@@ -156,6 +156,9 @@ func (w *world) format(o Options) {
 		}
 		d := &session.Device{Found: diskgroup.Found{Path: h.name, View: must(ondisk.Read(h.disk, w.diskSize))}}
 		found, g.Disks = append(found, &d.Found), append(g.Disks, d.Record(h.name, diskgroup.Host{}))
+		if o.Tiers && i >= o.Copies {
+			g.Disks[i].Tier = layout.Fast
+		}
 		area := func(at, end int64) *recordpb.Area {
 			return &recordpb.Area{Subdisks: []*recordpb.Subdisk{{Disk: id[:], Offset: at, Length: end - at}}}
 		}

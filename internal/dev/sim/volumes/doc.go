@@ -24,6 +24,7 @@
 //	volume-relayout N      a person gives the volume any other layout
 //	volume-reverse N       a person turns that around
 //	volume-evacuate N      a person moves the volume off the node's disk
+//	volume-tiers N         a person gives the volume the other tier, by a policy
 //	volume-scrub N         a person starts a scrub
 //
 // A machine that loses its power loses any writes that were not flushed.

@@ -58,6 +58,8 @@ func (w *world) Do(line string) (err error) {
 		return h.ask((*vold).reverse)
 	case "volume-evacuate":
 		return h.ask((*vold).evacuate)
+	case "volume-tiers":
+		return h.ask((*vold).changeTiers)
 	case "volume-scrub":
 		return h.ask(func(v *vold) { _, _ = v.command(&v1.ScrubVolumeRequest{Volume: volumeName}) })
 	default:

@@ -91,6 +91,7 @@ func (h *host) killIod(power bool) {
 	if d == nil {
 		return
 	}
+	h.countInterruption()
 	d.over, d.lost, h.iod = true, power, nil
 	d.path.Kill()
 	if d.cancel != nil {

@@ -109,7 +109,11 @@ func (w *world) copiesOf(v *recordpb.Volume, offset int64) (all [][]byte) {
 		if n, unit := int64(len(p.Columns)), int64(p.StripeUnit); n > 1 {
 			column, at = p.Columns[offset/unit%n], offset/unit/n*unit+offset%unit
 		}
-		switch piece := column.Pieces[0]; {
+		pieces := column.Pieces
+		for ; len(pieces) > 1 && at >= pieces[0].GetSubdisk().GetLength(); pieces = pieces[1:] {
+			at -= pieces[0].GetSubdisk().GetLength()
+		}
+		switch piece := pieces[0]; {
 		case p.Replaces != 0:
 		case piece.GetVolume() != nil:
 			all = append(all, w.copiesOf(piece.GetVolume(), at)...)

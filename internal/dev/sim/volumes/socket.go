@@ -112,6 +112,8 @@ func (d *iod) handle(q proto.Message, answer func(proto.Message, error)) error {
 			d.unexport(v, q.Name)
 		}
 		done(err)
+	case *iodpb.HeatRequest:
+		d.path.Heat(q, func(m *iodpb.HeatResponse, err error) { answer(m, err) })
 	case *iodpb.HolesRequest:
 		d.path.Holes(q, func(m *iodpb.HolesResponse, err error) { answer(m, err) })
 	case *iodpb.ChangesRequest:

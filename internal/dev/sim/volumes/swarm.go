@@ -20,6 +20,8 @@ type Options struct {
 	Copies int
 	// Moves: each node has a disk, with room for the volume to move.
 	Moves bool
+	// Tiers, with Moves: the disks without a copy are fast, and the volume goes up and down.
+	Tiers bool
 	// Checksums of the volume.
 	Checksums bool
 	// Snapshots are taken and used meanwhile.
@@ -82,6 +84,9 @@ func Swarm(seed uint64) Options {
 			}
 			o.Schedule = append(o.Schedule, sim.Fault{At: at, Line: line})
 		}
+	}
+	if seed > firstTierSeed && (seed%20 == 17 || seed%20 == 18) { // lower seeds keep what they once found
+		return withTiers(o)
 	}
 	if seed%10 == 9 {
 		return withMoves(o)

@@ -81,6 +81,7 @@ func (v *vold) turn() {
 // killVold ends the process, if it runs.
 func (h *host) killVold() {
 	if v := h.vold; v != nil {
+		h.countInterruption()
 		v.over, h.vold = true, nil
 		v.cancel()
 		v.Kill()

@@ -118,6 +118,7 @@ func (w *world) newID() (id ondisk.ID) {
 func (w *world) newest() *session.SharedGroup {
 	if r := w.m.Newest().GetDiskGroups()[w.group.String()]; r.GetVersion() != w.version {
 		w.record, w.version = (&session.Record{Pages: r.Pages}).Group(), r.Version
+		w.countShifts()
 		if w.record != nil && w.founded == 0 {
 			w.founded = w.version
 		}
@@ -286,6 +287,9 @@ func (w *world) Settled() string {
 			return v.Name + " is left of the snapshots"
 		}
 	}
+	if len(w.newest().Config.Shiftings) > 0 {
+		return "a move between tiers has not ended"
+	}
 	return cmp.Or(w.history.proceeds(), w.differ())
 }
 
@@ -304,6 +308,7 @@ func (w *world) End() { w.history.judge() }
 
 // Close implements [sim.Tenant]: fibers are not collected as garbage.
 func (w *world) Close() {
+	w.server = nil // this interrupts nothing
 	for _, h := range w.hosts {
 		h.killVold()
 	}

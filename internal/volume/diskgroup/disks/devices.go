@@ -127,6 +127,7 @@ func lookAt(path string) *session.Device {
 	r := session.Read(path, d)
 	if r.Err == nil {
 		r.Fingerprint = fingerprint(path)
+		r.Tier = deviceTier(path)
 	}
 	return r
 }

@@ -37,7 +37,7 @@ func Identify(path string) (*session.Device, error) {
 	defer d.Close()
 	err = format(d, &ondisk.Header{Disk: NewID(), Layout: h.Layout, DiskHeader: &recordpb.DiskHeader{
 		Sequence: 1, Made: timestamppb.Now(), Size: d.size, BlockSize: uint32(d.block), Regions: h.Layout.Regions(),
-		Fingerprint: fingerprint(path),
+		Fingerprint: fingerprint(path), InitialTier: deviceTier(path),
 	}})
 	if err != nil {
 		return nil, err

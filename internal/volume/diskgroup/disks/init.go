@@ -47,6 +47,7 @@ func Init(path string, o InitOptions) (*session.Device, error) {
 	}
 	h := &ondisk.Header{Disk: NewID(), Layout: l, DiskHeader: &recordpb.DiskHeader{
 		Sequence: 1, Made: o.Time, Size: d.size, BlockSize: uint32(d.block), Regions: l.Regions(), Fingerprint: fingerprint(path),
+		InitialTier: deviceTier(path),
 	}}
 	if err := format(d, h); err != nil {
 		return nil, err

@@ -36,6 +36,8 @@ type Device struct {
 	Sizes map[string]int64
 	// Also is how another node that reaches the disk by cables of its own calls it; empty: none shares it.
 	Also string
+	// Tier is what this machine's kernel says of it; empty: nothing.
+	Tier string
 	// Err says why it is no usable disk: one of the errors of package ondisk, of the system, or ErrHangs. Found.View is
 	// nil then.
 	Err error
@@ -228,9 +230,12 @@ func (d *Device) Record(name string, h diskgroup.Host) *recordpb.Disk {
 	return &recordpb.Disk{
 		Name: name, Id: d.Disk[:], Size: d.GetSize(), BlockSize: d.GetBlockSize(), PublicOffset: d.Layout.Public.Offset,
 		PublicLength: d.Layout.Public.Length,
-		Serial:       d.GetFingerprint(), LastPath: d.Path, LastHost: h.Name,
+		Serial:       d.GetFingerprint(), LastPath: d.Path, LastHost: h.Name, DeviceTier: d.DeviceTier(),
 	}
 }
+
+// DeviceTier is what the device says now. Of another node's, it is what it said when it was made a disk.
+func (d *Device) DeviceTier() string { return cmp.Or(d.Tier, d.GetInitialTier()) }
 
 // ErrNoCopy: the device is the only one here with its identity. It may be all that is left of a disk.
 var ErrNoCopy = errors.New("it is not a copy of another disk that is here")
