@@ -98,6 +98,7 @@ func (d *iod) handle(q proto.Message, answer func(proto.Message, error)) error {
 		}
 		done(nil)
 	case *iodpb.PrepareRequest:
+		d.w.countShifts(q)
 		return d.path.Prepare(q, asker, done)
 	case *iodpb.ResumeRequest:
 		_, err := d.path.Resume(q)

@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/dev/sim"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 )
 
@@ -53,13 +54,12 @@ func (v *vold) changeTiers() {
 	})
 }
 
-// countShifts of a new record by their phases.
-func (w *world) countShifts() {
-	if w.record == nil {
-		return
-	}
-	for _, s := range w.record.Config.GetShiftings() {
-		w.m.Count(s.Phase.String())
+// countShifts of tables by their phases.
+func (w *world) countShifts(q *iodpb.PrepareRequest) {
+	for _, t := range q.Tables {
+		if t.Shifting != nil {
+			w.m.Count(t.Shifting.Phase.String())
+		}
 	}
 }
 

@@ -118,7 +118,6 @@ func (w *world) newID() (id ondisk.ID) {
 func (w *world) newest() *session.SharedGroup {
 	if r := w.m.Newest().GetDiskGroups()[w.group.String()]; r.GetVersion() != w.version {
 		w.record, w.version = (&session.Record{Pages: r.Pages}).Group(), r.Version
-		w.countShifts()
 		if w.record != nil && w.founded == 0 {
 			w.founded = w.version
 		}
