@@ -131,13 +131,13 @@ func volumeList(a *kit.App) *cobra.Command {
 }
 
 func writeVolumes(w io.Writer, list []*v1.VolumeInfo) {
-	rows := [][]string{{"VOLUME", "STATE", "SIZE", "USED", "LAYOUT", "DEVICE", "NOTE"}}
+	rows := [][]string{{"VOLUME", "STATE", "SIZE", "LAYOUT", "DEVICE", "USED", "NOTE"}}
 	for _, v := range list {
 		if v.GetRole() == "log" && len(v.GetConditions()) == 0 {
 			continue
 		}
 		rows = append(rows, []string{v.GetGroup() + "/" + v.GetName(), kit.Word(v.GetState()), kit.Size(v.GetSize()),
-			used(v), v.GetLayout(), BlockDevice(v), strings.Join(v.GetConditions(), "; ")})
+			v.GetLayout(), BlockDevice(v), used(v), strings.Join(v.GetConditions(), "; ")})
 	}
 	kit.Table(w, rows...)
 }
