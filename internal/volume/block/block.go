@@ -22,8 +22,8 @@
 //	    owner's again, with the same content, whatever the disk still does with it; and what is submitted later for the
 //	    same range of the disk is not overtaken by a write that was given back. Until the disk has answered that request,
 //	    others that have a time do not wait for theirs: a hang costs one pause.
-//	B8  What Status calls zeroes has read as zeroes, without an error, at some moment while the device had the request.
-//	    A device that is not sure says data.
+//	B8  What Status calls zeroes has read as zeroes, without an error, at some moment while the device had the
+//	    request. A device that is not sure says data.
 //
 // What the caller owes: offsets and lengths are multiples of BlockSize and within
 // Size, and Data of reads and writes begins at a multiple of [Align].

@@ -159,8 +159,8 @@ func (r *replica) enter(b *batch) {
 	}
 }
 
-// cacheIsFull reports whether the oldest batch must leave memory. A replica may borrow the host's spare cache while that
-// saves it from reading its log back.
+// cacheIsFull reports whether the oldest batch must leave memory. A replica may borrow the host's spare cache while
+// that saves it from reading its log back.
 func (r *replica) cacheIsFull() bool {
 	own := cacheUnits * r.unit
 	most := own + r.SpareCache/MaxData*r.unit

@@ -84,8 +84,8 @@ func (p *mirrorPlan) begin(found []foundMap) error {
 	return nil
 }
 
-// believeOwnLack adds what a returning plex lacks by its own word. A table may have found its disk to be an old copy, and
-// written that to its map alone before it was given up. That map then no longer looks old.
+// believeOwnLack adds what a returning plex lacks by its own word. A table may have found its disk to be an old copy,
+// and written that to its map alone before it was given up. That map then no longer looks old.
 func (m *mirror) believeOwnLack(f foundMap) {
 	lack := m.missing[f.plex.number]
 	if f.image == nil || lack == nil || f.plex.state == tablepb.PlexState_PLEX_STATE_ACTIVE {
