@@ -11,15 +11,21 @@ import (
 
 // holesOf asks a device for its holes between two offsets. It returns them, and where its answer ends.
 func (s *Set) holesOf(d device, from, to int64) (holes block.Spans, end int64, _ error) {
-	q := &question{set: s, Request: block.Request{Op: block.Status, Offset: from, Length: to - from}}
-	q.Owner = q
-	d(&q.Request)
-	s.Until(func() bool { return q.answered })
+	q := s.ask(d, &block.Request{Op: block.Status, Offset: from, Length: to - from})
 	if q.Err != nil {
 		return nil, min(to, from+block.Unsure), q.Err
 	}
 	holes, end = block.Holes(from, q.Extents)
 	return holes, end, nil
+}
+
+// ask a device, and return the answered copy of the request.
+func (s *Set) ask(d device, r *block.Request) *block.Request {
+	q := &question{set: s, Request: *r}
+	q.Owner = q
+	d(&q.Request)
+	s.Until(func() bool { return q.answered })
+	return &q.Request
 }
 
 type question struct {

@@ -100,6 +100,9 @@ func (m *model) request(im *image) {
 		r.Op = block.Read
 	case dice == 3:
 		r.Op, r.Data, values = block.Zero, nil, make([]uint64, n)
+		if m.thin {
+			r.Flags = block.Unmap
+		}
 	case dice == 4:
 		r.Flags = block.FUA
 	}

@@ -32,6 +32,10 @@ func (s *source) submit(r *block.Request) {
 	case !s.loaded || s.holds > 0 || !s.fill.planned():
 		s.held = append(s.held, r)
 		s.Wake()
+	case isTrim(r) && !s.fill.active():
+		s.active++
+		o := s.newOp(r, false)
+		s.Spawn(func() { o.end(s.trim(r)) })
 	default:
 		s.active++
 		if o := s.newOp(r, false); !s.fill.active() || !s.fill.intercept(o) {
