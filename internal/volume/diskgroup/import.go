@@ -187,6 +187,10 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 			return nil, err
 		}
 	case state == recordpb.LockState_LOCK_STATE_HELD && c.GetEpoch() >= l.GetEpoch() && ondisk.IDOf(c.GetImport()) != ondisk.IDOf(l.GetImport()):
+		if why, next := f.short(); why != "" && !o.Force && ondisk.IDOf(l.GetHost()) == h.ID {
+			// This host's own refused import looks the same on a minority of the disks.
+			return nil, &RefusedError{ErrMissing, why, next}
+		}
 		// Its lock was written over by one that came too late to count.
 		if err := override(o.Clear, ErrInUse, "another host has imported it at the same moment as "+l.GetHostName(), "find out which host uses it; if it is surely down: --clear-lock"); err != nil {
 			return nil, err

@@ -3,6 +3,7 @@ package target
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
@@ -86,7 +87,7 @@ func NewSumCache(bytes int) *SumCache {
 // errSuspended ends work of a mirror's own that goes on under the next table.
 var errSuspended = errors.New("the table is being changed")
 
-var errChecksum = errors.Join(block.ErrIO, errors.New("no plex has data that matches the checksum"))
+var errChecksum = fmt.Errorf("%w: no plex has data that matches the checksum", block.ErrIO)
 
 func (s *sums) init(m *mirror) {
 	s.m, s.cache = m, m.core.Sums
