@@ -143,3 +143,23 @@ func TestOnlyDiskHasShrunk(t *testing.T) {
 	h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
 	h.intact("v")
 }
+
+// TestCutThatTookTheMaps: the mirror does not pass for a new one, and the better copy survives.
+func TestCutThatTookTheMaps(t *testing.T) {
+	h := newHost(t)
+	h.groupOf("g", false, "a", "b")
+	h.filled("g", "v", "a", "b")
+	worse := h.plexOn("v", "a")
+	h.restart(func() {
+		h.truncate("a", 5<<20)
+		h.truncate("b", 12<<20) // just behind the data
+		h.truncate("a", 128<<20)
+		h.truncate("b", 128<<20)
+	})
+	h.says("v", "its maps are blank")
+	h.becomes("v", v1.VolumeState_VOLUME_STATE_FAILED)
+	do(h, h.volumes.Stop, &v1.StopVolumeRequest{Volume: "v"})
+	do(h, h.volumes.SetPlex, &v1.SetPlexRequest{Volume: "v", Plex: worse})
+	do(h, h.volumes.Start, &v1.StartVolumeRequest{Volume: "v"})
+	h.intact("v")
+}

@@ -83,6 +83,7 @@ func (p *Path) Prepare(q *iodpb.PrepareRequest, asker int, done func(error)) err
 			v = p.begin(id)
 		}
 		v.batch, v.next = b, q.Tables[i]
+		v.ExpectMaps(q.MappedMirrors)
 		b.volumes = append(b.volumes, v)
 	}
 	b.waiting = slices.Clone(b.volumes)

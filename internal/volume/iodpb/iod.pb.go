@@ -1237,6 +1237,8 @@ type PrepareRequest struct {
 	Tables []*tablepb.Table       `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
 	// Milliseconds. 0: 2,000.
 	HoldLimit uint32 `protobuf:"varint,2,opt,name=hold_limit,json=holdLimit,proto3" json:"hold_limit,omitempty"`
+	// Mirrors of these tables that have been served before. One whose maps are all blank is refused.
+	MappedMirrors [][]byte `protobuf:"bytes,3,rep,name=mapped_mirrors,json=mappedMirrors,proto3" json:"mapped_mirrors,omitempty"`
 	// Moments of these tables that are taken now, all at one instant. Their volumes have logs already.
 	Moments       []uint64 `protobuf:"fixed64,40,rep,packed,name=moments,proto3" json:"moments,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1285,6 +1287,13 @@ func (x *PrepareRequest) GetHoldLimit() uint32 {
 		return x.HoldLimit
 	}
 	return 0
+}
+
+func (x *PrepareRequest) GetMappedMirrors() [][]byte {
+	if x != nil {
+		return x.MappedMirrors
+	}
+	return nil
 }
 
 func (x *PrepareRequest) GetMoments() []uint64 {
@@ -5133,11 +5142,12 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x12CloseDisksResponse\"%\n" +
 	"\rRevokeRequest\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\fR\x05disks\"\x10\n" +
-	"\x0eRevokeResponse\"{\n" +
+	"\x0eRevokeResponse\"\xa2\x01\n" +
 	"\x0ePrepareRequest\x120\n" +
 	"\x06tables\x18\x01 \x03(\v2\x18.holdfast.table.v1.TableR\x06tables\x12\x1d\n" +
 	"\n" +
-	"hold_limit\x18\x02 \x01(\rR\tholdLimit\x12\x18\n" +
+	"hold_limit\x18\x02 \x01(\rR\tholdLimit\x12%\n" +
+	"\x0emapped_mirrors\x18\x03 \x03(\fR\rmappedMirrors\x12\x18\n" +
 	"\amoments\x18( \x03(\x06R\amoments\"\x11\n" +
 	"\x0fPrepareResponse\"?\n" +
 	"\rResumeRequest\x12\x18\n" +

@@ -137,7 +137,7 @@ func (g *group) load(ctx context.Context, tables []*tablepb.Table, idle map[stri
 	if len(tables) == 0 {
 		return nil
 	}
-	err := g.m.iod.load(ctx, tables...)
+	err := g.m.iod.load(ctx, g.Config(), tables...)
 	switch {
 	case err == nil:
 		g.alignWakeups++ // the maps that iod has read may show that a copy lacks something

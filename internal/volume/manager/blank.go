@@ -176,7 +176,7 @@ func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, pla
 		}
 	}()
 	iod, id := g.m.iod, g.scratchVolume()
-	if err := iod.load(ctx, layout.Places(next, id, "."+name, places)); err != nil {
+	if err := iod.load(ctx, nil, layout.Places(next, id, "."+name, places)); err != nil {
 		return err
 	}
 	defer func() {

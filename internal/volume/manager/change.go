@@ -146,7 +146,7 @@ func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 	checkDraft(c)
 	g.forgetZeroed(c.next)
 	iod := g.m.iod
-	err := iod.prepare(ctx, c.tables, layout.NewMoments(c.old, c.next)...)
+	err := iod.prepare(ctx, c.old, c.tables, layout.NewMoments(c.old, c.next)...)
 	g.noteRejectedPlex(err)
 	if err == nil {
 		err = g.mapsWritten(ctx, c)

@@ -162,7 +162,7 @@ func (c *cluster) use(
 		Root: &tablepb.Target{Length: v.Length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id}}},
 	}
 	if live == nil || !sameTable(live.Table, t) {
-		if err := m.iod.load(ctx, t); err != nil {
+		if err := m.iod.load(ctx, nil, t); err != nil {
 			return err
 		}
 	}

@@ -92,12 +92,16 @@ func (d *dataPath) open(ctx context.Context, disk *iodpb.Disk) error {
 	return err
 }
 
-func (d *dataPath) prepare(ctx context.Context, tables []*tablepb.Table, moments ...uint64) error {
+// prepare tables. decided has the records in force, or is nil for tables that are not a group's volumes.
+func (d *dataPath) prepare(
+	ctx context.Context, decided *recordpb.Group, tables []*tablepb.Table, moments ...uint64,
+) error {
 	if len(tables) == 0 {
 		return nil
 	}
 	return tell(ctx, d, &iodpb.PrepareRequest{
 		Tables: tables, HoldLimit: uint32(holdLimit / time.Millisecond), Moments: moments,
+		MappedMirrors: mappedMirrors(decided, tables),
 	})
 }
 
@@ -110,8 +114,8 @@ func (d *dataPath) resume(ctx context.Context, tables []*tablepb.Table, abort bo
 }
 
 // load tables that need no decision.
-func (d *dataPath) load(ctx context.Context, tables ...*tablepb.Table) error {
-	if err := d.prepare(ctx, tables); err != nil {
+func (d *dataPath) load(ctx context.Context, decided *recordpb.Group, tables ...*tablepb.Table) error {
+	if err := d.prepare(ctx, decided, tables); err != nil {
 		return err
 	}
 	return d.resume(ctx, tables, false)

@@ -109,7 +109,7 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 	g.zeroed = layout.Except(g.zeroed, places) // not every disk returns zeroes after a discard
 	table := layout.Places(config, id, ".discard", places)
 	socket := filepath.Join(g.m.RunDir, "nbd", ondisk.ID(id).String())
-	err := iod.load(ctx, table)
+	err := iod.load(ctx, nil, table)
 	if err == nil {
 		err = iod.exportSocket(ctx, id, socket, false)
 	}

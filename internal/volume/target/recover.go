@@ -4,13 +4,39 @@ import (
 	"errors"
 	"math"
 	"math/bits"
+	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
+var errMapsLost = errors.New("its maps are blank, so its disks were cut or wiped, and nothing tells which data is " +
+	"right. Restore it from a backup. To use what is left: holdfast volume stop, and then start")
+
+// ExpectMaps names the mirrors that have been served before. Without that, blank maps mean a new mirror.
+func (v *Volume) ExpectMaps(mirrors [][]byte) { v.mapped = mirrors }
+
+// hasLostItsMaps reports whether no ACTIVE plex has the map that it once had. The checksums lie beside the maps, so
+// nothing would notice lost data, and any copy could overwrite a better one.
+func (m *mirror) hasLostItsMaps(found []foundMap) bool {
+	blank := 0
+	for _, f := range found {
+		if f.plex.state != tablepb.PlexState_PLEX_STATE_ACTIVE {
+			continue
+		}
+		if !errors.Is(f.err, errForeign) {
+			return false
+		}
+		blank++
+	}
+	return blank > 0 && slices.ContainsFunc(m.core.mapped, func(id []byte) bool { return string(id) == string(m.id[:]) })
+}
+
 // begin with what the maps say: a mirror that nobody has served since this process began.
 func (p *mirrorPlan) begin(found []foundMap) error {
 	m := p.mirror
+	if m.hasLostItsMaps(found) {
+		return errMapsLost
+	}
 	m.conf = p.conf
 	m.size = p.size
 	m.regions = p.regions

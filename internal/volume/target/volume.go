@@ -59,6 +59,8 @@ type core struct {
 	// idle is called once when busy reaches 0.
 	idle   func()
 	splits *split
+	// mapped has the identities of the mirrors that must find maps when they begin.
+	mapped [][]byte
 	// sweep is the time between two sweeps of zones.
 	sweep time.Duration
 	// fineOnly keeps all zones clean, so that a simulation can spend its time on the slots.
