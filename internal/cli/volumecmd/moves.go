@@ -254,7 +254,7 @@ func evacuate(
 	})
 }
 
-// hasMoved: the old plex is gone. It fails if the new one needs a person.
+// hasMoved: the old plex is gone, or complete on its new disks. It fails if the new one needs a person.
 func hasMoved(m *v1.PlexMove) func(*v1.VolumeInfo) (bool, error) {
 	return func(x *v1.VolumeInfo) (bool, error) {
 		if m.Partial {
@@ -262,6 +262,9 @@ func hasMoved(m *v1.PlexMove) func(*v1.VolumeInfo) (bool, error) {
 		}
 		gone, coming := true, false
 		for _, p := range x.GetPlexes() {
+			if p.Volume == m.Part && p.Number == m.Plex && slices.Equal(p.Disks, m.To) && p.State != "active" {
+				gone = false // it is rebuilt under its number
+			}
 			gone = gone && (p.Number != m.Plex || !slices.Equal(p.Disks, m.From))
 			coming = coming || slices.Equal(p.Disks, m.To) && p.State != "iofail" && p.State != "offline"
 		}

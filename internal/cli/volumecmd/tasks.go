@@ -81,19 +81,20 @@ func writeTasks(w io.Writer, tasks []*v1.TaskInfo) {
 }
 
 func watchTasks(ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string) error {
-	return followTasks(ctx, a, v, volume, func([]*v1.TaskInfo) {})
+	return followTasks(ctx, a, v, volume, true, func([]*v1.TaskInfo) {})
 }
 
 // obstaclePatience is how long --wait lets a task stand still. Many obstacles pass, such as a cache that has to grow.
 const obstaclePatience = 5 * time.Second
 
-// awaitTasks of a volume, and fail if one of them can't go on for some time.
+// awaitTasks of a volume, and fail if one of them can't go on for some time. A policy's moves between tiers are
+// no command's work, and may never end.
 func awaitTasks(ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	limit := &obstacleLimit{patience: obstaclePatience, fail: cancel}
 	defer limit.see(nil)
-	err := followTasks(ctx, a, v, volume, limit.see)
+	err := followTasks(ctx, a, v, volume, false, limit.see)
 	if stuck, ok := errors.AsType[*kit.Failure](context.Cause(ctx)); ok {
 		return stuck
 	}
@@ -125,17 +126,27 @@ func (l *obstacleLimit) see(tasks []*v1.TaskInfo) {
 }
 
 // followTasks shows tasks until none is left, and tells see of each state.
-func followTasks(ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string, see func([]*v1.TaskInfo)) error {
+func followTasks(
+	ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string, withTiers bool, see func([]*v1.TaskInfo),
+) error {
+	ctx, cancel := context.WithCancel(ctx)
 	stream, err := v.Tasks.Watch(ctx, connect.NewRequest(&v1.WatchTasksRequest{Volume: volume}))
 	if err != nil {
+		cancel()
 		return v.Failed(err)
 	}
 	defer stream.Close()
+	defer cancel() // first, or Close would wait for the rest of the stream
 	p := &kit.Progress{A: a}
 	defer p.End()
 	told := map[string]string{}
 	for stream.Receive() {
 		tasks := stream.Msg().GetTasks()
+		if !withTiers {
+			if tasks = slices.DeleteFunc(tasks, isTierMove); len(tasks) == 0 {
+				break
+			}
+		}
 		for _, t := range tasks {
 			if t.Obstacle != "" && t.Obstacle != told[t.Id] { // too long for the line of progress
 				p.End()

@@ -31,3 +31,13 @@ func TestWaitEndsAtALastingObstacle(t *testing.T) {
 		t.Error(list.String())
 	}
 }
+
+func TestWaitForARebuiltPlex(t *testing.T) {
+	moved := hasMoved(&v1.PlexMove{Part: "db", From: []string{"hdd", "ssd"}, To: []string{"hdd"}})
+	for state, want := range map[string]bool{"temp": false, "active": true} {
+		plex := &v1.PlexInfo{Volume: "db", Disks: []string{"hdd"}, State: state}
+		if done, err := moved(&v1.VolumeInfo{Plexes: []*v1.PlexInfo{plex}}); done != want || err != nil {
+			t.Errorf("%s: %t, %v", state, done, err)
+		}
+	}
+}

@@ -64,6 +64,8 @@ writes do not count, and neither do Holdfast's own copies.`,
 		}
 		return a.Show("tiers/1", m.GetTiers(), func(w io.Writer) {
 			writeTiers(w, m.GetTiers())
+			tasks, _ := kit.Call(ctx, v.Client, v.Tasks.List, &v1.ListTasksRequest{}) // only for show
+			writeUnderWay(w, m.GetTiers(), tasks.GetTasks())
 			if q.FastLimit != nil {
 				fmt.Fprintf(w, "nothing was changed: holdfast %s set-tiers sets a policy\n", n.command)
 			}
@@ -138,6 +140,18 @@ func writeTiers(w io.Writer, t *v1.TiersInfo) {
 	}
 	for _, text := range t.GetWaits() {
 		fmt.Fprintln(w, "waiting:", text)
+	}
+}
+
+func isTierMove(t *v1.TaskInfo) bool { return t.GetKind() == "tier" }
+
+func writeUnderWay(w io.Writer, t *v1.TiersInfo, tasks []*v1.TaskInfo) {
+	for _, task := range tasks {
+		moves := func(v *v1.VolumeTiers) bool { return v.GetVolume() == task.GetVolume() }
+		if isTierMove(task) && slices.ContainsFunc(t.GetVolumes(), moves) {
+			fmt.Fprintf(w, "under way: a move of %s has copied %s of %s\n", task.GetVolume(), kit.Size(task.GetDone()),
+				kit.Size(task.GetTotal()))
+		}
 	}
 }
 

@@ -38,7 +38,11 @@ func TestTierCommands(t *testing.T) {
 	vold := &clitest.Daemon{Answers: map[string]proto.Message{
 		"Show":      &v1.ShowTiersResponse{Tiers: tiers},
 		"SetPolicy": &v1.SetTierPolicyResponse{Tiers: &v1.TiersInfo{Name: "data/shop", Set: true}},
-		"SetDisk":   &v1.SetDiskResponse{Disk: &v1.DiskInfo{Name: "a", Group: "data", Tier: "fast"}},
+		"List": &v1.ListTasksResponse{Tasks: []*v1.TaskInfo{
+			{Kind: "tier", Volume: "data/db", Done: gib / 4, Total: gib}, {Kind: "tier", Volume: "data/web"},
+			{Kind: "scrub", Volume: "data/db"},
+		}},
+		"SetDisk": &v1.SetDiskResponse{Disk: &v1.DiskInfo{Name: "a", Group: "data", Tier: "fast"}},
 	}}
 	vold.Listen(t, filepath.Join(dir, "vold.sock"))
 	var b strings.Builder
@@ -51,4 +55,20 @@ func TestTierCommands(t *testing.T) {
 		fmt.Fprintf(&b, "$ holdfast %s\n%s%s\n", c, vold.Asked(), printed)
 	}
 	clitest.Golden(t, "tiers", b.String())
+}
+
+// TestWaitIgnoresTierMoves: the move is told only once, so a command that follows it shows its progress.
+func TestWaitIgnoresTierMoves(t *testing.T) {
+	dir := t.TempDir()
+	vold := &clitest.Daemon{Answers: map[string]proto.Message{
+		"Restore": &v1.RestoreSnapshotsResponse{Sources: []string{"db"}},
+		"Watch":   &v1.ListTasksResponse{Tasks: []*v1.TaskInfo{{Id: "tier:data/db", Kind: "tier", Total: 1}}},
+	}}
+	vold.Listen(t, filepath.Join(dir, "vold.sock"))
+	for c, follows := range map[string]bool{"task watch": true, "snapshot restore data/s --wait": false} {
+		printed := holdfast.Run(t, append([]string{"--api", filepath.Join(dir, "api.sock")}, strings.Fields(c)...)...)
+		if strings.Contains(printed, "tier:data/db") != follows || !strings.Contains(printed, "exit 0") {
+			t.Errorf("%s: %s", c, printed)
+		}
+	}
 }

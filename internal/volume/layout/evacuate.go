@@ -25,7 +25,8 @@ type Evacuation struct {
 	Spares bool
 }
 
-// A Move is a plex that has got a successor (Y5). To is nil if the plex stays, and vacates some of its disks.
+// A Move is a plex that has got a successor (Y5). To is nil if the plex stays, and vacates some of its disks. It
+// has the number of From if the plex is rebuilt.
 type Move struct {
 	Volume, Part *recordpb.Volume
 	From, To     *recordpb.Plex
@@ -52,6 +53,11 @@ func (e Evacuation) Plan(g *recordpb.Group, here func(disk []byte) bool) (*recor
 				}
 				if len(e.To) == 0 && s.vacate(g, v, p, e.empties, here) {
 					moves = append(moves, Move{Volume: v, Part: part, From: p})
+					continue
+				}
+				takes := func(d *recordpb.Disk) bool { return e.accepts(d, rulesFor(v, part)) }
+				if was := proto.CloneOf(p); s.rebuild(g, v, p, rebuilding{e.empties, takes, here}) {
+					moves = append(moves, Move{v, part, was, p})
 					continue
 				}
 				if err := e.move(s, g, Move{Volume: v, Part: part, From: p}, here); err != nil {

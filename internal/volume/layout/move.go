@@ -124,6 +124,10 @@ func empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) 
 				if !PlexUses(p, old.Id) || succeeded(part, p) || s.vacate(g, v, p, leaves, takes) {
 					continue
 				}
+				ordinary := func(d *recordpb.Disk) bool { return d == first || !d.Spare && !d.Reserve }
+				if s.rebuild(g, v, p, rebuilding{leaves, ordinary, takes}) {
+					continue
+				}
 				err := s.move(g, v, part, p, alone, "")
 				if errors.Is(err, ErrNoSpace) {
 					err = s.move(g, v, part, p, append(alone, others...), "")
@@ -215,7 +219,10 @@ func Relieve(
 						home = d.Name
 					}
 				}
-				if s.move(next, v, part, p, spares, home) == nil {
+				lost := func(d *recordpb.Disk) bool { return d.Failing || d.Removed || !here(d.Id) }
+				takes := func(d *recordpb.Disk) bool { return d.Spare || !d.Reserve && PlexUses(p, d.Id) }
+				if s.rebuild(next, v, p, rebuilding{lost, takes, here}) ||
+					s.move(next, v, part, p, spares, home) == nil {
 					moved = append(moved, fmt.Sprintf("plex %d of %s from disk %s", p.Number, part.Name, home))
 				}
 			}

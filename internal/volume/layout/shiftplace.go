@@ -27,9 +27,11 @@ type placer struct {
 	// usable says which disks can be written now.
 	usable func(disk []byte) bool
 	// frees is true if old places count as free at once, as they are for the next shifting.
-	frees  bool
-	shifts []*recordpb.Shift
-	log    []laneChange
+	frees bool
+	// anyRole leaves it to usable whether spare and reserved disks count.
+	anyRole bool
+	shifts  []*recordpb.Shift
+	log     []laneChange
 }
 
 type laneChange struct {
@@ -104,8 +106,10 @@ func (p *placer) destinations(x *plexLanes, from *disk, fast bool) (disks []*dis
 	for _, d := range p.disks {
 		r := d.record
 		switch {
-		case isFast(r) != fast || r.Removed || r.Leaving || r.Failing || r.Spare || !p.usable(r.Id):
-		case r.Reserve && !slices.Contains(v.Rules.GetDisks(), r.Name) || !permits(v.Rules.GetDisks(), r):
+		case isFast(r) != fast || r.Removed || r.Leaving || r.Failing || !p.usable(r.Id):
+		case !p.anyRole && r.Spare && !x.uses(d): // one that has taken over serves that copy as its disk did
+		case !p.anyRole && r.Reserve && !slices.Contains(v.Rules.GetDisks(), r.Name):
+		case !permits(v.Rules.GetDisks(), r):
 		case r.BlockSize > max(v.BlockSize, from.record.BlockSize) || vacates(v, d):
 		case !slices.Equal(bindingDomains(v, d), bindingDomains(v, from)):
 		case slices.ContainsFunc(x.mirrors, func(other *plexLanes) bool { return other != x && other.uses(d) }):

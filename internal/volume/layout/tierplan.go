@@ -125,6 +125,11 @@ func (p *tierPlanner) examine(v *VolumeHeat) {
 		say(&p.Waits, "volume %s waits for another move to end", name)
 	case slices.ContainsFunc(v.plexes, unsteady):
 		say(&p.Waits, "volume %s waits until all of its copies are complete and in service", name)
+		for _, fast := range []bool{true, false} {
+			if out := p.outOfOrder(v.plexes, fast); out != "" {
+				say(&p.Waits, "%s", out)
+			}
+		}
 	case v.Watched < look && limit > 0:
 		say(&p.Waits, "volume %s is watched for %d s before anything moves", name, int(look.Seconds()))
 	default:
@@ -163,6 +168,9 @@ func (p *tierPlanner) needsDisk(x *plexLanes, from *disk, fast bool) string {
 	}
 	if len(x.mirrors) > 1 {
 		need += " that no other copy uses"
+	}
+	if out := p.outOfOrder([]*plexLanes{x}, fast); out != "" {
+		return fmt.Sprintf("plex %d of %s needs %s, and %s", x.record.Number, x.part.Name, need, out)
 	}
 	return fmt.Sprintf("plex %d of %s needs %s; spare, reserved and failing ones do not count. Add one, or mark one: "+
 		"holdfast dg set-disk %s DISK --tier %s", x.record.Number, x.part.Name, need, p.Group.Name, TierName(fast))
@@ -282,11 +290,15 @@ func (p *tierPlanner) displaces(hot, cold *Region) bool {
 
 // noRoom notes why regions of a volume can't go to a tier.
 func (p *tierPlanner) noRoom(v *VolumeHeat, fast bool, err error) {
-	switch {
-	case err == nil:
+	if err == nil {
+		return
+	}
+	switch out := p.outOfOrder(v.plexes, fast); {
 	case errors.Is(err, errTooManySegments):
 		say(&p.Obstacles, "a column of volume %s has %d subdisks, which is the limit: holdfast volume move joins them",
 			v.Volume.Name, mostSegments)
+	case out != "":
+		say(&p.Obstacles, "volume %s finds no room on the %s tier while %s", v.Volume.Name, TierName(fast), out)
 	case fast:
 		say(&p.Obstacles, "the fast tier is full for volume %s, so hot data stays on the slow one: add a fast "+
 			"disk for each copy, or lower a limit", v.Volume.Name)
@@ -294,6 +306,33 @@ func (p *tierPlanner) noRoom(v *VolumeHeat, fast bool, err error) {
 		say(&p.Obstacles, "the slow tier is full for volume %s, so cold data stays on the fast one: add a slow "+
 			"disk for each copy, or raise the limit", v.Volume.Name)
 	}
+}
+
+// outOfOrder names the disks of a tier that some plexes could use if they worked, and the way out; "": there are none.
+func (p *tierPlanner) outOfOrder(plexes []*plexLanes, fast bool) string {
+	var faults []string
+	for _, d := range p.placer.disks {
+		r := d.record
+		serves := func(x *plexLanes) bool {
+			beside := func(own *disk) bool {
+				return x.uses(own) && slices.Equal(bindingDomains(x.volume, own), bindingDomains(x.volume, d))
+			}
+			return x.uses(d) || !r.Spare && permits(x.volume.Rules.GetDisks(), r) &&
+				slices.ContainsFunc(p.placer.disks, beside)
+		}
+		switch {
+		case isFast(r) != fast || r.Leaving || !slices.ContainsFunc(plexes, serves):
+		case r.Failing:
+			faults = append(faults, "disk "+r.Name+" is failing")
+		case r.Removed || !p.Usable(r.Id):
+			faults = append(faults, "disk "+r.Name+" is missing or does not answer")
+		}
+	}
+	if len(faults) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s: repair that, or run holdfast dg replace-disk %s DISK PATH", strings.Join(faults, " and "),
+		p.Group.Name)
 }
 
 // joined are moves for some regions, in the order of their places. Neighbours move as one.
@@ -353,9 +392,11 @@ func (t Tiering) batch(moves []TierMove, areasFirst bool) []*recordpb.Shift {
 		return nil
 	}
 	for _, x := range v.plexes {
+		// A spare counts only for a plex that is on it. If that left altogether, hotter data could not follow.
+		onSpare := slices.ContainsFunc(p.disks, func(d *disk) bool { return d.record.Spare && x.uses(d) })
 		if moves[0].Fast {
 			p.raiseAreas(x)
-		} else {
+		} else if !onSpare || t.Policy.FastLimit == 0 {
 			p.lowerAreas(x)
 		}
 	}

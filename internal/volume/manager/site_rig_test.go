@@ -59,6 +59,7 @@ type rigSite struct {
 	cut       bool
 	listening []LocalSite
 	events    []string
+	discards  int
 	// resumeLag is how much later than the records the data path has a table.
 	resumeLag time.Duration
 
@@ -327,7 +328,7 @@ func (rigDisk) Close(done func())        { done() }
 type rigIod struct{ s *rigSite }
 
 func (d rigIod) Waiting(context.Context) ([]*iodpb.Event, error) { return d.s.path.Waiting(), nil }
-func (rigIod) Discard(context.Context, string) error             { return nil }
+func (d rigIod) Discard(context.Context, string) error           { d.s.discards++; return nil }
 
 func (d rigIod) Zero(ctx context.Context, socket string) error {
 	for v, exports := range d.s.exports {

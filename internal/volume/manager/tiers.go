@@ -115,6 +115,9 @@ func (g *group) advanceShifting(ctx context.Context, volume []byte) error {
 		switch progress := live.GetShifting(); {
 		case err != nil || live == nil || !sameTable(live.Table, decided):
 			return err
+		case noSpace(progress.GetError()):
+			g.failShifting(v, progress.Error+"; the disk is full: "+fullAdvice+", or move less data there")
+			g.m.Go(func() { g.reclaimAbandoned(s) }) // it waits for this change
 		case progress.GetError() != "":
 			g.failShifting(v, progress.Error+"; check the disks, and run holdfast volume scrub "+c.Name+"/"+v.Name)
 		case !progress.GetReady():
@@ -128,6 +131,19 @@ func (g *group) advanceShifting(ctx context.Context, volume []byte) error {
 		g.tendWakeups++ // a disk may be empty now
 	}
 	return g.amend(ctx, cause{"vold", progress}, state, func(next *recordpb.Group) { step(next, volume) })
+}
+
+// reclaimAbandoned gives back the new places of a dropped shifting. They would keep a thin pool full for all volumes.
+func (g *group) reclaimAbandoned(s *recordpb.Shifting) {
+	var places []*recordpb.Subdisk
+	for _, x := range s.Shifts {
+		places = append(places, x.To)
+	}
+	g.awaitChange()
+	if r, err := g.reclaim(g.life, places); err != nil || len(r.Skipped) > 0 {
+		g.m.Log.Warn("not all space of a failed move was given back; holdfast dg reclaim does that",
+			"group", g.Config().Name, "disks", r.Skipped, "error", err)
+	}
 }
 
 // wantsShifting reports whether a shifting may go on as it began.

@@ -156,9 +156,10 @@ func TestFailingFastDiskCostsUsersNothing(t *testing.T) {
 	full.Fault = func(*block.Request) error { return block.ErrNoSpace }
 	s.put("db", 0, 4, 'b')
 	s.c.eventually("it is reported", func() bool { return slices.Contains(s.events, "volume.tier-blocked") })
-	if s.warm(0); !strings.Contains(fmt.Sprint(s.tiers().Obstacles), "no space left") {
+	if s.warm(0); !strings.Contains(fmt.Sprint(s.tiers().Obstacles), "the disk is full") {
 		t.Errorf("%v", s.tiers())
 	}
+	s.c.eventually("the new places are given back", func() bool { return s.discards > 0 })
 	full.Fault = nil
 	s.reaches("ffffssss", 0, 1, 2, 3)
 	s.has("db", "bbbbaaaa")
@@ -186,6 +187,27 @@ func TestTieredVolumeLeavesDisksPieceByPiece(t *testing.T) {
 		t.Errorf("with one fast disk left: %v", s.tiers())
 	}
 	s.has("db", "aaaaaaaa")
+}
+
+func TestSpareTakesOverFromAFastDisk(t *testing.T) {
+	s := twoTiers(t, 1, &v1.VolumeRules{Mirrors: 2})
+	s.do(&v1.SetDiskRequest{Group: "data", Disk: "data06", Spare: new(true)})
+	s.put("db", 0, 8, 'a')
+	s.do(fastUpTo(2 * mib))
+	s.reaches("sffsssss", 1, 2)
+	plex := func() *recordpb.Plex { return layout.Find(s.config(), "db").Plexes[0] }
+	before := diskNames(s.config(), plex())
+	dead, _ := diskNamed(s.config(), before[1])
+	s.disks[dead.LastPath].Fault = func(*block.Request) error { return block.ErrGone }
+	delete(s.media, dead.LastPath)
+	s.put("db", 0, 4, 'b')
+	s.c.eventually("the copy is complete on its slow disk and the spare", func() bool {
+		return plex().State == plexActive && slices.Equal(diskNames(s.config(), plex()), []string{before[0], "data06"})
+	})
+	s.reaches("sssssffs", 5, 6)
+	s.do(&v1.RemoveMirrorRequest{Volume: "data/db", Plex: 1})
+	s.reboot()
+	s.has("db", "bbbbaaaa")
 }
 
 func TestSplitDuringATierMove(t *testing.T) {
