@@ -21,7 +21,9 @@ func mappedMirrors(decided *recordpb.Group, tables []*tablepb.Table) (mirrors []
 			continue
 		}
 		for _, part := range layout.Parts(v) {
-			mirrors = append(mirrors, part.Id)
+			if part.Region != 0 { // else it gets its first maps now
+				mirrors = append(mirrors, part.Id)
+			}
 		}
 	}
 	return mirrors

@@ -1,7 +1,9 @@
 package volumes
 
 import (
+	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
@@ -11,6 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 	"github.com/holdfast-ha/holdfast/internal/volume/volsim"
 )
@@ -170,6 +173,7 @@ func (w *world) format(o Options) {
 		})
 	}
 	v.Plexes, w.formatted = v.Plexes[:o.Copies], v
+	w.writeMaps(must(layout.Table(g, v)))
 	m, work, err := diskgroup.Create(g, diskgroup.Host{ID: w.newID()}, found, nil, w.newID)
 	finish := func(work []*diskgroup.IO) {
 		for ; len(work) > 0; work = work[1:] {
@@ -179,6 +183,25 @@ func (w *world) format(o Options) {
 	finish(must(work, err))
 	finish(must(m.Release(recordpb.LockState_LOCK_STATE_FREE, diskgroup.Host{}, nil)))
 	w.group = ondisk.IDOf(m.Config().Id)
+}
+
+// writeMaps gives the disks the maps of a new volume, as iod does before its creation is decided.
+func (w *world) writeMaps(t *tablepb.Table) {
+	loop := volsim.NewLoop(0)
+	scratch := map[target.ID]*volsim.Disk{}
+	for i := range w.disks() {
+		scratch[diskID(i)] = volsim.NewDisk(loop, rand.New(rand.NewPCG(1, 1)), "scratch", w.diskSize, blockSize)
+	}
+	v := target.New(target.Config{
+		Loop: loop, Disk: func(id target.ID) block.Device { return scratch[id] }, Event: func(target.Event) {},
+	})
+	outcome := errors.New("the maps are never written")
+	v.Prepare(t, func(err error) { outcome = err })
+	loop.RunFor(time.Second)
+	must(t, outcome)
+	for i, h := range w.disks() {
+		h.disk.Put(scratch[diskID(i)].Bytes()[mapAt:sumsAt], mapAt)
+	}
 }
 
 func must[T any](v T, err error) T {
