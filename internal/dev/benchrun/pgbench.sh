@@ -39,7 +39,7 @@ for kind in $kinds; do
 	mkdir "$dir/$kind"
 	mount "${device[$kind]}" "$dir/$kind"
 	chown postgres "$dir/$kind"
-	postgres initdb --no-sync "$dir/$kind/db" >/dev/null
+	postgres initdb --no-sync --auth=trust "$dir/$kind/db" >/dev/null
 	postgres pg_ctl -s -w -D "$dir/$kind/db" -o "-h '' -k $dir/$kind" -l "$dir/$kind/log" start
 	postgres pgbench -q -i -s 8 -h "$dir/$kind" postgres 2>/dev/null
 done

@@ -52,7 +52,7 @@ var topics = []topic{
 	{"copying", []string{volbench + "-groups '^(copies|moves)$'", lab + "resync"}},
 	{"snapshots", []string{volbench + "-groups '^snapshots$'"}},
 	{"regions", []string{goBench + "CostOfTheMap -benchtime 1x ./internal/volume/target"}},
-	{"sizes", []string{product + "-jobs sizes", product + "-jobs sizes " + inMemory}},
+	{"sizes", []string{product + "-jobs sizes " + inMemory}},
 	{"mirrors", []string{
 		product + "-jobs mirrors",
 		product + "-jobs mirrors " + inMemory,

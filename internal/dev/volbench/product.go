@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -148,25 +148,38 @@ func (a *arena) timeFio(arguments string, then func() error) float64 {
 // byte twice: in order to its log, and then to its place.
 func (a *arena) diskBound() error {
 	const inOrder, atRandom = "--rw=write --bs=1M --iodepth=4", "--rw=randwrite --bs=4k --iodepth=32"
-	replica := a.replica(a.pairedSites(), "async", "off")
-	file := filepath.Join(a.dir, "bare.img")
-	a.step(func() error { return fill(a.ctx, file, a.o.size) })
-	bare := "--ioengine=libaio --direct=1 --filename=" + file + " "
+	east := a.pairedSites()
+	replica := a.replica(east, "async", "off")
+	// fio's own requests to a file are slower than iod's, whose memory lies in huge pages.
+	bare := a.volume(east, "bare", a.o.used(), "--no-checksums")
+	a.writeAll(bare, inOrder)
+	file := a.sparseFile(1)
 	for range 2 * replicaLog / a.o.used() { // so that no run allocates space for a log
 		a.writeAll(replica, inOrder)
+	}
+	settle := func() error { // a flush of any file empties the disk's cache, which has what the volumes have got
+		return errors.Join(replica.catchUp(), syncFile(file))
 	}
 	fmt.Fprintln(a.out, "both sites on one disk\tbound MiB/s\treplica MiB/s\t× bound\t")
 	for _, arguments := range []string{atRandom, inOrder} {
 		var bounds, ours []float64
 		for range a.o.repeats {
-			bounds = append(bounds, 2*a.timeFio(bare+inOrder, nil)+2*a.timeFio(bare+arguments, nil))
-			ours = append(ours, a.writeAll(replica, arguments))
+			bounds = append(bounds, 2*a.writeAll(bare, inOrder)+2*a.writeAll(bare, arguments))
+			ours = append(ours, a.timeFio(through(replica.socket)+" "+arguments, settle))
 		}
 		mib := float64(a.o.used())
 		fmt.Fprintf(a.out, "%s\t%.0f\t%.0f\t%.2f\t\n", strings.ReplaceAll(arguments, "--", ""),
 			mib/middle(bounds), mib/middle(ours), middle(bounds)/middle(ours))
 	}
 	return a.err
+}
+
+func syncFile(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // sizes compares random writes over a large mirror with those over 1 GiB. The disks are sparse files, so the large one
