@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -62,6 +63,15 @@ func (l largeHost) peakMemory() (n int64) {
 	return n << 10
 }
 
+// shadowFactor is by how much the race detector multiplies a process's memory: it keeps a shadow of each page.
+func shadowFactor() int64 {
+	build, _ := debug.ReadBuildInfo()
+	if slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		return 3
+	}
+	return 1
+}
+
 // step does something within the limits.
 func (l largeHost) step(name string, work func()) {
 	l.t.Helper()
@@ -74,7 +84,7 @@ func (l largeHost) step(name string, work func()) {
 	}
 	took, memory := time.Since(began).Round(time.Millisecond), l.peakMemory()
 	report := l.t.Logf
-	if max(read, written) > largeTraffic || took > largeDeadline || memory > largeMemory {
+	if max(read, written) > largeTraffic || took > largeDeadline || memory > largeMemory*shadowFactor() {
 		report = l.t.Errorf
 	}
 	report("%s: %v, %d MiB read, %d MiB written, %d MiB of memory", name, took, read/mib, written/mib, memory/mib)

@@ -16,7 +16,7 @@ import (
 //
 // R: 13.04 (a) (b) (c), 3.01 (an interrupted attach), 4.02, 4.06
 func TestCrashAfterEveryWrite(t *testing.T) {
-	const seed = 5
+	const seed = 29 // its life has about 900 writes; the time grows with their square
 	life := func(t *testing.T, writes int, power bool) (reached bool) {
 		w := newWorld(t, seed, 2)
 		w.boot()
