@@ -28,7 +28,8 @@ func (m *mirror) hasLostItsMaps(found []foundMap) bool {
 		}
 		blank++
 	}
-	return blank > 0 && slices.ContainsFunc(m.core.mapped, func(id []byte) bool { return string(id) == string(m.id[:]) })
+	isOwn := func(id []byte) bool { return string(id) == string(m.id[:]) }
+	return blank > 0 && slices.ContainsFunc(m.core.mapped, isOwn)
 }
 
 // begin with what the maps say: a mirror that nobody has served since this process began.
