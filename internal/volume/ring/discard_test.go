@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"os"
-	"os/exec"
-	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -15,20 +13,12 @@ import (
 
 // TestDiscardWithoutZeroes: such a device gets only hints, since it may read anything afterwards (R 7.06).
 func TestDiscardWithoutZeroes(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("block devices need root")
-	}
 	const size = 1 << 20
 	path := file(t, size)
 	if err := os.WriteFile(path, bytes.Repeat([]byte{1}, size), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("losetup", "--find", "--show", path).Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	device := strings.TrimSpace(string(out))
-	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", device).Run() })
+	device := loopDevice(t, path)
 	l := start(t, Options{})
 	d := open(t, l, device, DiskOptions{})
 	d.info.FastZero = false

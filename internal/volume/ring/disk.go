@@ -22,6 +22,8 @@ type Disk struct {
 	sequence string
 	// end is nil for a block device.
 	end *fileEnd
+	// backing is nil for all but loop devices.
+	backing *backing
 
 	// inMemory is true for a file on a tmpfs.
 	inMemory bool
@@ -284,6 +286,8 @@ func (t *transfer) failed(e unix.Errno) {
 		d.zero(r)
 	case d.flushing == t:
 		t.end(&DiskError{d.path, block.Flush, 0, 0, e})
+	case e == unix.ENOSPC && r.End() > d.PresentSize(): // a block device says that beyond its end, too
+		t.end(d.errShrunk(d.PresentSize()))
 	default:
 		t.end(&DiskError{d.path, r.Op, r.Offset, r.Length, e})
 	}
@@ -380,6 +384,9 @@ func (d *Disk) shut() {
 	d.fd = -1
 	go func() { // closing may wait for the disk
 		_ = unix.Close(fd)
+		if d.backing != nil {
+			_ = unix.Close(d.backing.fd)
+		}
 		_ = d.loop.Do(done)
 	}()
 }

@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -72,6 +73,8 @@ func (d *Disk) seekNext() {
 			d.sayData(r, s.data[i].To-r.Offset)
 		case d.revoked || len(d.given) > 0: // a write that was given back may yet fill a hole
 			d.sayData(r, block.Unsure)
+		case d.backing != nil && r.End() > d.PresentSize(): // the device has shrunk, and reads fail there
+			d.sayData(r, block.Unsure)
 		default:
 			d.seek(r)
 			return
@@ -92,9 +95,10 @@ func (d *Disk) seek(r *block.Request) {
 		s.waiting = nil
 	}
 	d.loop.Set(&s.timer, d.loop.Now()+seekPatience)
-	fd, from, to, zeroings := d.fd, r.Offset, r.End(), s.zeroings
+	file := cmp.Or(d.backing, &backing{fd: d.fd})
+	from, to, zeroings := r.Offset, r.End(), s.zeroings
 	go func() {
-		holes, end := seekHoles(fd, from, to)
+		holes, end := file.seekHoles(from, to)
 		_ = d.loop.Do(func() { d.sought(holes, end, zeroings) })
 	}()
 }

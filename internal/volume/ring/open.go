@@ -37,6 +37,9 @@ func (l *Loop) Open(ctx context.Context, path string, options DiskOptions) (*Dis
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	d.sequence, _ = sequence(fd, path)
+	if d.backing = openBacking(fd); d.backing != nil {
+		d.info.Sparse = true
+	}
 	if stat := new(unix.Stat_t); unix.Fstat(fd, stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFREG {
 		d.end = &fileEnd{}
 	}

@@ -55,7 +55,11 @@ func (d *Disk) checkEnd(r *block.Request) error {
 		*d.end = fileEnd{d.PresentSize(), now}
 	}
 	if r.End() > d.end.offset && d.end.offset < d.info.Size {
-		return fmt.Errorf("%w: %s has shrunk to %d bytes", block.ErrGone, d.path, d.end.offset)
+		return d.errShrunk(d.end.offset)
 	}
 	return nil
+}
+
+func (d *Disk) errShrunk(size int64) error {
+	return fmt.Errorf("%w: %s has shrunk to %d bytes", block.ErrGone, d.path, size)
 }

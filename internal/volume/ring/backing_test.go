@@ -1,0 +1,85 @@
+package ring
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+)
+
+func loopDevice(t *testing.T, path string, options ...string) string {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("block devices need root")
+	}
+	out, err := exec.Command("losetup", append(options, "--find", "--show", path)...).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	device := strings.TrimSpace(string(out))
+	t.Cleanup(func() { _ = exec.Command("losetup", "--detach", device).Run() })
+	return device
+}
+
+// perform a request, and return it with its answer.
+func perform(t *testing.T, d *Disk, op block.Op, offset, length int64) (*block.Request, error) {
+	t.Helper()
+	w := &waiter{done: make(chan error, 1)}
+	w.Op, w.Offset, w.Length, w.Owner = op, offset, length, w
+	err := d.loop.Do(func() {
+		if op == block.Write {
+			w.Data = d.loop.Alloc(int(length))
+		}
+		d.Submit(&w.Request)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &w.Request, <-w.done
+}
+
+func TestLoopDeviceTellsTheHolesOfItsFile(t *testing.T) {
+	const mib = 1 << 20
+	path := file(t, 16*mib)
+	d := open(t, start(t, Options{}), loopDevice(t, path, "--offset", strconv.Itoa(4*mib)), DiskOptions{})
+	if _, err := perform(t, d, block.Write, 2*mib, 2*mib); err != nil {
+		t.Fatal(err)
+	}
+	r, err := perform(t, d, block.Status, 0, 12*mib)
+	holes, end := block.Holes(0, r.Extents)
+	want := block.Spans{{From: 0, To: 2 * mib}, {From: 4 * mib, To: 12 * mib}}
+	if err != nil || !slices.Equal(holes, want) || end != 12*mib {
+		t.Errorf("holes %v up to %d: %v", holes, end, err)
+	}
+}
+
+func TestAnotherFileOfTheSameNameTellsNoHoles(t *testing.T) {
+	path := file(t, 1<<20)
+	device := loopDevice(t, path)
+	// The kernel shows a removed file by this name.
+	if err := errors.Join(os.Remove(path), os.WriteFile(path+" (deleted)", nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if open(t, start(t, Options{}), device, DiskOptions{}).Info().Sparse {
+		t.Error("the device is believed to tell holes")
+	}
+}
+
+func TestDeviceThatHasShrunkIsNotFull(t *testing.T) {
+	const size = 1 << 20
+	path := file(t, size)
+	device := loopDevice(t, path)
+	d := open(t, start(t, Options{}), device, DiskOptions{})
+	shrink := exec.Command("losetup", "--set-capacity", device)
+	if err := errors.Join(os.Truncate(path, size/2), shrink.Run()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := perform(t, d, block.Write, size-block.Align, block.Align); !errors.Is(err, block.ErrGone) {
+		t.Errorf("a write beyond the end: %v", err)
+	}
+}
