@@ -105,7 +105,12 @@ func (s volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1
 			t.Paused = false
 			return nil
 		}
-		return tell(ctx, s.iod, &iodpb.ScrubRequest{Volume: v.Id}) // iod says whether there is anything to compare
+		err := tell(ctx, s.iod, &iodpb.ScrubRequest{Volume: v.Id}) // iod says whether there is anything to compare
+		if err != nil && KindOf(err) == NotFound {
+			return refused("volume %s is not served, so it can't be scrubbed: holdfast volume show %s/%s says why",
+				v.Name, c.Name, v.Name)
+		}
+		return err
 	})
 	unlock()
 	if err == nil {
