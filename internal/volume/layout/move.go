@@ -190,14 +190,14 @@ func (s *space) move(
 
 // Relieve plexes that are out of service where a complete copy is left: spares take their places, if the rules of the
 // volume permit it. here says which disks can be used, due whether a plex has been out of service for long enough.
-// moved names what was done; it is empty if nothing was.
+// moved names what was done; it is empty if nothing was. unfit says why no spare takes a plex that is due.
 func Relieve(
 	g *recordpb.Group, here func(disk []byte) bool, due func(part *recordpb.Volume, p *recordpb.Plex) bool,
-) (next *recordpb.Group, moved []string) {
+) (next *recordpb.Group, moved []string, unfit map[PlexKey]error) {
 	if !slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return d.Spare }) {
-		return g, nil
+		return g, nil, nil
 	}
-	next = proto.CloneOf(g)
+	next, unfit = proto.CloneOf(g), map[PlexKey]error{}
 	s := newSpace(next)
 	for _, v := range next.Volumes {
 		var spares []*disk
@@ -221,15 +221,27 @@ func Relieve(
 				}
 				lost := func(d *recordpb.Disk) bool { return d.Failing || d.Removed || !here(d.Id) }
 				takes := func(d *recordpb.Disk) bool { return d.Spare || !d.Reserve && PlexUses(p, d.Id) }
-				if s.rebuild(next, v, p, rebuilding{lost, takes, here}) ||
-					s.move(next, v, part, p, spares, home) == nil {
-					moved = append(moved, fmt.Sprintf("plex %d of %s from disk %s", p.Number, part.Name, home))
+				if !s.rebuild(next, v, p, rebuilding{lost, takes, here}) {
+					if err := s.move(next, v, part, p, spares, home); err != nil {
+						unfit[KeyOf(part, p)] = err
+						continue
+					}
 				}
+				moved = append(moved, fmt.Sprintf("plex %d of %s from disk %s", p.Number, part.Name, home))
 			}
 		}
 	}
-	return next, moved
+	return next, moved, unfit
 }
+
+// A PlexKey names a plex in all generations of the records.
+type PlexKey struct {
+	part   string
+	number uint32
+}
+
+// KeyOf a plex of a volume or a part of one.
+func KeyOf(part *recordpb.Volume, p *recordpb.Plex) PlexKey { return PlexKey{string(part.Id), p.Number} }
 
 // permits says whether rules for disks leave a spare to a volume. Disks that they name are those that it began with;
 // domains bind the spare, too.

@@ -148,7 +148,7 @@ func TestSpares(t *testing.T) {
 		return g
 	}
 	g := begin(t, "a:10:n1", "b:10:n2", "sb:10:n2", "sa:10:n1")
-	next, moved := Relieve(g, always, due)
+	next, moved, _ := Relieve(g, always, due)
 	if err := errors.Join(Change(g, next), Check(next)); err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +156,7 @@ func TestSpares(t *testing.T) {
 		!slices.Equal(moved, []string{"plex 1 of v from disk a"}) {
 		t.Errorf("%s: %q", got, moved)
 	}
-	if again, moved := Relieve(next, always, due); moved != nil || !proto.Equal(again, next) {
+	if again, moved, _ := Relieve(next, always, due); moved != nil || !proto.Equal(again, next) {
 		t.Errorf("once more: %q", moved)
 	}
 	returned := proto.CloneOf(next)
@@ -190,9 +190,9 @@ func TestSpares(t *testing.T) {
 		t.Errorf("at home: %s", shape(home, home.Volumes[0]))
 	}
 
-	next, _ = Relieve(begin(t, "a:10:n1", "b:10:n2", "s1:10:n1", "s2:5:n1"), always, due)
+	next, _, _ = Relieve(begin(t, "a:10:n1", "b:10:n2", "s1:10:n1", "s2:5:n1"), always, due)
 	next.Volumes[0].Plexes[2].State, next.Disks[2].Failing = ioFail, true
-	next, _ = Relieve(next, always, due)
+	next, _, _ = Relieve(next, always, due)
 	if next = complete(t, next); shape(next, next.Volumes[0]) != "b = s2" || next.Volumes[0].Plexes[1].Home != "a" {
 		t.Errorf("the first spare has failed, too: %s", shape(next, next.Volumes[0]))
 	}
@@ -202,16 +202,21 @@ func TestSpares(t *testing.T) {
 		"no spare":              begin(t, "a:10:n1", "b:10:n2", "c:10:n3"),
 		"too small":             begin(t, "a:10:n1", "b:10:n2", "s:0:n3"),
 	} {
-		if next, moved := Relieve(g, always, due); moved != nil || !proto.Equal(g, next) {
+		next, moved, unfit := Relieve(g, always, due)
+		if moved != nil || !proto.Equal(g, next) {
 			t.Errorf("%s: %s", why, shape(next, next.Volumes[0]))
+		}
+		if (len(unfit) == 0) != (why == "no spare") {
+			t.Errorf("%s: the reasons are %v", why, unfit)
 		}
 	}
 	g.Volumes[0].Rules.Disks = []string{"!sa"}
-	if _, moved := Relieve(g, always, due); moved != nil {
+	if _, moved, _ := Relieve(g, always, due); moved != nil {
 		t.Errorf("on a disk that the volume excludes: %q", moved)
 	}
 	g.Volumes[0].Rules.Disks = nil
-	if _, moved := Relieve(g, func(id []byte) bool { return string(id) != string(g.Disks[3].Id) }, due); moved != nil {
+	here := func(id []byte) bool { return string(id) != string(g.Disks[3].Id) }
+	if _, moved, _ := Relieve(g, here, due); moved != nil {
 		t.Errorf("on a disk that is not here: %q", moved)
 	}
 }

@@ -23,7 +23,7 @@ func TestLostFastDiskNeedsRoomOnlyForItsPieces(t *testing.T) {
 		return next
 	}
 	v.Plexes[0].State = stale
-	relieved, _ := Relieve(g, here, func(*recordpb.Volume, *recordpb.Plex) bool { return true })
+	relieved, _, _ := Relieve(g, here, func(*recordpb.Volume, *recordpb.Plex) bool { return true })
 	removed, _ := Evacuate(g, "ssd1", here)
 	for name, c := range map[string]struct {
 		next *recordpb.Group

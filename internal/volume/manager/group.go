@@ -10,6 +10,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -67,6 +68,8 @@ type group struct {
 	inherited  bool
 	lastOutage outage
 	absences   absences
+	// noSpare says why no spare has taken the place of a plex.
+	noSpare map[layout.PlexKey]error
 	// nextScrubRecord is when the progress of scrubs is recorded next.
 	nextScrubRecord time.Duration
 	// nextMapRetry is when maps that have failed are tried again.

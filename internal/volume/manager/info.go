@@ -199,6 +199,9 @@ func (g *group) judgePlex(j *verdict, v, part *recordpb.Volume, p *recordpb.Plex
 		}
 		j.degraded = true
 		j.say("plex %d of %s is out of service: %s; %s", p.Number, part.Name, reason, remedy(c, v, p))
+		if err := g.noSpare[layout.KeyOf(part, p)]; err != nil {
+			j.say("no spare can take plex %d of %s: %v", p.Number, part.Name, err)
+		}
 	case gone != "" && live != nil && g.missingSoleDisk(c, v) == "":
 		// The records have it until the next write finds out.
 		j.degraded = true

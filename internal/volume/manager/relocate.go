@@ -2,7 +2,6 @@ package manager
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -16,19 +15,18 @@ import (
 const spareAfter = 30 * time.Second
 
 // absences are since when plexes are out of service, by part and number.
-type absences map[string]time.Duration
+type absences map[layout.PlexKey]time.Duration
 
 // look at a group's plexes at some time, and say which of them have been out of service for long enough.
 func (a absences) look(now time.Duration, g *recordpb.Group) (due func(part *recordpb.Volume, p *recordpb.Plex) bool) {
-	key := func(part *recordpb.Volume, p *recordpb.Plex) string { return fmt.Sprintf("%x/%d", part.Id, p.Number) }
-	out := map[string]bool{}
+	out := map[layout.PlexKey]bool{}
 	for _, v := range g.Volumes {
 		for _, part := range layout.Parts(v) {
 			for _, p := range part.Plexes {
 				if inUse(p.State) {
 					continue
 				}
-				k := key(part, p)
+				k := layout.KeyOf(part, p)
 				out[k] = true
 				if a[k] == 0 {
 					a[k] = now
@@ -42,7 +40,7 @@ func (a absences) look(now time.Duration, g *recordpb.Group) (due func(part *rec
 		}
 	}
 	return func(part *recordpb.Volume, p *recordpb.Plex) bool {
-		since := a[key(part, p)]
+		since := a[layout.KeyOf(part, p)]
 		return since != 0 && (p.State == plexIOFail || now-since >= spareAfter)
 	}
 }
@@ -64,17 +62,19 @@ func (g *group) useSpares(ctx context.Context) error {
 	due := func(part *recordpb.Volume, p *recordpb.Plex) bool {
 		return absent(part, p) && !g.onlyWaits(g.Config(), p)
 	}
+	g.noSpare = nil
 	if len(g.absences) == 0 {
 		return nil
 	}
-	_, moved := layout.Relieve(g.Config(), func(disk []byte) bool { return !g.missing(disk) }, due)
+	_, moved, unfit := layout.Relieve(g.Config(), func(disk []byte) bool { return !g.missing(disk) }, due)
+	g.noSpare = unfit
 	if len(moved) == 0 {
 		return nil
 	}
 	action := "spares take over " + strings.Join(moved, ", ")
 	err := g.edit(ctx, cause{"vold", action}, false, func(next *recordpb.Group) error {
 		var changed *recordpb.Group
-		changed, moved = layout.Relieve(next, g.isOpen, due)
+		changed, moved, _ = layout.Relieve(next, g.isOpen, due)
 		return adoptLayout(next)(changed, nil)
 	})
 	if err == nil && len(moved) > 0 {

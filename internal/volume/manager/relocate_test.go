@@ -1,9 +1,11 @@
 package manager
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -28,4 +30,30 @@ func TestAbsences(t *testing.T) {
 	at(time.Minute, active, false)
 	at(time.Minute+time.Second, stale, false)
 	at(time.Minute+2*time.Second, failed, true)
+}
+
+func TestVolumeSaysWhyNoSpareFits(t *testing.T) {
+	c := newCountry(t)
+	c.diskSize = 32 * mib
+	s := c.site("east", false, 3)
+	s.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: 8 * mib,
+		Rules: &v1.VolumeRules{Mirrors: 2, Disks: []string{"!data03"}}})
+	s.do(&v1.SetDiskRequest{Group: "data", Disk: "data03", Spare: new(true)})
+	dead, _ := diskNamed(s.config(), "data01")
+	s.kill(dead.LastPath)
+	s.put("db", 0, 1, 'a')
+	s.c.eventually("the volume names the cause", func() bool {
+		v := s.do(&v1.ShowVolumeRequest{Volume: "data/db"}).(*v1.ShowVolumeResponse).Volume
+		return strings.Contains(strings.Join(v.Conditions, "\n"), "no spare can take plex")
+	})
+}
+
+func TestScrubOfAFailedVolumeSaysSo(t *testing.T) {
+	s := newCountry(t).site("east", false, 3)
+	s.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib,
+		Rules: &v1.VolumeRules{Mirrors: 1, Disks: []string{"data01"}}})
+	dead, _ := diskNamed(s.config(), "data01")
+	s.kill(dead.LastPath)
+	s.reboot()
+	s.refuses(&v1.ScrubVolumeRequest{Volume: "data/db"}, "is not served")
 }
