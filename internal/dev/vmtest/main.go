@@ -179,8 +179,24 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 		return err
 	}
 	fmt.Printf("kernel %s, %v\n", k.Release, time.Since(start).Round(time.Second))
+	run := func(which func(*machine) bool) error {
+		some := slices.DeleteFunc(slices.Clone(chosen), func(m machine) bool { return !which(&m) })
+		return runEach(ctx, some, k, cache, work, verbose)
+	}
+	// Those that wait for a watchdog run beside others. Clusters have real timers, and get both processors.
+	waits := func(m *machine) bool { return m.reset && m.survivors == "" }
+	isCluster := func(m *machine) bool { return m.survivors != "" || m.direct != nil }
+	waited := make(chan error)
+	go func() { waited <- run(waits) }()
+	err = run(func(m *machine) bool { return !waits(m) && !isCluster(m) })
+	err = errors.Join(err, <-waited)
+	return errors.Join(err, run(isCluster))
+}
+
+// runEach of some machines, one after the other.
+func runEach(ctx context.Context, all []machine, k *bootimage.Kernel, cache, work string, verbose bool) error {
 	var failed []error
-	for _, m := range chosen {
+	for _, m := range all {
 		start := time.Now()
 		on, err := k, error(nil)
 		if m.recent {
