@@ -30,7 +30,7 @@ comes from maps; no data is compared.
 --stream and --into copy these ranges of the second snapshot, for incremental backups.
 Run them on the group's master, or attach the snapshot with --here first.
 
---into refuses a file that is not an image of the first snapshot. It reads all of a file to
+--into refuses a file that is not an image of the first snapshot. It reads the data of both to
 find that out, unless it has written the file itself last time.`,
 		Example: `  holdfast volume diff data/db.monday
   holdfast volume diff data/db.monday data/db.tuesday --into /backup/db.img`,

@@ -1,6 +1,7 @@
 package volumecmd
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
 func TestDiffStream(t *testing.T) {
@@ -85,6 +87,36 @@ func TestDiffIntoAcrossAGrowth(t *testing.T) {
 	err := patchImage(t.Context(), new(kit.App), imaged{size: 2}, imaged{size: 6}, path, m, strings.NewReader(want))
 	if got, _ := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("the image has %q: %v", got, err)
+	}
+}
+
+// emptySnapshot is one hole, and counts the bytes that are read.
+type emptySnapshot struct{ size, read int64 }
+
+func (s *emptySnapshot) Holes() (block.Spans, error) { return block.Spans{{To: s.size}}, nil }
+
+func (s *emptySnapshot) ReadAt(b []byte, _ int64) (int, error) {
+	clear(b)
+	s.read += int64(len(b))
+	return len(b), nil
+}
+
+func TestDiffIntoComparesNoCommonHoles(t *testing.T) {
+	const size = 1 << 30
+	for _, stray := range []string{"", "data where the snapshot has a hole"} {
+		f, err := os.CreateTemp(t.TempDir(), "image")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = f.WriteAt([]byte(stray), size/2)
+		if err := errors.Join(err, f.Truncate(size), f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		snapshot, m := &emptySnapshot{size: size}, &v1.DiffSnapshotsResponse{Size: size}
+		err = patchImage(t.Context(), new(kit.App), imaged{size: size}, imaged{size: size}, f.Name(), m, snapshot)
+		if (err == nil) != (stray == "") || snapshot.read > 2<<20 {
+			t.Errorf("with %q, %d bytes were read: %v", stray, snapshot.read, err)
+		}
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 )
 
 // imageAttribute of a file says which snapshot it shows: docs/formats/volume-diff.md.
@@ -130,10 +132,16 @@ func isStamped(f *os.File, s imaged) bool {
 func compareImage(
 	ctx context.Context, a *kit.App, f *os.File, first imaged, m *v1.DiffSnapshotsResponse, data io.ReaderAt,
 ) error {
-	rest, from := &v1.DiffSnapshotsResponse{}, int64(0)
-	for _, r := range slices.Concat(m.Ranges, []*v1.ChangedRange{{Offset: m.Size}}) {
-		rest.Ranges = append(rest.Ranges, &v1.ChangedRange{Offset: from, Length: r.Offset - from})
-		from = r.Offset + r.Length
+	leftOut, err := commonHoles(f, m.Size, data)
+	if err != nil {
+		return err
+	}
+	for _, r := range m.Ranges {
+		leftOut = append(leftOut, block.Span{From: r.Offset, To: r.Offset + r.Length})
+	}
+	rest := &v1.DiffSnapshotsResponse{}
+	for _, x := range block.Joined(leftOut).Gaps(0, m.Size) {
+		rest.Ranges = append(rest.Ranges, &v1.ChangedRange{Offset: x.From, Length: x.To - x.From})
 	}
 	var has []byte
 	return readRanges(ctx, a, "compared", rest, data, func(piece []byte, at int64) error {
@@ -153,6 +161,24 @@ func compareImage(
 			Next: "name the snapshot that the file shows first, or copy all of the second snapshot there",
 		}
 	})
+}
+
+// commonHoles of an image and a snapshot of some size. They need no comparison, and may be terabytes.
+func commonHoles(f *os.File, size int64, data io.ReaderAt) (block.Spans, error) {
+	sparse, tells := data.(interface{ Holes() (block.Spans, error) })
+	if !tells {
+		return nil, nil
+	}
+	theirs, err := sparse.Holes()
+	if err != nil {
+		return nil, fmt.Errorf("ask the snapshot for its holes: %w", err)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	own := ring.FileHoles(int(f.Fd()), info.Size()).With(info.Size(), size) // the file will grow by zeroes
+	return own.Intersect(theirs).Whole(block.Align), nil
 }
 
 // writeSparse leaves a hole for zeroes, so that the image of a volume that has grown takes no more space.

@@ -34,6 +34,8 @@ type Client struct {
 	Opened func(error)
 	// MayGrow: a connection that finds the export larger takes its size.
 	MayGrow bool
+	// AsksHoles of a server that is no other node, too. Servers that lack the extension ignore the question.
+	AsksHoles bool
 
 	phase       clientPhase
 	secure      bool // the server is a node of the cluster
@@ -141,7 +143,7 @@ func greeted(b []byte) error {
 func (c *Client) ask() {
 	data := append(be.AppendUint32(nil, uint32(len(c.Name))), c.Name...)
 	wanted := []uint16{infoBlockSize, infoDescription}
-	if c.secure {
+	if c.secure || c.AsksHoles {
 		wanted = append(wanted, infoHoles)
 	}
 	data = be.AppendUint16(data, uint16(len(wanted)))

@@ -106,7 +106,7 @@ func DialURI(ctx context.Context, uri string, patience time.Duration) (*Conn, er
 	}
 	c := &Conn{conn: conn, patience: patience}
 	opened := false
-	c.client = nbd.Client{Loop: inline{}, Name: name, Opened: func(e error) { opened, err = true, e }}
+	c.client = nbd.Client{Loop: inline{}, Name: name, AsksHoles: true, Opened: func(e error) { opened, err = true, e }}
 	c.client.Begin(false)
 	if broken := c.move(&opened); broken != nil {
 		err = errors.Join(err, broken)
@@ -210,8 +210,27 @@ func (c *Conn) Zero(at, length int64, fast bool) error {
 	return c.exchange(block.Request{Op: block.Zero, Flags: flags, Offset: at, Length: length})
 }
 
-func (c *Conn) exchange(request block.Request) error {
-	r := &direct{Request: request}
+// Holes returns all that the server knows of.
+func (c *Conn) Holes() (all block.Spans, _ error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for at := int64(0); at < c.Size(); {
+		r := &direct{Request: block.Request{Op: block.Status, Offset: at, Length: c.Size() - at}}
+		if err := c.perform(r); err != nil {
+			return nil, err
+		}
+		holes, end := block.Holes(at, r.Extents)
+		for _, h := range holes {
+			all = all.With(h.From, h.To)
+		}
+		at = end
+	}
+	return all, nil
+}
+
+func (c *Conn) exchange(request block.Request) error { return c.perform(&direct{Request: request}) }
+
+func (c *Conn) perform(r *direct) error {
 	r.Owner = r
 	if err := c.client.Info().Check(&r.Request); err != nil {
 		return err

@@ -131,6 +131,18 @@ func (s *seeker) zeroed(r *block.Request) {
 	s.data = slices.DeleteFunc(s.data, func(x block.Span) bool { return x.From < r.End() && r.Offset < x.To })
 }
 
+// FileHoles returns all holes of an open file, or none if its file system is not believed.
+func FileHoles(fd int, size int64) (all block.Spans) {
+	for at := int64(0); at < size && knowsHoles(fd); {
+		holes, end := seekHoles(fd, at, size)
+		for _, h := range holes {
+			all = all.With(h.From, h.To)
+		}
+		at = end
+	}
+	return all
+}
+
 // seekHoles of a file between two offsets, and return how far it has looked. That is beyond to if data goes on there.
 func seekHoles(fd int, from, to int64) (holes block.Spans, end int64) {
 	for end = from; end < to && len(holes) < block.MostExtents/2; {
