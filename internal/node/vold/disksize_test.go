@@ -3,9 +3,11 @@
 package vold
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -142,6 +144,45 @@ func TestOnlyDiskHasShrunk(t *testing.T) {
 	h.restart(func() {})
 	h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
 	h.intact("v")
+}
+
+// TestAllCopiesAreCut while iod lives. The disk that has lost its data returns first.
+func TestAllCopiesAreCut(t *testing.T) {
+	h := newHost(t)
+	h.groupOf("g", false, "a", "b", "c")
+	rules := &v1.VolumeRules{Mirrors: 2, Disks: []string{"a", "b"}}
+	do(h, h.volumes.Create,
+		&v1.CreateVolumeRequest{Group: "g", Name: "v", Size: 8 << 20, Rules: rules, NoChecksums: true})
+	h.io("v", "write -P 1 0 8M", "flush")
+	kept, err := os.ReadFile(filepath.Join(h.dir, "a"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const cut = 8 << 20
+	h.truncate("a", cut)
+	h.truncate("b", cut)
+	h.says("v", "its disks have shrunk")
+
+	h.truncate("b", int64(len(kept)))
+	h.until("the group has enough disks to record the cut", func() bool {
+		changes := do(h, h.groups.History, &v1.DiskGroupHistoryRequest{Name: "g"}).Changes
+		return slices.ContainsFunc(changes, func(c *v1.DiskGroupChange) bool { return c.Action == "a disk has shrunk" })
+	})
+	f, err := os.OpenFile(filepath.Join(h.dir, "a"), os.O_WRONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = f.WriteAt(kept[cut:], cut)
+	if err := errors.Join(err, f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	h.restart(func() {})
+	h.says("v", "its disks have shrunk")
+	refuses(h, "--force", h.volumes.Start, &v1.StartVolumeRequest{Volume: "v"})
+	do(h, h.volumes.Start, &v1.StartVolumeRequest{Volume: "v", Force: true})
+	h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
+	do(h, h.volumes.SetPlex, &v1.SetPlexRequest{Volume: "v", Plex: h.plexOn("v", "a")})
+	h.io("v", "read -P 1 0 8M")
 }
 
 // TestCutThatTookTheMaps: the mirror does not pass for a new one, and the better copy survives.

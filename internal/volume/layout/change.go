@@ -154,6 +154,16 @@ func PlexUses(p *recordpb.Plex, disk []byte) bool {
 	return found
 }
 
+// EndOn is the offset on a disk where the last that a plex has there ends, or 0.
+func EndOn(p *recordpb.Plex, disk []byte) (end int64) {
+	walkPlex(p, func(s *recordpb.Subdisk) {
+		if string(s.Disk) == string(disk) {
+			end = max(end, s.Offset+s.Length)
+		}
+	})
+	return end
+}
+
 // grow each column behind its last subdisk, or else on one of the disks, if possible on one that no other column has.
 func (s *space) grow(p *recordpb.Plex, disks []*disk, more need) bool {
 	for i, c := range p.Columns {

@@ -34,6 +34,12 @@ func (g *group) align(ctx context.Context) error {
 	if iod.incarnation != life || !iod.up {
 		return errNoIod // that its disks are not open says nothing about them
 	}
+	if g.knowsCuts(g.Config()) {
+		faults = append(faults, g.distrustCut(ctx, state))
+		if state, err = iod.state(ctx); err != nil {
+			return err
+		}
+	}
 	faults = append(faults, g.detachUnusable(ctx, state), g.dismissDeparted(ctx, state))
 	if g.Config().Generation != generation {
 		if state, err = iod.state(ctx); err != nil {
@@ -91,6 +97,8 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 		}
 		switch {
 		case now != nil && sameTable(now.Table, t):
+		case now == nil && g.lostToCut(config, v):
+			idle[string(v.Id)] = cutAdvice(config, v)
 		case now == nil && g.blockingDisk(config, v.Id) != "":
 			idle[string(v.Id)] = g.whyMissing(g.blockingDisk(config, v.Id))
 		case v.Attached || len(v.Users) > 0,

@@ -100,7 +100,7 @@ func (g *group) amend(ctx context.Context, why cause, state *iodpb.StateResponse
 	if c == nil {
 		return err
 	}
-	checkAmendment(c)
+	g.checkAmendment(c)
 	c.tables = slices.DeleteFunc(c.tables, func(t *tablepb.Table) bool { return volumeState(state, t.Volume) == nil })
 	return g.decide(ctx, why, c)
 }

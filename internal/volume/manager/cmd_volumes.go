@@ -203,6 +203,9 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 	v.Stopped = false
 	away := func(p *recordpb.Plex) bool { return g.unopenedDiskOf(next, p) != "" }
 	for _, part := range layout.Parts(v) {
+		if err := acceptCut(next, v, part, force); err != nil {
+			return err
+		}
 		switch {
 		case slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.State == plexActive && !away(p) }):
 		case !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return !away(p) }):

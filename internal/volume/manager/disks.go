@@ -96,13 +96,13 @@ func (g *group) markMissing(d *disk) {
 func (g *group) noticeFailures() {
 	for _, r := range g.Config().Disks {
 		d := g.disk(r.Id)
-		failed := g.Standing(ondisk.IDOf(r.Id)).Err != nil
-		if failed && !d.noticed {
+		err := g.Standing(ondisk.IDOf(r.Id)).Err
+		if err != nil && !d.noticed {
 			g.tendWakeups++
 			g.checkOutage()
-			g.noteCut(r)
+			d.noteCut(err)
 		}
-		d.noticed = failed
+		d.noticed = err != nil
 	}
 }
 

@@ -1,17 +1,11 @@
 package manager
 
 import (
-	"bytes"
-	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
-	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
-	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -28,8 +22,8 @@ type shortage struct {
 	fullUntil time.Duration
 	// shrunk is true while its device is too small.
 	shrunk bool
-	// cut is true from when it was seen too small until the records distrust its copies.
-	cut bool
+	// cutAt is the smallest size that the device was seen with, until the records have marked its plexes. Else it is 0.
+	cutAt int64
 }
 
 // noSpace reports whether an error of iod says that a disk is full.
@@ -79,62 +73,10 @@ func (g *group) judgeSpace(j *verdict, v *recordpb.Volume) {
 	}
 }
 
-// noteShrunk: a scan shows whether the device of a missing disk is too small.
-func (g *group) noteShrunk(scan *session.Scan, r *recordpb.Disk) {
-	d := g.disk(r.Id)
-	isIt := func(x *session.Device) bool { return x.Shrunk() != nil && bytes.Equal(x.Shrunk().Disk[:], r.Id) }
-	i := slices.IndexFunc(scan.Devices, isIt)
-	shrunk := i >= 0 && d.path == "" && !r.Removed
-	if shrunk && !d.shrunk {
-		g.m.announce("volume.disk-shrunk", "disk %s of group %s is not used: %s %v",
-			r.Name, g.Config().Name, scan.Devices[i].Path, scan.Devices[i].Err)
-	}
-	d.shrunk = shrunk
-	d.cut = d.cut || shrunk
-}
-
-// noteCut: the device may have its size again before a scan looks at it.
-func (g *group) noteCut(r *recordpb.Disk) {
-	if errors.Is(g.Standing(ondisk.IDOf(r.Id)).Err, ondisk.ErrTruncated) {
-		g.disk(r.Id).cut = true
-	}
-}
-
 // whyMissing says why a disk is not there.
 func (g *group) whyMissing(name string) string {
 	if r, err := diskNamed(g.Config(), name); err == nil && g.disk(r.Id).shrunk {
 		return fmt.Sprintf("disk %s has shrunk (holdfast disk list)", name)
 	}
 	return missingDisk(name)
-}
-
-// distrustCut takes the copies on disks that have shrunk out of service, and has all of them copied when they return.
-// A device that gets its size back need not get its content back, and no map names what it has lost.
-func (g *group) distrustCut(ctx context.Context) error {
-	cut := slices.DeleteFunc(slices.Clone(g.Config().Disks), func(r *recordpb.Disk) bool { return !g.disk(r.Id).cut })
-	if len(cut) == 0 {
-		return nil
-	}
-	isCut := func(r *recordpb.Disk) bool {
-		return slices.ContainsFunc(cut, func(x *recordpb.Disk) bool { return bytes.Equal(x.Id, r.Id) })
-	}
-	defer g.m.Lock(&g.change)()
-	state, err := g.m.iod.state(ctx)
-	if err != nil {
-		return err
-	}
-	err = g.amend(ctx, cause{"vold", "disk " + cut[0].Name + " has shrunk"}, state, func(next *recordpb.Group) {
-		for v, part := range partsOf(next) {
-			g.detachPlexes(next, part, isCut)
-			for _, p := range part.Plexes {
-				if diskOf(next, p, isCut) != nil && !inUse(p.State) && !layout.Lent(next, v, p) {
-					p.BeginAgain = true
-				}
-			}
-		}
-	})
-	for _, r := range cut {
-		g.disk(r.Id).cut = err != nil
-	}
-	return err
 }

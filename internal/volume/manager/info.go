@@ -154,6 +154,8 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 	failure := cmp.Or(g.snapshots.judge(&j, v, s.state), g.replicas.judge(&j, v, s.state))
 	info.State = v1.VolumeState_VOLUME_STATE_FAILED
 	switch decided, _ := layout.Table(c, v); { // it was checked before it was decided
+	case g.lostToCut(c, v):
+		j.say("%s", cutAdvice(c, v))
 	case !startable(v):
 		j.say("no complete copy is left; bring its disks back, or %s", lastResort(c, v))
 	case v.Stopped:

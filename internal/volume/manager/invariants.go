@@ -13,13 +13,13 @@ import (
 // before a change reaches iod or the disks.
 
 // checkAmendment, which the manager has decided by itself.
-func checkAmendment(c *draft) {
+func (g *group) checkAmendment(c *draft) {
 	for _, v := range c.next.Volumes {
 		old := volumeByID(c.old, v.Id)
 		switch {
 		case old == nil:
 			invariant.Broken("an amendment creates volume %s", v.Name)
-		case startable(old) && !startable(v):
+		case startable(old) && !startable(v) && !g.lostToCut(c.next, v):
 			invariant.Broken("V4: an amendment takes the last complete copy of volume %s", v.Name)
 		case !startable(old) && startable(v):
 			invariant.Broken("V10: an amendment calls a copy of volume %s complete, and nothing proves that", v.Name)

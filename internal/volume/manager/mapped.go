@@ -9,15 +9,15 @@ import (
 // mappedMirrors returns those mirrors of some tables that must have maps on their disks: iod writes the maps before a
 // change that serves them is decided. Blank maps then show that the disks have lost their content.
 //
-// A stopped volume may have got new mirrors without iod. So to stop and start a volume accepts blank maps. Replicas,
-// caches and logs judge their own content, and get new space while they can't be served.
+// A stopped volume may have got new mirrors without iod. So to stop and start a volume accepts blank maps, as does
+// a start by force. Replicas, caches and logs judge their own content, and get new space while they can't be served.
 func mappedMirrors(decided *recordpb.Group, tables []*tablepb.Table) (mirrors [][]byte) {
 	if decided == nil {
 		return nil
 	}
 	for _, t := range tables {
 		v := volumeByID(decided, t.Volume)
-		if v == nil || v.Stopped || v.Binding != nil || v.Replica != nil || v.Cache != nil || v.Log {
+		if v == nil || v.Stopped || !startable(v) || v.Binding != nil || v.Replica != nil || v.Cache != nil || v.Log {
 			continue
 		}
 		for _, part := range layout.Parts(v) {

@@ -248,10 +248,7 @@ func (g *group) detachUnusable(ctx context.Context, state *iodpb.StateResponse) 
 
 // detachPlexes detaches the plexes of a part that lie on bad disks, if a complete plex on good disks is present.
 func (g *group) detachPlexes(c *recordpb.Group, part *recordpb.Volume, bad func(*recordpb.Disk) bool) {
-	stays := func(p *recordpb.Plex) bool {
-		return p.State == plexActive && diskOf(c, p, bad) == nil && g.unopenedDiskOf(c, p) == "" &&
-			g.missingDiskOf(c, p) == ""
-	}
+	stays := func(p *recordpb.Plex) bool { return diskOf(c, p, bad) == nil && g.canStandIn(c, p) }
 	if !slices.ContainsFunc(part.Plexes, stays) {
 		return
 	}
@@ -260,6 +257,11 @@ func (g *group) detachPlexes(c *recordpb.Group, part *recordpb.Volume, bad func(
 			detachPlex(p, plexStale, g.diskProblem(d))
 		}
 	}
+}
+
+// canStandIn reports whether a plex is complete, and iod has its disks.
+func (g *group) canStandIn(c *recordpb.Group, p *recordpb.Plex) bool {
+	return p.State == plexActive && !g.isCut(c, p) && g.unopenedDiskOf(c, p) == "" && g.missingDiskOf(c, p) == ""
 }
 
 // returnPlexes lets STALE plexes on proven disks return: V10. What they miss is copied.
@@ -297,6 +299,9 @@ func filling(s recordpb.PlexState) bool { return s == plexReturning || s == plex
 
 // inUse are the states of plexes that take writes.
 func inUse(s recordpb.PlexState) bool { return s == plexActive || filling(s) }
+
+// isComplete reports whether the records count on all data of a plex.
+func isComplete(p *recordpb.Plex) bool { return p.State == plexActive && !p.Cut }
 
 func otherActive(part *recordpb.Volume, p *recordpb.Plex) bool {
 	return slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool { return q != p && q.State == plexActive })

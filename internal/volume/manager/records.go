@@ -140,7 +140,7 @@ func startable(v *recordpb.Volume) bool {
 		return false
 	}
 	return !slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool {
-		return !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.State == plexActive })
+		return !slices.ContainsFunc(part.Plexes, isComplete)
 	})
 }
 

@@ -3184,7 +3184,9 @@ type Plex struct {
 	// One more than the number of the plex that goes as soon as this one is complete. 0: none.
 	Replaces uint32 `protobuf:"varint,11,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	// Name of the disk that has failed, and whose place a spare took: where this plex goes back to when asked.
-	Home          string `protobuf:"bytes,12,opt,name=home,proto3" json:"home,omitempty"`
+	Home string `protobuf:"bytes,12,opt,name=home,proto3" json:"home,omitempty"`
+	// It reached beyond the end of a disk that has shrunk. It does not count as complete, even if it is ACTIVE.
+	Cut           bool `protobuf:"varint,13,opt,name=cut,proto3" json:"cut,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3301,6 +3303,13 @@ func (x *Plex) GetHome() string {
 		return x.Home
 	}
 	return ""
+}
+
+func (x *Plex) GetCut() bool {
+	if x != nil {
+		return x.Cut
+	}
+	return false
 }
 
 // Area is a run of bytes for the volume's own use, in one subdisk and one more each time that it grew.
@@ -3970,7 +3979,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\vstripe_unit\x18\x04 \x01(\rR\n" +
 	"stripeUnit\x12\x14\n" +
 	"\x05disks\x18\x05 \x03(\tR\x05disks\x12\x14\n" +
-	"\x05apart\x18\x06 \x03(\tR\x05apart\"\xa2\x03\n" +
+	"\x05apart\x18\x06 \x03(\tR\x05apart\"\xb4\x03\n" +
 	"\x04Plex\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x123\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1d.holdfast.record.v1.PlexStateR\x05state\x12\x16\n" +
@@ -3987,7 +3996,8 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x05begun\x18\n" +
 	" \x01(\x04R\x05begun\x12\x1a\n" +
 	"\breplaces\x18\v \x01(\rR\breplaces\x12\x12\n" +
-	"\x04home\x18\f \x01(\tR\x04home\"?\n" +
+	"\x04home\x18\f \x01(\tR\x04home\x12\x10\n" +
+	"\x03cut\x18\r \x01(\bR\x03cut\"?\n" +
 	"\x04Area\x127\n" +
 	"\bsubdisks\x18\x01 \x03(\v2\x1b.holdfast.record.v1.SubdiskR\bsubdisks\";\n" +
 	"\x06Column\x121\n" +

@@ -10,7 +10,8 @@ import (
 )
 
 var errMapsLost = errors.New("its maps are blank, so its disks were cut or wiped, and nothing tells which data is " +
-	"right. Restore it from a backup. To use what is left: holdfast volume stop, and then start")
+	"right. Restore it from a backup. To use what is left: holdfast volume stop, holdfast plex detach for the worse " +
+	"copies, and holdfast volume start")
 
 // ExpectMaps names the mirrors that have been served before. Without that, blank maps mean a new mirror.
 func (v *Volume) ExpectMaps(mirrors [][]byte) { v.mapped = mirrors }

@@ -1,0 +1,164 @@
+package manager
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+// A device that has shrunk and gets its size back need not get its content back, and no map names what it has lost. So
+// a plex that reached beyond the new end is marked as cut, and no longer counts as complete. Where another plex is
+// complete, all is copied from there. Else the volume fails until a person accepts the loss.
+
+// noteShrunk: a scan shows whether the device of a missing disk is too small.
+func (g *group) noteShrunk(scan *session.Scan, r *recordpb.Disk) {
+	d := g.disk(r.Id)
+	isIt := func(x *session.Device) bool { return x.Shrunk() != nil && bytes.Equal(x.Shrunk().Disk[:], r.Id) }
+	i := slices.IndexFunc(scan.Devices, isIt)
+	shrunk := i >= 0 && d.path == "" && !r.Removed
+	if shrunk && !d.shrunk {
+		g.m.announce("volume.disk-shrunk", "disk %s of group %s is not used: %s %v",
+			r.Name, g.Config().Name, scan.Devices[i].Path, scan.Devices[i].Err)
+	}
+	if shrunk {
+		d.noteCut(scan.Devices[i].Err)
+	}
+	d.shrunk = shrunk
+}
+
+// noteCut if an error says that the device is too small. It may have its size again before a scan looks at it.
+func (d *disk) noteCut(err error) {
+	if e, ok := errors.AsType[*ondisk.TruncatedError](err); ok {
+		d.cutAt = min(cmp.Or(d.cutAt, e.Size), e.Size)
+	}
+}
+
+// isCut reports whether a plex reaches beyond a cut, whether the records say so yet or not.
+func (g *group) isCut(c *recordpb.Group, p *recordpb.Plex) bool {
+	return p.Cut || slices.ContainsFunc(c.Disks, func(r *recordpb.Disk) bool {
+		at := g.disk(r.Id).cutAt
+		return at > 0 && layout.EndOn(p, r.Id) > at
+	})
+}
+
+// lostToCut reports whether a cut has reached all complete copies of some part of a volume.
+func (g *group) lostToCut(c *recordpb.Group, v *recordpb.Volume) bool {
+	cut := func(p *recordpb.Plex) bool { return g.isCut(c, p) }
+	activeAndCut := func(p *recordpb.Plex) bool { return p.State == plexActive && cut(p) }
+	complete := func(p *recordpb.Plex) bool { return p.State == plexActive && !cut(p) }
+	return slices.ContainsFunc(layout.Borrowed(c, v), cut) ||
+		slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool {
+			return slices.ContainsFunc(part.Plexes, activeAndCut) && !slices.ContainsFunc(part.Plexes, complete)
+		})
+}
+
+// cutAdvice says why a volume that is lost to a cut has failed, and the way out.
+func cutAdvice(c *recordpb.Group, v *recordpb.Volume) string {
+	const cause = "its disks have shrunk, and it may have lost data"
+	if len(layout.Borrowed(c, v)) > 0 {
+		return cause + ": reattach or delete this snapshot"
+	}
+	return cause + ". Give all of them their size back (holdfast disk list). Then " + lastResort(c, v)
+}
+
+// distrustCut records the cuts, and ends the volumes that are lost to them. The caller has g.change.
+func (g *group) distrustCut(ctx context.Context, state *iodpb.StateResponse) error {
+	c := g.Config()
+	var lost []*recordpb.Volume
+	for _, v := range c.Volumes {
+		if volumeState(state, v.Id) != nil && g.lostToCut(c, v) {
+			lost = append(lost, v)
+		}
+	}
+	// This comes first: the disks that have shrunk may be those that would take the record.
+	if err := g.abandon(ctx, lost); err != nil {
+		return err
+	}
+	state, err := g.m.iod.state(ctx)
+	if err != nil {
+		return err
+	}
+	if err := g.markCut(ctx, state); err != nil {
+		return err
+	}
+	return g.amend(ctx, cause{"vold", "copies on disks that have shrunk begin again"}, state, g.detachCut)
+}
+
+func (g *group) knowsCuts(c *recordpb.Group) bool {
+	for _, part := range partsOf(c) {
+		if slices.ContainsFunc(part.Plexes, (*recordpb.Plex).GetCut) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(c.Disks, func(r *recordpb.Disk) bool { return g.disk(r.Id).cutAt > 0 })
+}
+
+// markCut plexes in the records. It changes no table, so iod can't refuse it.
+func (g *group) markCut(ctx context.Context, state *iodpb.StateResponse) error {
+	recorded := map[*disk]int64{}
+	err := g.amend(ctx, cause{"vold", "a disk has shrunk"}, state, func(next *recordpb.Group) {
+		for _, r := range next.Disks {
+			d := g.disk(r.Id)
+			recorded[d] = d.cutAt
+		}
+		for _, part := range partsOf(next) {
+			for _, p := range part.Plexes {
+				p.Cut = g.isCut(next, p) && !p.BeginAgain // nothing counts on such a one anyway
+			}
+		}
+	})
+	for d, at := range recorded {
+		if err == nil && d.cutAt == at { // else it has shrunk further meanwhile
+			d.cutAt = 0
+		}
+	}
+	return err
+}
+
+// detachCut plexes that a complete one can stand in for, so that they get everything when they return.
+func (g *group) detachCut(next *recordpb.Group) {
+	for v, part := range partsOf(next) {
+		stays := func(p *recordpb.Plex) bool { return g.canStandIn(next, p) }
+		for _, p := range part.Plexes {
+			if !p.Cut || layout.Lent(next, v, p) {
+				continue
+			}
+			if slices.ContainsFunc(part.Plexes, stays) {
+				detachPlex(p, plexStale, g.cutReason(next, p))
+			}
+			if !inUse(p.State) {
+				p.Cut, p.BeginAgain = false, true
+			}
+		}
+	}
+}
+
+func (g *group) cutReason(c *recordpb.Group, p *recordpb.Plex) string {
+	if d := diskOf(c, p, func(r *recordpb.Disk) bool { return g.disk(r.Id).shrunk }); d != nil {
+		return g.whyMissing(d.Name)
+	}
+	return "its disk has shrunk"
+}
+
+// acceptCut lets the ACTIVE plexes of a part count again. Their maps then show which of them has kept its content.
+func acceptCut(c *recordpb.Group, v, part *recordpb.Volume, force bool) error {
+	activeAndCut := func(p *recordpb.Plex) bool { return p.State == plexActive && p.Cut }
+	if !slices.ContainsFunc(part.Plexes, activeAndCut) || slices.ContainsFunc(part.Plexes, isComplete) {
+		return nil
+	}
+	if !force {
+		return refused("volume %s does not start: %s", v.Name, cutAdvice(c, v))
+	}
+	for _, p := range part.Plexes {
+		p.Cut = p.Cut && p.State != plexActive
+	}
+	return nil
+}
