@@ -5,7 +5,7 @@
 //	C1  results go to standard output, everything else to standard error
 //	C2  with -o json or yaml the first key is "schema", whose number is raised when a field changes its meaning or goes
 //	C3  an error says what to do next, if anything can be done
-//	C4  only holdfast setup and holdfast top ask questions: every other command does what its line says, or fails
+//	C4  only setup, service and top ask questions: every other command does what its line says, or fails
 //
 // The daemons and the lab are commands of the same binary; cmd/holdfast adds
 // them, so that this package needs to know none of them.
@@ -27,6 +27,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/guestcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/replicacmd"
+	"github.com/holdfast-ha/holdfast/internal/cli/servicecmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/setupcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/sitecmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/topcmd"
@@ -67,7 +68,7 @@ func rootCommand(a *kit.App, more ...*cobra.Command) *cobra.Command {
 		[]*cobra.Command{
 			a.OperationCommand(), versionCommand(a), setupcmd.Command(a), upgradecmd.Command(a), topcmd.Command(a),
 			guestcmd.Command(a), replicacmd.Command(a), fscmd.Command(a), sitecmd.Command(a),
-			vxvm.VxdmpadmCommand(a),
+			servicecmd.Command(a), vxvm.VxdmpadmCommand(a),
 		},
 		clustercmd.Commands(a),
 		groupcmd.Commands(a),

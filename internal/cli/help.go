@@ -12,7 +12,7 @@ import (
 var sections = []struct{ title, commands string }{
 	{"Status", "status console top explain map events simulate operation doctor metrics support-bundle"},
 	{"Configuration", "setup upgrade apply diff export import user notifier compat"},
-	{"Service", "group resource type package signal guest"},
+	{"Service", "service group resource type package signal guest"},
 	{"Cluster", "cluster site node link quorum lockdisk fence"},
 	{"Storage", "disk dg volume plex volset fs snapshot replica path task inspect"},
 	{"Daemon", "guard clusterd volumed vold iod arbiter"},

@@ -2118,7 +2118,9 @@ type Group struct {
 	// ready. With auto, another cluster also takes it over when this one is lost, if that loses no flushed write.
 	ClusterFailOverPolicy *string `protobuf:"bytes,49,opt,name=cluster_fail_over_policy,json=clusterFailOverPolicy,proto3,oneof" json:"cluster_fail_over_policy,omitempty"`
 	// The time of day, such as 02:30, at which this cluster drills the group while another one has its ticket.
-	SiteDrillAt   *string `protobuf:"bytes,50,opt,name=site_drill_at,json=siteDrillAt,proto3,oneof" json:"site_drill_at,omitempty"`
+	SiteDrillAt *string `protobuf:"bytes,50,opt,name=site_drill_at,json=siteDrillAt,proto3,oneof" json:"site_drill_at,omitempty"`
+	// Set by holdfast service create. It changes nothing in how the group runs.
+	Service       *ServiceOrigin `protobuf:"bytes,51,opt,name=service,proto3" json:"service,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2496,6 +2498,86 @@ func (x *Group) GetSiteDrillAt() string {
 	return ""
 }
 
+func (x *Group) GetService() *ServiceOrigin {
+	if x != nil {
+		return x.Service
+	}
+	return nil
+}
+
+// ServiceOrigin says how the service of a group was made.
+type ServiceOrigin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The service. Its main group has the same name, and only that has the other keys.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The recipe that has made it.
+	Recipe string `protobuf:"bytes,2,opt,name=recipe,proto3" json:"recipe,omitempty"`
+	// What the recipe was given.
+	Parameters map[string]string `protobuf:"bytes,3,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// TCP ports that it needs on each of its nodes.
+	Ports         []uint32 `protobuf:"varint,4,rep,packed,name=ports,proto3" json:"ports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceOrigin) Reset() {
+	*x = ServiceOrigin{}
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceOrigin) ProtoMessage() {}
+
+func (x *ServiceOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceOrigin.ProtoReflect.Descriptor instead.
+func (*ServiceOrigin) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ServiceOrigin) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ServiceOrigin) GetRecipe() string {
+	if x != nil {
+		return x.Recipe
+	}
+	return ""
+}
+
+func (x *ServiceOrigin) GetParameters() map[string]string {
+	if x != nil {
+		return x.Parameters
+	}
+	return nil
+}
+
+func (x *ServiceOrigin) GetPorts() []uint32 {
+	if x != nil {
+		return x.Ports
+	}
+	return nil
+}
+
 // Package is a package as Serviceguard's administrators write it. When it is applied it becomes a group of the
 // same name, which carries it.
 type Package struct {
@@ -2557,7 +2639,7 @@ type Package struct {
 
 func (x *Package) Reset() {
 	*x = Package{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2569,7 +2651,7 @@ func (x *Package) String() string {
 func (*Package) ProtoMessage() {}
 
 func (x *Package) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2582,7 +2664,7 @@ func (x *Package) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Package.ProtoReflect.Descriptor instead.
 func (*Package) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Package) GetName() string {
@@ -2784,7 +2866,7 @@ type PackageDependency struct {
 
 func (x *PackageDependency) Reset() {
 	*x = PackageDependency{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2796,7 +2878,7 @@ func (x *PackageDependency) String() string {
 func (*PackageDependency) ProtoMessage() {}
 
 func (x *PackageDependency) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2809,7 +2891,7 @@ func (x *PackageDependency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageDependency.ProtoReflect.Descriptor instead.
 func (*PackageDependency) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *PackageDependency) GetName() string {
@@ -2853,7 +2935,7 @@ type PackageSubnet struct {
 
 func (x *PackageSubnet) Reset() {
 	*x = PackageSubnet{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2865,7 +2947,7 @@ func (x *PackageSubnet) String() string {
 func (*PackageSubnet) ProtoMessage() {}
 
 func (x *PackageSubnet) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2878,7 +2960,7 @@ func (x *PackageSubnet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageSubnet.ProtoReflect.Descriptor instead.
 func (*PackageSubnet) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PackageSubnet) GetSubnet() string {
@@ -2914,7 +2996,7 @@ type PackageService struct {
 
 func (x *PackageService) Reset() {
 	*x = PackageService{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2926,7 +3008,7 @@ func (x *PackageService) String() string {
 func (*PackageService) ProtoMessage() {}
 
 func (x *PackageService) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2939,7 +3021,7 @@ func (x *PackageService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageService.ProtoReflect.Descriptor instead.
 func (*PackageService) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PackageService) GetName() string {
@@ -2992,7 +3074,7 @@ type PackageGenericResource struct {
 
 func (x *PackageGenericResource) Reset() {
 	*x = PackageGenericResource{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3086,7 @@ func (x *PackageGenericResource) String() string {
 func (*PackageGenericResource) ProtoMessage() {}
 
 func (x *PackageGenericResource) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3099,7 @@ func (x *PackageGenericResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageGenericResource.ProtoReflect.Descriptor instead.
 func (*PackageGenericResource) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PackageGenericResource) GetName() string {
@@ -3066,7 +3148,7 @@ type PackageMount struct {
 
 func (x *PackageMount) Reset() {
 	*x = PackageMount{}
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3160,7 @@ func (x *PackageMount) String() string {
 func (*PackageMount) ProtoMessage() {}
 
 func (x *PackageMount) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_groups_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_groups_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3173,7 @@ func (x *PackageMount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackageMount.ProtoReflect.Descriptor instead.
 func (*PackageMount) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_groups_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PackageMount) GetName() string {
@@ -3377,7 +3459,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x14RIGIDITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04SOFT\x10\x01\x12\b\n" +
 	"\x04FIRM\x10\x02\x12\b\n" +
-	"\x04HARD\x10\x03\"\xd1#\n" +
+	"\x04HARD\x10\x03\"\x87$\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\vsystem_list\x18\x02 \x03(\tB\x1b\xa2\xbb\x18\x17\n" +
@@ -3482,7 +3564,8 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x18cluster_fail_over_policy\x181 \x01(\tBB\xa2\xbb\x18>\n" +
 	"\x15ClusterFailOverPolicy\x12\x0416.7\x1a\x06manual2\x06manual2\tconnected2\x04autoH\fR\x15clusterFailOverPolicy\x88\x01\x01\x123\n" +
 	"\rsite_drill_at\x182 \x01(\tB\n" +
-	"\xa2\xbb\x18\x06\x12\x0412.2H\rR\vsiteDrillAt\x88\x01\x01\x1a>\n" +
+	"\xa2\xbb\x18\x06\x12\x0412.2H\rR\vsiteDrillAt\x88\x01\x01\x124\n" +
+	"\aservice\x183 \x01(\v2\x1a.holdfast.v1.ServiceOriginR\aservice\x1a>\n" +
 	"\x10SystemZonesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a@\n" +
@@ -3508,7 +3591,17 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x10_pre_online_vetoB\x14\n" +
 	"\x12_trigger_argumentsB\x1b\n" +
 	"\x19_cluster_fail_over_policyB\x10\n" +
-	"\x0e_site_drill_atJ\x04\b\x04\x10\x05\"\xa6\x12\n" +
+	"\x0e_site_drill_atJ\x04\b\x04\x10\x05\"\xdc\x01\n" +
+	"\rServiceOrigin\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12J\n" +
+	"\n" +
+	"parameters\x18\x03 \x03(\v2*.holdfast.v1.ServiceOrigin.ParametersEntryR\n" +
+	"parameters\x12\x14\n" +
+	"\x05ports\x18\x04 \x03(\rR\x05ports\x1a=\n" +
+	"\x0fParametersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x12\n" +
 	"\aPackage\x12-\n" +
 	"\x04name\x18\x01 \x01(\tB\x19\xa2\xbb\x18\x15\n" +
 	"\fpackage_name\x12\x05SG-79R\x04name\x12S\n" +
@@ -3692,7 +3785,7 @@ func file_api_holdfast_v1_groups_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_groups_proto_enumTypes = make([]protoimpl.EnumInfo, 13)
-var file_api_holdfast_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_api_holdfast_v1_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_api_holdfast_v1_groups_proto_goTypes = []any{
 	(Takeover)(0),                  // 0: holdfast.v1.Takeover
 	(Operations)(0),                // 1: holdfast.v1.Operations
@@ -3719,97 +3812,101 @@ var file_api_holdfast_v1_groups_proto_goTypes = []any{
 	(*Values)(nil),                 // 22: holdfast.v1.Values
 	(*GroupDependency)(nil),        // 23: holdfast.v1.GroupDependency
 	(*Group)(nil),                  // 24: holdfast.v1.Group
-	(*Package)(nil),                // 25: holdfast.v1.Package
-	(*PackageDependency)(nil),      // 26: holdfast.v1.PackageDependency
-	(*PackageSubnet)(nil),          // 27: holdfast.v1.PackageSubnet
-	(*PackageService)(nil),         // 28: holdfast.v1.PackageService
-	(*PackageGenericResource)(nil), // 29: holdfast.v1.PackageGenericResource
-	(*PackageMount)(nil),           // 30: holdfast.v1.PackageMount
-	nil,                            // 31: holdfast.v1.Resource.AttributesEntry
-	nil,                            // 32: holdfast.v1.Resource.NodeAttributesEntry
-	nil,                            // 33: holdfast.v1.Values.ValuesEntry
-	nil,                            // 34: holdfast.v1.Group.SystemZonesEntry
-	nil,                            // 35: holdfast.v1.Group.PrerequisitesEntry
-	nil,                            // 36: holdfast.v1.Group.LoadEntry
-	nil,                            // 37: holdfast.v1.Group.LoadThousandthsEntry
-	nil,                            // 38: holdfast.v1.Package.WeightsEntry
-	nil,                            // 39: holdfast.v1.Package.PevEntry
-	nil,                            // 40: holdfast.v1.Package.WeightsThousandthsEntry
-	(*durationpb.Duration)(nil),    // 41: google.protobuf.Duration
+	(*ServiceOrigin)(nil),          // 25: holdfast.v1.ServiceOrigin
+	(*Package)(nil),                // 26: holdfast.v1.Package
+	(*PackageDependency)(nil),      // 27: holdfast.v1.PackageDependency
+	(*PackageSubnet)(nil),          // 28: holdfast.v1.PackageSubnet
+	(*PackageService)(nil),         // 29: holdfast.v1.PackageService
+	(*PackageGenericResource)(nil), // 30: holdfast.v1.PackageGenericResource
+	(*PackageMount)(nil),           // 31: holdfast.v1.PackageMount
+	nil,                            // 32: holdfast.v1.Resource.AttributesEntry
+	nil,                            // 33: holdfast.v1.Resource.NodeAttributesEntry
+	nil,                            // 34: holdfast.v1.Values.ValuesEntry
+	nil,                            // 35: holdfast.v1.Group.SystemZonesEntry
+	nil,                            // 36: holdfast.v1.Group.PrerequisitesEntry
+	nil,                            // 37: holdfast.v1.Group.LoadEntry
+	nil,                            // 38: holdfast.v1.Group.LoadThousandthsEntry
+	nil,                            // 39: holdfast.v1.ServiceOrigin.ParametersEntry
+	nil,                            // 40: holdfast.v1.Package.WeightsEntry
+	nil,                            // 41: holdfast.v1.Package.PevEntry
+	nil,                            // 42: holdfast.v1.Package.WeightsThousandthsEntry
+	(*durationpb.Duration)(nil),    // 43: google.protobuf.Duration
 }
 var file_api_holdfast_v1_groups_proto_depIdxs = []int32{
 	2,  // 0: holdfast.v1.Attribute.kind:type_name -> holdfast.v1.AttributeKind
-	41, // 1: holdfast.v1.Limits.monitor_interval:type_name -> google.protobuf.Duration
-	41, // 2: holdfast.v1.Limits.offline_monitor_interval:type_name -> google.protobuf.Duration
-	41, // 3: holdfast.v1.Limits.online_timeout:type_name -> google.protobuf.Duration
-	41, // 4: holdfast.v1.Limits.offline_timeout:type_name -> google.protobuf.Duration
-	41, // 5: holdfast.v1.Limits.monitor_timeout:type_name -> google.protobuf.Duration
-	41, // 6: holdfast.v1.Limits.clean_timeout:type_name -> google.protobuf.Duration
-	41, // 7: holdfast.v1.Limits.conf_interval:type_name -> google.protobuf.Duration
-	41, // 8: holdfast.v1.Limits.open_timeout:type_name -> google.protobuf.Duration
-	41, // 9: holdfast.v1.Limits.close_timeout:type_name -> google.protobuf.Duration
-	41, // 10: holdfast.v1.Limits.action_timeout:type_name -> google.protobuf.Duration
-	41, // 11: holdfast.v1.Limits.info_timeout:type_name -> google.protobuf.Duration
-	41, // 12: holdfast.v1.Limits.info_interval:type_name -> google.protobuf.Duration
-	41, // 13: holdfast.v1.Limits.attr_changed_timeout:type_name -> google.protobuf.Duration
-	41, // 14: holdfast.v1.Limits.migrate_timeout:type_name -> google.protobuf.Duration
+	43, // 1: holdfast.v1.Limits.monitor_interval:type_name -> google.protobuf.Duration
+	43, // 2: holdfast.v1.Limits.offline_monitor_interval:type_name -> google.protobuf.Duration
+	43, // 3: holdfast.v1.Limits.online_timeout:type_name -> google.protobuf.Duration
+	43, // 4: holdfast.v1.Limits.offline_timeout:type_name -> google.protobuf.Duration
+	43, // 5: holdfast.v1.Limits.monitor_timeout:type_name -> google.protobuf.Duration
+	43, // 6: holdfast.v1.Limits.clean_timeout:type_name -> google.protobuf.Duration
+	43, // 7: holdfast.v1.Limits.conf_interval:type_name -> google.protobuf.Duration
+	43, // 8: holdfast.v1.Limits.open_timeout:type_name -> google.protobuf.Duration
+	43, // 9: holdfast.v1.Limits.close_timeout:type_name -> google.protobuf.Duration
+	43, // 10: holdfast.v1.Limits.action_timeout:type_name -> google.protobuf.Duration
+	43, // 11: holdfast.v1.Limits.info_timeout:type_name -> google.protobuf.Duration
+	43, // 12: holdfast.v1.Limits.info_interval:type_name -> google.protobuf.Duration
+	43, // 13: holdfast.v1.Limits.attr_changed_timeout:type_name -> google.protobuf.Duration
+	43, // 14: holdfast.v1.Limits.migrate_timeout:type_name -> google.protobuf.Duration
 	1,  // 15: holdfast.v1.ResourceType.operations:type_name -> holdfast.v1.Operations
 	13, // 16: holdfast.v1.ResourceType.attributes:type_name -> holdfast.v1.Attribute
 	14, // 17: holdfast.v1.ResourceType.limits:type_name -> holdfast.v1.Limits
 	16, // 18: holdfast.v1.ResourceType.script:type_name -> holdfast.v1.ScriptAgent
 	17, // 19: holdfast.v1.ResourceType.ocf:type_name -> holdfast.v1.OcfAgent
 	18, // 20: holdfast.v1.ResourceType.systemd:type_name -> holdfast.v1.SystemdAgent
-	31, // 21: holdfast.v1.Resource.attributes:type_name -> holdfast.v1.Resource.AttributesEntry
+	32, // 21: holdfast.v1.Resource.attributes:type_name -> holdfast.v1.Resource.AttributesEntry
 	14, // 22: holdfast.v1.Resource.limits:type_name -> holdfast.v1.Limits
-	32, // 23: holdfast.v1.Resource.node_attributes:type_name -> holdfast.v1.Resource.NodeAttributesEntry
+	33, // 23: holdfast.v1.Resource.node_attributes:type_name -> holdfast.v1.Resource.NodeAttributesEntry
 	3,  // 24: holdfast.v1.Resource.manage_faults:type_name -> holdfast.v1.ManageFaults
 	19, // 25: holdfast.v1.Resource.requires_at_least:type_name -> holdfast.v1.AtLeast
 	21, // 26: holdfast.v1.Resource.checks:type_name -> holdfast.v1.Check
-	41, // 27: holdfast.v1.Check.timeout:type_name -> google.protobuf.Duration
-	33, // 28: holdfast.v1.Values.values:type_name -> holdfast.v1.Values.ValuesEntry
+	43, // 27: holdfast.v1.Check.timeout:type_name -> google.protobuf.Duration
+	34, // 28: holdfast.v1.Values.values:type_name -> holdfast.v1.Values.ValuesEntry
 	10, // 29: holdfast.v1.GroupDependency.category:type_name -> holdfast.v1.GroupDependency.Category
 	11, // 30: holdfast.v1.GroupDependency.location:type_name -> holdfast.v1.GroupDependency.Location
 	12, // 31: holdfast.v1.GroupDependency.rigidity:type_name -> holdfast.v1.GroupDependency.Rigidity
 	20, // 32: holdfast.v1.Group.resources:type_name -> holdfast.v1.Resource
 	0,  // 33: holdfast.v1.Group.takeover:type_name -> holdfast.v1.Takeover
-	34, // 34: holdfast.v1.Group.system_zones:type_name -> holdfast.v1.Group.SystemZonesEntry
+	35, // 34: holdfast.v1.Group.system_zones:type_name -> holdfast.v1.Group.SystemZonesEntry
 	23, // 35: holdfast.v1.Group.depends_on:type_name -> holdfast.v1.GroupDependency
 	5,  // 36: holdfast.v1.Group.auto_start_policy:type_name -> holdfast.v1.AutoStartPolicy
 	4,  // 37: holdfast.v1.Group.fail_over_policy:type_name -> holdfast.v1.FailOverPolicy
-	41, // 38: holdfast.v1.Group.online_retry_interval:type_name -> google.protobuf.Duration
+	43, // 38: holdfast.v1.Group.online_retry_interval:type_name -> google.protobuf.Duration
 	3,  // 39: holdfast.v1.Group.manage_faults:type_name -> holdfast.v1.ManageFaults
-	35, // 40: holdfast.v1.Group.prerequisites:type_name -> holdfast.v1.Group.PrerequisitesEntry
-	36, // 41: holdfast.v1.Group.load:type_name -> holdfast.v1.Group.LoadEntry
+	36, // 40: holdfast.v1.Group.prerequisites:type_name -> holdfast.v1.Group.PrerequisitesEntry
+	37, // 41: holdfast.v1.Group.load:type_name -> holdfast.v1.Group.LoadEntry
 	8,  // 42: holdfast.v1.Group.sys_down_policy:type_name -> holdfast.v1.SysDownPolicy
 	7,  // 43: holdfast.v1.Group.external_state_change:type_name -> holdfast.v1.ExternalStateChange
-	41, // 44: holdfast.v1.Group.auto_clear_interval:type_name -> google.protobuf.Duration
+	43, // 44: holdfast.v1.Group.auto_clear_interval:type_name -> google.protobuf.Duration
 	6,  // 45: holdfast.v1.Group.failback:type_name -> holdfast.v1.Failback
-	41, // 46: holdfast.v1.Group.pre_online_timeout:type_name -> google.protobuf.Duration
-	41, // 47: holdfast.v1.Group.pre_offline_timeout:type_name -> google.protobuf.Duration
-	41, // 48: holdfast.v1.Group.pre_switch_timeout:type_name -> google.protobuf.Duration
-	25, // 49: holdfast.v1.Group.package:type_name -> holdfast.v1.Package
-	41, // 50: holdfast.v1.Group.successor_halt_timeout:type_name -> google.protobuf.Duration
-	37, // 51: holdfast.v1.Group.load_thousandths:type_name -> holdfast.v1.Group.LoadThousandthsEntry
-	9,  // 52: holdfast.v1.Package.type:type_name -> holdfast.v1.PackageType
-	41, // 53: holdfast.v1.Package.run_script_timeout:type_name -> google.protobuf.Duration
-	41, // 54: holdfast.v1.Package.halt_script_timeout:type_name -> google.protobuf.Duration
-	41, // 55: holdfast.v1.Package.successor_halt_timeout:type_name -> google.protobuf.Duration
-	26, // 56: holdfast.v1.Package.dependencies:type_name -> holdfast.v1.PackageDependency
-	38, // 57: holdfast.v1.Package.weights:type_name -> holdfast.v1.Package.WeightsEntry
-	27, // 58: holdfast.v1.Package.monitored_subnets:type_name -> holdfast.v1.PackageSubnet
-	28, // 59: holdfast.v1.Package.services:type_name -> holdfast.v1.PackageService
-	29, // 60: holdfast.v1.Package.generic_resources:type_name -> holdfast.v1.PackageGenericResource
-	30, // 61: holdfast.v1.Package.mounts:type_name -> holdfast.v1.PackageMount
-	39, // 62: holdfast.v1.Package.pev:type_name -> holdfast.v1.Package.PevEntry
-	0,  // 63: holdfast.v1.Package.takeover:type_name -> holdfast.v1.Takeover
-	40, // 64: holdfast.v1.Package.weights_thousandths:type_name -> holdfast.v1.Package.WeightsThousandthsEntry
-	41, // 65: holdfast.v1.PackageService.halt_timeout:type_name -> google.protobuf.Duration
-	22, // 66: holdfast.v1.Resource.NodeAttributesEntry.value:type_name -> holdfast.v1.Values
-	67, // [67:67] is the sub-list for method output_type
-	67, // [67:67] is the sub-list for method input_type
-	67, // [67:67] is the sub-list for extension type_name
-	67, // [67:67] is the sub-list for extension extendee
-	0,  // [0:67] is the sub-list for field type_name
+	43, // 46: holdfast.v1.Group.pre_online_timeout:type_name -> google.protobuf.Duration
+	43, // 47: holdfast.v1.Group.pre_offline_timeout:type_name -> google.protobuf.Duration
+	43, // 48: holdfast.v1.Group.pre_switch_timeout:type_name -> google.protobuf.Duration
+	26, // 49: holdfast.v1.Group.package:type_name -> holdfast.v1.Package
+	43, // 50: holdfast.v1.Group.successor_halt_timeout:type_name -> google.protobuf.Duration
+	38, // 51: holdfast.v1.Group.load_thousandths:type_name -> holdfast.v1.Group.LoadThousandthsEntry
+	25, // 52: holdfast.v1.Group.service:type_name -> holdfast.v1.ServiceOrigin
+	39, // 53: holdfast.v1.ServiceOrigin.parameters:type_name -> holdfast.v1.ServiceOrigin.ParametersEntry
+	9,  // 54: holdfast.v1.Package.type:type_name -> holdfast.v1.PackageType
+	43, // 55: holdfast.v1.Package.run_script_timeout:type_name -> google.protobuf.Duration
+	43, // 56: holdfast.v1.Package.halt_script_timeout:type_name -> google.protobuf.Duration
+	43, // 57: holdfast.v1.Package.successor_halt_timeout:type_name -> google.protobuf.Duration
+	27, // 58: holdfast.v1.Package.dependencies:type_name -> holdfast.v1.PackageDependency
+	40, // 59: holdfast.v1.Package.weights:type_name -> holdfast.v1.Package.WeightsEntry
+	28, // 60: holdfast.v1.Package.monitored_subnets:type_name -> holdfast.v1.PackageSubnet
+	29, // 61: holdfast.v1.Package.services:type_name -> holdfast.v1.PackageService
+	30, // 62: holdfast.v1.Package.generic_resources:type_name -> holdfast.v1.PackageGenericResource
+	31, // 63: holdfast.v1.Package.mounts:type_name -> holdfast.v1.PackageMount
+	41, // 64: holdfast.v1.Package.pev:type_name -> holdfast.v1.Package.PevEntry
+	0,  // 65: holdfast.v1.Package.takeover:type_name -> holdfast.v1.Takeover
+	42, // 66: holdfast.v1.Package.weights_thousandths:type_name -> holdfast.v1.Package.WeightsThousandthsEntry
+	43, // 67: holdfast.v1.PackageService.halt_timeout:type_name -> google.protobuf.Duration
+	22, // 68: holdfast.v1.Resource.NodeAttributesEntry.value:type_name -> holdfast.v1.Values
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_groups_proto_init() }
@@ -3826,15 +3923,15 @@ func file_api_holdfast_v1_groups_proto_init() {
 	}
 	file_api_holdfast_v1_groups_proto_msgTypes[7].OneofWrappers = []any{}
 	file_api_holdfast_v1_groups_proto_msgTypes[11].OneofWrappers = []any{}
-	file_api_holdfast_v1_groups_proto_msgTypes[12].OneofWrappers = []any{}
-	file_api_holdfast_v1_groups_proto_msgTypes[17].OneofWrappers = []any{}
+	file_api_holdfast_v1_groups_proto_msgTypes[13].OneofWrappers = []any{}
+	file_api_holdfast_v1_groups_proto_msgTypes[18].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_groups_proto_rawDesc), len(file_api_holdfast_v1_groups_proto_rawDesc)),
 			NumEnums:      13,
-			NumMessages:   28,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

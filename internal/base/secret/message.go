@@ -35,6 +35,8 @@ func walk(m protoreflect.Message, path []string, visit func(place)) {
 	switch x := m.Interface().(type) {
 	case *v1.FenceDevice:
 		values = x.GetParameters()
+	case *v1.ServiceOrigin:
+		values = x.GetParameters()
 	case *v1.Resource:
 		values = x.GetAttributes()
 	case *v1.ResourceStatus:

@@ -61,6 +61,7 @@ type Client struct {
 	ClusterFS  v1.ClusterFSServiceClient
 	Lockspaces v1.LockspaceServiceClient
 	Global     v1.GlobalServiceClient
+	Recipes    v1.RecipeServiceClient
 }
 
 // Dial makes clients for the address that was asked for. It connects with the
@@ -98,6 +99,7 @@ func (a *App) Dial() (*Client, error) {
 		ClusterFS:  v1.NewClusterFSServiceClient(h, base),
 		Lockspaces: v1.NewLockspaceServiceClient(h, base),
 		Global:     v1.NewGlobalServiceClient(h, base),
+		Recipes:    v1.NewRecipeServiceClient(h, base),
 	}, nil
 }
 

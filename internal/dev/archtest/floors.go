@@ -90,8 +90,8 @@ var folders = []folder{
 		}},
 	{path: "internal/node", why: "daemons wire the cores to the machine; the API is a view of the engine",
 		floors: []string{
-			"engine sites servicemap history",
-			"sitenet sitedrill siteplan",
+			"engine sites servicemap history recipe",
+			"sitenet sitedrill siteplan service",
 			"api",
 			"console monitoring points",
 			".",
@@ -100,7 +100,7 @@ var folders = []folder{
 		floors: []string{
 			"kit top",
 			"volumecmd guestcmd arbitercmd inspectcmd lockdiskcmd compat/tool",
-			"replicacmd fscmd",
+			"replicacmd fscmd servicecmd",
 			"sitecmd",
 			"groupcmd",
 			"clustercmd",

@@ -1,8 +1,8 @@
-// Command attributes writes docs/reference/attributes.md: every field of every object of
+// Command attributes writes docs/reference/attributes.md and the JSON Schema: every field of every object of
 // the configuration, from the .proto files and the rules in them.
 //
 //	go run ./internal/dev/attributes          # from the module root: write
-//	go run ./internal/dev/attributes -check   # exit 1 when the committed page is stale
+//	go run ./internal/dev/attributes -check   # exit 1 when a committed file is stale
 package main
 
 import (
@@ -35,16 +35,23 @@ func main() {
 	}
 }
 
+// generated are the files, each with what makes it from the .proto files below a root.
+var generated = map[string]func(context.Context, string) ([]byte, error){page: Page, schemaFile: Schema}
+
 func run(ctx context.Context, check bool) error {
-	want, err := Page(ctx, ".")
-	if err != nil {
-		return err
-	}
-	if !check {
-		return os.WriteFile(page, want, 0o644)
-	}
-	if have, err := os.ReadFile(page); err != nil || !bytes.Equal(have, want) {
-		return errors.New(page + " is not current: run make generate")
+	for file, generate := range generated {
+		want, err := generate(ctx, ".")
+		if err != nil {
+			return err
+		}
+		if !check {
+			err = os.WriteFile(file, want, 0o644)
+		} else if have, _ := os.ReadFile(file); !bytes.Equal(have, want) {
+			err = errors.New(file + " is not current: run make generate")
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -60,14 +67,14 @@ provides defaults, checks and completion. *Also known as* is the name in Veritas
 // roots are the documents; what they hold follows each.
 var roots = []string{"Cluster", "Node", "Group", "ResourceType", "Package"}
 
-// Page returns the page for the .proto files below root.
-func Page(ctx context.Context, root string) ([]byte, error) {
+// newGenerator reads the .proto files below root.
+func newGenerator(ctx context.Context, root string) (*generator, error) {
 	g := &generator{comments: map[protoreflect.FullName]string{}, seen: map[protoreflect.FullName]bool{}}
 	compiler := protocompile.Compiler{
 		Resolver:       protocompile.WithStandardImports(&protocompile.SourceResolver{ImportPaths: []string{root}}),
 		SourceInfoMode: protocompile.SourceInfoStandard,
 	}
-	for _, name := range []string{"groups.proto", "objects.proto"} {
+	for _, name := range []string{"groups.proto", "objects.proto", "recipes.proto"} {
 		files, err := compiler.Compile(ctx, filepath.ToSlash(filepath.Join("api/holdfast/v1", name)))
 		if err != nil {
 			return nil, err
@@ -81,6 +88,15 @@ func Page(ctx context.Context, root string) ([]byte, error) {
 	}
 	for _, m := range g.roots {
 		g.names(m)
+	}
+	return g, nil
+}
+
+// Page returns the page for the .proto files below root.
+func Page(ctx context.Context, root string) ([]byte, error) {
+	g, err := newGenerator(ctx, root)
+	if err != nil {
+		return nil, err
 	}
 	clear(g.seen)
 	g.b.WriteString(head)

@@ -7,15 +7,17 @@ import (
 	"testing"
 )
 
-// TestCurrent: the committed page is what the schema says.
+// TestCurrent: the committed page and JSON Schema are what the .proto files and the bundled types say.
 func TestCurrent(t *testing.T) {
 	const root = "../../.."
-	want, err := Page(t.Context(), root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	have, err := os.ReadFile(filepath.Join(root, page))
-	if err != nil || !bytes.Equal(have, want) {
-		t.Errorf("%s is not current: run make generate", page)
+	for file, generate := range generated {
+		want, err := generate(t.Context(), root)
+		if err != nil {
+			t.Fatal(err)
+		}
+		have, err := os.ReadFile(filepath.Join(root, file))
+		if err != nil || !bytes.Equal(have, want) {
+			t.Errorf("%s is not current: run make generate", file)
+		}
 	}
 }

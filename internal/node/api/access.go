@@ -192,6 +192,15 @@ var permissions = map[string]permission{
 	"SignalService/Set":   {operator, cluster},
 	"SignalService/Clear": {operator, cluster},
 
+	"RecipeService/List":         {guest, someone},
+	"RecipeService/ListServices": {guest, someone},
+	"RecipeService/Create":       {administrator, cluster},
+	"RecipeService/Test":         {operator, group},
+	"RecipeService/Delete":       {administrator, cluster},
+	"RecipeService/GetRun":       {guest, someone},
+	"RecipeService/ListRuns":     {guest, someone},
+	"RecipeService/CancelRun":    {operator, someone}, // and only one's own
+
 	"TypeService/List": {guest, someone},
 	"TypeService/Show": {guest, someone},
 

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/service"
 )
 
 // submitFor is how long a change may take to be committed when its caller sets no shorter limit.
@@ -62,6 +63,8 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(v1.NewDocumentServiceHandler(documentServer{}, opts...))
 	mux.Handle(v1.NewSignInServiceHandler(&signInServer{s}, opts...))
 	mux.Handle(v1.NewGlobalServiceHandler(&globalServer{s}, opts...))
+	mux.Handle(v1.NewRecipeServiceHandler(&recipeServer{s}, opts...))
+	mux.Handle(v1.NewRecipeWorkServiceHandler(&recipeWorkServer{s}, opts...))
 	s.volumeQuestions(mux, opts)
 	return mux
 }
@@ -79,6 +82,7 @@ type server struct {
 	// turn is full while a session thinks; see takeTurn.
 	turn    chan struct{}
 	watched *statusServer
+	runs    service.Runs
 }
 
 // look is one consistent view for the answer to a read.

@@ -1,0 +1,57 @@
+kind: Recipe
+name: guest
+description: A virtual machine whose disk is a mirror.
+storage: volume
+from: a disk image (raw, qcow2, vmdk, vhdx or vdi, by its suffix)
+parameters:
+- {name: memory, default: 2G, description: Its memory.}
+- {name: cpus, kind: number, default: "2", description: Its processors.}
+- {name: iso, kind: path, description: An installer to boot. Each node needs the file.}
+- {name: bridge, description: Bridge for its network card. Each node needs it.}
+- {name: firmware, words: [uefi], description: Set it for UEFI; else BIOS.}
+programs:
+- {name: qemu-system-x86_64 /usr/libexec/qemu-kvm, package: qemu-system-x86}
+checks:
+- name: qemu
+  title: the version of QEMU is supported
+  script: |
+    major=$({ qemu-system-x86_64 --version || /usr/libexec/qemu-kvm --version; } 2>/dev/null |
+      sed -n 's/.*version \([0-9]*\).*/\1/p')
+    [ "$major" -ge 6 ] || { echo "QEMU $major is not supported: use version 6 or later"; exit 1; }
+    echo "$major"
+- title: the installer and the bridge are there
+  script: |
+    [ -z "$iso" ] || [ -r "$iso" ] || { echo "$iso is missing: copy it there"; exit 1; }
+    [ -z "$bridge" ] || [ -d "/sys/class/net/$bridge/bridge" ] || { echo "there is no bridge $bridge"; exit 1; }
+- name: format
+  title: the image can be read
+  firstNode: true
+  script: |
+    [ -n "$from" ] || exit 0
+    command -v qemu-img >/dev/null || { echo "qemu-img is missing: install qemu-utils"; exit 1; }
+    case $from in *.qcow2 | *.vmdk | *.vhdx | *.vdi) format=${from##*.} ;; *) format=raw ;; esac
+    if [ "$format" = raw ] && [ "$(head -c 3 "$from" | tr -d '\0')" = QFI ]; then
+      echo "$from looks like a qcow2 image: give it the suffix .qcow2"; exit 1
+    fi
+    qemu-img info -f "$format" "$from" >/dev/null
+    echo "$format"
+- name: from_size
+  title: the size of the image is known
+  firstNode: true
+  script: |
+    [ -z "$from" ] || qemu-img measure -f "$format" -O raw "$from" | sed -n 's/^fully allocated size: //p'
+adopt: |
+  qemu-img convert -n -t none -f "$format" -O raw "$from" "$device"
+groups:
+- name: ${name}
+  resources:
+  - name: ${name}-vm
+    type: VirtualMachine
+    attributes:
+      Memory: ${memory}
+      CPUs: ${cpus}
+      Volumes: ${name}/data
+      ISO: ${iso}
+      Networks: bridge=${bridge}
+      Firmware: ${firmware}
+client: holdfast resource action ${name}-vm logs

@@ -1,0 +1,56 @@
+kind: Recipe
+name: samba
+description: A Windows share on a mirror, for one user.
+storage: files
+address: required
+from: a directory whose files the share gets
+parameters:
+- {name: user, required: true, description: User of the nodes who owns the files and logs in.}
+programs:
+- {name: smbd, package: samba}
+- {name: pdbedit, package: samba}
+- {name: testparm, package: samba-common-bin}
+users: ["${user}"]
+ports: ["445"]
+units: [smbd.service, smb.service]
+checks:
+- title: no server of the distribution is in use
+  script: |
+    [ -d /run/systemd/system ] && systemctl -q is-active smbd smb || exit 0
+    if share=$(testparm -s 2>/dev/null | grep '^\[' | grep -m1 -vxE '\[(global|homes|printers|print\$)\]'); then
+      echo "Samba serves the share $share: stop it first"; exit 1
+    fi
+secrets: [password]
+initialize: &initialize |
+  [ -n "$from" ] || chown "$user:" "$new"
+  mkdir -p "$dir/samba/private" "$dir/samba/state" "$dir/samba/cache"
+  cat >"$dir/samba/smb.conf" <<CONF
+  [global]
+  server role = standalone server
+  netbios name = $(printf %.15s "$name")
+  disable netbios = yes
+  smb ports = 445
+  load printers = no
+  private dir = $dir/samba/private
+  state directory = $dir/samba/state
+  cache directory = $dir/samba/cache
+
+  [$name]
+  path = $data
+  read only = no
+  valid users = $user
+  CONF
+  mkdir -p /run/samba
+  printf '%s\n' "$password" "$password" | pdbedit -s "$dir/samba/smb.conf" -a -t -u "$user" >/dev/null
+adopt: *initialize
+groups:
+- name: ${name}
+  resources:
+  - name: ${name}-server
+    type: SambaServer
+    requires: ["${name}-files", "${name}-address"]
+    attributes:
+      ConfigFile: ${dir}/samba/smb.conf
+      Address: ${ip}
+      Options: --option=interfaces=${address} --option=bindinterfacesonly=yes
+client: smbclient //${ip}/${name} -U ${user}%${password}

@@ -1,0 +1,63 @@
+package recipe
+
+import (
+	"fmt"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+// Tags of a service's volume.
+const (
+	TagService = "service"
+	TagRecipe  = "service.recipe"
+	// TagFill says how far the file system, or the copy onto a bare volume, has got.
+	TagFill = "service.fill"
+)
+
+// Values of TagFill. Without the tag, nothing has been written.
+const (
+	FillBegun = "begun"
+	FillDone  = "done"
+)
+
+// TagFrom has the fingerprint of what was copied onto a bare volume.
+const TagFrom = "service.from"
+
+// What a service's directory holds.
+const (
+	// DataDir appears when the data are complete.
+	DataDir = "data"
+	// NewDir has them until then.
+	NewDir = "unfinished"
+	// OwnDir has the secrets, and says whose directory it is.
+	OwnDir = ".holdfast"
+)
+
+// Owns judges the volumes of the disk group that has a service's name. made: the service's volume is among them. An
+// error says that the disk group is somebody else's; one without volumes is nobody's.
+func Owns(service, recipe string, volumes []*v1.SurveyedVolume) (made bool, err error) {
+	for _, v := range volumes {
+		if v.GetName() != VolumeName || v.GetTags()[TagService] != service {
+			continue
+		}
+		if other := v.GetTags()[TagRecipe]; other != recipe {
+			return false, fmt.Errorf("disk group %s has the data of a service of the recipe %s", service, other)
+		}
+		return true, nil
+	}
+	if len(volumes) > 0 {
+		return false, fmt.Errorf("disk group %s has volumes that no recipe has made", service)
+	}
+	return false, nil
+}
+
+// OwnsAlone returns an error unless the disk group has nothing but the service's volume.
+func OwnsAlone(service, recipe string, volumes []*v1.SurveyedVolume) error {
+	for _, v := range volumes {
+		if v.GetName() != VolumeName {
+			return fmt.Errorf("disk group %s also has the volume %s: delete or move that first", service, v.GetName())
+		}
+	}
+	_, err := Owns(service, recipe, volumes)
+	return err
+}

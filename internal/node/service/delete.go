@@ -1,0 +1,182 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
+	"github.com/holdfast-ha/holdfast/internal/node/recipe"
+)
+
+// A deletion is the plan that removes a service.
+type deletion struct {
+	site
+	groups []*v1.Group
+	nodes  []string
+	// Where its data are: on a mirror, or in dir on each node, or nowhere.
+	onMirror bool
+	dir      string
+}
+
+// Delete plans the removal of a service, given its groups from [GroupsOf]. r is its recipe; nil if the node lacks it.
+func Delete(ctx context.Context, cluster Cluster, groups []*v1.Group, r *v1.Recipe, erase bool) (*Plan, error) {
+	cfg, err := cluster.Configuration(ctx)
+	if err != nil {
+		return nil, err
+	}
+	main := groups[len(groups)-1]
+	origin := main.GetService()
+	p := newPlan(cluster, "delete", main.GetName())
+	p.run.Command = "holdfast service delete " + main.GetName()
+	p.run.Documents = documents(secret.Hide(&v1.Configuration{Groups: groups}).GetGroups()...)
+	p.afterFailure = "holdfast service list shows whether the service is still there"
+	d := &deletion{site: site{Plan: p, name: main.GetName(), recipe: origin.GetRecipe()}, groups: groups,
+		nodes: main.GetSystemList()}
+	switch origin.GetParameters()["storage"] {
+	case protoyaml.EnumName(recipe.Files), protoyaml.EnumName(recipe.Volume):
+		d.onMirror = true
+	case protoyaml.EnumName(recipe.Local):
+		d.dir = origin.GetParameters()["dir"]
+	}
+	d.checkGroups(cfg)
+	d.addRemoval()
+	d.addCleanup(ctx, r, origin, cfg)
+	if erase && (d.onMirror || d.dir != "") {
+		p.run.Command += " --erase"
+		d.addErasure(ctx)
+	} else {
+		d.keepData()
+	}
+	return p, ctx.Err()
+}
+
+func (d *deletion) has(name string) bool {
+	return slices.ContainsFunc(d.groups, func(g *v1.Group) bool { return g.GetName() == name })
+}
+
+func (d *deletion) checkGroups(cfg *v1.Configuration) {
+	for _, g := range cfg.GetGroups() {
+		if d.has(g.GetName()) && g.GetFrozen() {
+			d.fail("", "group %s is frozen: run holdfast group unfreeze %[1]s", g.GetName())
+		}
+		for _, child := range g.GetDependsOn() {
+			if d.has(child.GetGroup()) && !d.has(g.GetName()) {
+				d.fail("", "group %s depends on %s: remove that dependency first", g.GetName(), child.GetGroup())
+			}
+		}
+	}
+}
+
+// addRemoval stops and removes the groups before any data are touched: then nothing can start on those.
+func (d *deletion) addRemoval() {
+	for _, g := range slices.Backward(d.groups) {
+		d.add("stop the group "+g.GetName(), d.stop(g.GetName()),
+			command(d.nodes[0], "holdfast", "group", "offline", g.GetName()))
+	}
+	d.add("remove "+groupWords(d.groups), d.change(func(cfg *v1.Configuration) error {
+		cfg.Groups = slices.DeleteFunc(cfg.Groups, func(g *v1.Group) bool {
+			return d.has(g.GetName()) && g.GetService().GetName() == d.name
+		})
+		return nil
+	}), d.nodes[0]+"# holdfast export >all.yaml; editor all.yaml; holdfast apply --prune -f all.yaml")
+}
+
+func (d *deletion) stop(group string) work {
+	return func(ctx context.Context, _ func(*v1.WorkResponse)) error {
+		begun, err := call(ctx, d.cluster.Offline, &v1.OfflineGroupRequest{Group: group})
+		if err != nil {
+			return err
+		}
+		return d.await(ctx, begun.GetOperation())
+	}
+}
+
+func (d *deletion) addCleanup(ctx context.Context, r *v1.Recipe, origin *v1.ServiceOrigin, cfg *v1.Configuration) {
+	if r == nil {
+		d.warn("", "this node lacks the recipe %s, so what that has prepared on the nodes stays", d.recipe)
+	}
+	if r.GetCleanup() == "" {
+		return
+	}
+	// An administrator of the group may have changed these values, so they are checked again.
+	given := maps.Clone(origin.GetParameters())
+	q := &v1.CreateServiceRequest{Name: d.name, Nodes: d.nodes, Address: given["address"], Dir: given["dir"],
+		Parameters: given}
+	d.values = recipe.Read(r, q, cfg.GetNodes()).Values
+	var nodes []string
+	for _, node := range d.nodes {
+		if d.cluster.Running(ctx, node) {
+			nodes = append(nodes, node)
+		} else {
+			d.warn(node, "it is not in the cluster now, so what the recipe has prepared there stays")
+		}
+	}
+	d.add("clean up on "+human.List(nodes), d.onEach(nodes, scriptWork(r.GetCleanup()), nil),
+		scriptCommand(nodes, r.GetCleanup(), d.values, nil))
+}
+
+func (d *deletion) keepData() {
+	const again = "The command that has made the service brings it back with them"
+	d.run.Message = "service " + d.name + " is deleted"
+	switch {
+	case d.onMirror:
+		d.run.Message += fmt.Sprintf(". Its data stay in the disk group %s. %s", d.name, again)
+	case d.dir != "":
+		d.run.Message += fmt.Sprintf(". Its data stay in %s on %s. %s", d.dir, human.List(d.nodes), again)
+	}
+}
+
+func (d *deletion) addErasure(ctx context.Context) {
+	d.run.Message = "service " + d.name + " is deleted, with its data"
+	q := &v1.SurveyRequest{Service: d.name, Storage: recipe.Volume}
+	if !d.onMirror {
+		q = &v1.SurveyRequest{Service: d.name, Storage: recipe.Local, Dir: d.dir}
+	}
+	found := d.survey(ctx, d.nodes, func(string) *v1.SurveyRequest { return q })
+	if d.onMirror {
+		d.addDestruction(found)
+		return
+	}
+	var commands []string
+	for _, node := range d.nodes {
+		if found[node] != nil && found[node].GetDataRecipe() != d.recipe {
+			d.fail(node, "%s is not marked as the directory of %s: leave out --erase", d.dir, d.name)
+		}
+		d.ask("erase all that is in %s on %s", d.dir, node)
+		commands = append(commands, command(node, "rm", "-r", d.dir))
+	}
+	d.afterFailure += ". What is left of its data is in " + d.dir
+	erase := &v1.WorkRequest{Step: &v1.WorkRequest_EraseDir{EraseDir: d.dir}}
+	d.add("erase "+d.dir, d.onEach(d.nodes, erase, nil), commands...)
+}
+
+func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
+	master := d.nodes[0]
+	for _, node := range d.nodes {
+		if !found[node].GetImported() {
+			continue
+		}
+		master = node
+		if err := recipe.OwnsAlone(d.name, d.recipe, found[node].GetVolumes()); err != nil {
+			d.fail("", "%v", err)
+		}
+	}
+	d.ask("destroy the disk group %s, with all data of the service", d.name)
+	d.afterFailure += ", and holdfast dg list whether its data are"
+	destroyed := recipe.Values{}
+	release := func(ctx context.Context, report func(*v1.WorkResponse)) error {
+		q := &v1.WorkRequest{Step: &v1.WorkRequest_Release{Release: destroyed["group"]}}
+		return d.onEach(d.nodes, q, nil)(ctx, report)
+	}
+	d.add("destroy the disk group "+d.name,
+		d.on(master, &v1.WorkRequest{Step: &v1.WorkRequest_Destroy{Destroy: true}}, destroyed),
+		command(master, "holdfast", "dg", "import", d.name),
+		command(master, "holdfast", "dg", "destroy", d.name, "--force"))
+	d.add("release its disks", release, strings.Join(d.nodes, ",")+"# holdfast disk clear PATH")
+}

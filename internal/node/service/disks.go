@@ -1,0 +1,159 @@
+package service
+
+import (
+	"slices"
+	"strconv"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/node/recipe"
+)
+
+// surveyed is what its node has said of a disk; nil if that has not answered.
+func (c *creation) surveyed(d recipe.Disk) *v1.SurveyedDisk {
+	for _, found := range c.found[d.Node].GetDisks() {
+		if found.GetPath() == d.Path {
+			return found
+		}
+	}
+	return nil
+}
+
+func (c *creation) checkDisks() {
+	before := len(c.Failures())
+	var fresh []recipe.Disk
+	devices := map[string]string{}
+	for _, d := range c.Disks {
+		found := c.surveyed(d)
+		device := d.Node + ":" + found.GetDevice()
+		switch {
+		case found.GetSize() == 0: // its node has said why
+		case devices[device] != "":
+			c.fail(d.Node, "%s and %s are the same disk", devices[device], d.Path)
+		case found.GetGroup() != "":
+			c.checkMember(d, found)
+		case found.GetContent() != "" && !d.Erase:
+			c.fail(d.Node, "%s holds %s: choose an empty disk, or add --erase %s", d.Path, found.GetContent(), d)
+		default:
+			fresh = append(fresh, d)
+		}
+		devices[device] = d.Path
+	}
+	if len(fresh) > 0 && (c.diskGroup != "" || c.existing != nil) {
+		c.fail(fresh[0].Node, "%s is no disk of the disk group %s, which exists: name that group's disks",
+			fresh[0].Path, c.Name)
+	}
+	for _, node := range c.Nodes {
+		other := func(id string) bool { return id != c.diskGroup }
+		if c.existing == nil && slices.ContainsFunc(c.found[node].GetDiskGroups(), other) {
+			c.fail("", "there is a disk group %s already, on other disks: name those, or choose another name", c.Name)
+		}
+	}
+	if len(fresh) == len(c.Disks) && len(fresh) > 0 && len(c.Failures()) == before {
+		c.pass("the disks can be used")
+	}
+}
+
+// checkMember accepts a disk of the group that an earlier run has made.
+func (c *creation) checkMember(d recipe.Disk, found *v1.SurveyedDisk) {
+	made, err := recipe.Owns(c.Name, c.recipe, found.GetVolumes())
+	switch {
+	case found.GetGroup() != c.Name:
+		c.fail(d.Node, "%s belongs to the disk group %s: choose an empty disk", d.Path, found.GetGroup())
+		return
+	case !found.GetShared():
+		c.fail(d.Node, "%s belongs to the disk group %s, which is not the cluster's: choose an empty disk", d.Path,
+			c.Name)
+	case c.diskGroup != "" && c.diskGroup != found.GetGroupId():
+		c.fail(d.Node, "%s belongs to another disk group with the name %s", d.Path, c.Name)
+		return
+	case err != nil:
+		c.fail("", "%v: choose another name and other disks", err)
+	case made:
+		isOwn := func(v *v1.SurveyedVolume) bool { return v.GetName() == recipe.VolumeName }
+		c.volume = found.GetVolumes()[slices.IndexFunc(found.GetVolumes(), isOwn)]
+	}
+	c.diskGroup = found.GetGroupId()
+}
+
+// mirrorRoom is the largest mirror that the disks hold; 0 if that is not known.
+func (c *creation) mirrorRoom() (room int64) {
+	of := map[string]int64{}
+	for _, d := range c.Disks {
+		if c.surveyed(d).GetSize() == 0 {
+			return 0
+		}
+		of[d.Node] += c.surveyed(d).GetSize()
+	}
+	for _, bytes := range of {
+		if room == 0 || bytes < room {
+			room = bytes
+		}
+	}
+	const mib = 1 << 20
+	return max(room-room/checksumShare-mapRoom, 0) / mib * mib
+}
+
+// What a volume needs beside its data, generously: a share for checksums, and bytes for its maps.
+const (
+	checksumShare = 200
+	mapRoom       = 8 << 20
+)
+
+// checkData checks the room for the data, and what is copied in.
+func (c *creation) checkData() {
+	if len(c.Nodes) == 0 {
+		return
+	}
+	first := c.Nodes[0]
+	room := c.mirrorRoom()
+	switch {
+	case c.volume != nil:
+		c.pass("the service goes on with the volume %s/%s of an earlier run, as it is", c.Name, recipe.VolumeName)
+		room = 0
+	case c.Size > room && room > 0:
+		c.fail("", "the disks hold a mirror of at most %dM: lower --size", room>>20)
+	case c.Size > 0:
+		room = c.Size
+	}
+	for _, node := range c.Nodes {
+		switch found := c.found[node]; {
+		case found.GetImported() && node != first:
+			c.fail(node, "it has the disk group %s, which %s needs: run holdfast dg deport %[1]s", c.Name, first)
+		case found.GetDataRecipe() != "" && found.GetDataRecipe() != c.recipe:
+			c.fail(node, "%s belongs to a service of the recipe %s", c.Dir, found.GetDataRecipe())
+		case found.GetHasData() && !c.found[first].GetHasData():
+			c.fail(node, "%s has data of this service already: leave out --from, or remove them", c.Dir)
+		case found.GetHasData():
+			c.pass("the service goes on with the data in %s", c.Dir)
+		case found != nil && c.Storage == recipe.Local && (room == 0 || found.GetRoom() < room):
+			room = found.GetRoom()
+		}
+	}
+	c.checkSource(first, room)
+}
+
+// checkSource checks what --from names. room 0 is not known.
+func (c *creation) checkSource(node string, room int64) {
+	found := c.found[node]
+	if c.From == "" || found == nil || found.GetFromSize() < 0 {
+		return
+	}
+	size := found.GetFromSize()
+	if told, err := strconv.ParseInt(c.Values["from_size"], 10, 64); err == nil { // an image may be compressed
+		size = told
+	}
+	if c.Storage == recipe.Files {
+		room -= room / 10 // for the file system itself
+	}
+	switch {
+	case found.GetFromIsDirectory() != (c.Storage != recipe.Volume):
+		c.fail(node, "--from %s is not %s", c.From, c.Recipe.GetFrom())
+	case found.GetFromUser() != "" && len(found.GetUnits()) == 0:
+		c.fail(node, "%s uses %s: stop it", found.GetFromUser(), c.From)
+	case size > room && room > 0:
+		c.fail(node, "%s has %s, and there is room for %s", c.From, human.Size(size), human.Size(room))
+	default:
+		c.pass("%s has %s", c.From, human.Size(size))
+	}
+}

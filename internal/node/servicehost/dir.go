@@ -1,0 +1,286 @@
+package servicehost
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
+	"github.com/holdfast-ha/holdfast/internal/node/recipe"
+)
+
+// Files in a service's OwnDir, beside the secrets. No secret can have these names.
+const (
+	// ownerFile has the names of the service and of its recipe.
+	ownerFile = "name"
+	// fromFile has the fingerprint of what was copied in.
+	fromFile = "from"
+)
+
+func ownFile(dir, name string) string { return filepath.Join(dir, recipe.OwnDir, name) }
+
+// ownerOf a directory; empty: no recipe has marked it.
+func ownerOf(dir string) (service, recipeName string) {
+	text, _ := os.ReadFile(ownFile(dir, ownerFile))
+	service, recipeName, _ = strings.Cut(strings.TrimSpace(string(text)), " ")
+	return service, recipeName
+}
+
+// exists errs towards yes: what can't be looked at is not overwritten.
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// nearest is the path, or the first of its parents that exists.
+func nearest(path string) string {
+	for !exists(path) {
+		path = filepath.Dir(path)
+	}
+	return path
+}
+
+func (s survey) dir() {
+	dir := s.q.GetDir()
+	if dir == "" {
+		return
+	}
+	if real, err := filepath.EvalSymlinks(nearest(dir)); err == nil && real != nearest(dir) {
+		s.problem("%s leads through a symbolic link: name the real directory with --dir", dir)
+	}
+	var err error
+	switch service, recipeName := ownerOf(dir); {
+	case s.q.GetStorage() == recipe.Files && mountedAt(recipe.Device(s.q.GetService()), dir):
+	case s.q.GetStorage() == recipe.Files && isMountPoint(dir):
+		err = fmt.Errorf("something is mounted at %s", dir)
+	case s.q.GetStorage() == recipe.Local && service == s.q.GetService():
+		s.DataRecipe, s.HasData = recipeName, exists(filepath.Join(dir, recipe.DataDir))
+	default:
+		err = vacant(dir)
+	}
+	if err != nil {
+		s.problem("%v: choose another directory with --dir", err)
+	}
+	s.Room = freeBytes(nearest(dir))
+}
+
+func isMountPoint(dir string) bool {
+	all, _ := mounts.Read(mounts.Own) // the mount's own agent looks again
+	return slices.ContainsFunc(all, func(m mounts.Mount) bool { return m.Point == dir })
+}
+
+// vacant returns an error unless a directory is missing or empty. An OwnDir without an owner is an interrupted mark.
+func vacant(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	owner, _ := ownerOf(dir)
+	for _, e := range entries {
+		if e.Name() != "lost+found" && (e.Name() != recipe.OwnDir || owner != "") {
+			return fmt.Errorf("%s is not empty", dir)
+		}
+	}
+	return nil
+}
+
+func freeBytes(dir string) int64 {
+	var st unix.Statfs_t
+	if unix.Statfs(dir, &st) != nil {
+		return 0
+	}
+	return int64(st.Bavail) * st.Bsize
+}
+
+// makeDirs makes a directory and its parents so that the service's user can pass them, whatever the daemon's umask.
+func makeDirs(dir string) error {
+	if exists(dir) {
+		return nil
+	}
+	if err := makeDirs(filepath.Dir(dir)); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return err
+	}
+	return errors.Join(os.Chmod(dir, 0o755), atomicfile.SyncDir(filepath.Dir(dir)))
+}
+
+// mark a directory as the service's, and give it the secrets that it lacks: those of the job, or else new ones.
+func (j *job) mark(dir string, secrets []string) error {
+	if err := os.MkdirAll(filepath.Join(dir, recipe.OwnDir), 0o700); err != nil {
+		return err
+	}
+	if err := atomicfile.Write(ownFile(dir, ownerFile), []byte(j.service+" "+j.recipe+"\n"), 0o600); err != nil {
+		return err
+	}
+	for _, name := range secrets {
+		value := j.values[name]
+		if value == "" && exists(ownFile(dir, name)) {
+			continue
+		}
+		if value == "" {
+			value = strings.ToLower(rand.Text())
+		}
+		if err := atomicfile.Write(ownFile(dir, name), []byte(value+"\n"), 0o600); err != nil {
+			return err
+		}
+	}
+	return atomicfile.SyncDir(dir)
+}
+
+// readOwn returns the files of OwnDir that exist.
+func readOwn(dir string, names ...string) recipe.Values {
+	values := recipe.Values{}
+	for _, name := range names {
+		if text, err := os.ReadFile(ownFile(dir, name)); err == nil {
+			values[name] = oneLine(string(text))
+		}
+	}
+	return values
+}
+
+func (j *job) keep(step *v1.WorkRequest_Keep) error {
+	dir := step.GetDir()
+	if step.GetCreate() {
+		if service, _ := ownerOf(dir); service != j.service {
+			if err := vacant(dir); err != nil {
+				return err
+			}
+		}
+		if err := makeDirs(dir); err != nil {
+			return err
+		}
+		if err := j.mark(dir, step.GetSecrets()); err != nil {
+			return err
+		}
+	}
+	j.report(&v1.WorkResponse{Values: readOwn(dir, append(step.GetSecrets(), fromFile)...)})
+	return nil
+}
+
+// fillDir makes the data unless they are there (H3).
+func (j *job) fillDir(ctx context.Context, step *v1.WorkRequest_Fill) error {
+	dir := step.GetDir()
+	data, fresh := filepath.Join(dir, recipe.DataDir), filepath.Join(dir, recipe.NewDir)
+	if exists(data) {
+		return sameSource(ctx, step.GetFrom(), readOwn(dir, fromFile)[fromFile])
+	}
+	if step.GetCompare() {
+		return nil
+	}
+	if err := errors.Join(j.mark(dir, step.GetSecrets()), clearAway(dir, step.GetFrom())); err != nil {
+		return err
+	}
+	if err := makeDirs(fresh); err != nil {
+		return err
+	}
+	values := readOwn(dir, step.GetSecrets()...)
+	values["new"] = fresh
+	if step.GetFrom() != "" {
+		if err := j.copyIn(ctx, step.GetFrom(), dir, values); err != nil {
+			return err
+		}
+	}
+	j.say("makes the data")
+	if err := j.run(ctx, step.GetScript(), values); err != nil {
+		return err
+	}
+	if err := syncFileSystem(dir); err != nil {
+		return err
+	}
+	if err := unix.Renameat2(unix.AT_FDCWD, fresh, unix.AT_FDCWD, data, unix.RENAME_NOREPLACE); err != nil {
+		return fmt.Errorf("%s can't be renamed to %s: %w", fresh, data, err)
+	}
+	return atomicfile.SyncDir(dir)
+}
+
+func syncFileSystem(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
+}
+
+// copying is in fromFile while a copy from that path is under way.
+const copying = "copying "
+
+// clearAway what an interrupted run has left. Only half a copy of the source that is copied again is removed, since
+// there may be no room for two. All else is put aside: somebody may have used it.
+func clearAway(dir, from string) error {
+	fresh := filepath.Join(dir, recipe.NewDir)
+	if user := userOf(fresh); user != "" {
+		return fmt.Errorf("%s uses %s: end it", user, fresh)
+	}
+	if readOwn(dir, fromFile)[fromFile] == copying+from {
+		return os.RemoveAll(fresh)
+	}
+	if err := os.RemoveAll(ownFile(dir, fromFile)); err != nil {
+		return err
+	}
+	for n := 1; exists(fresh); n++ {
+		if aside := fmt.Sprintf("%s.%d", fresh, n); !exists(aside) {
+			return os.Rename(fresh, aside)
+		}
+	}
+	return nil
+}
+
+func (j *job) copyIn(ctx context.Context, from, dir string, values recipe.Values) error {
+	if err := atomicfile.Write(ownFile(dir, fromFile), []byte(copying+from+"\n"), 0o600); err != nil {
+		return err
+	}
+	source, err := whileUnchanged(ctx, from, func(size int64) error {
+		free := freeBytes(dir)
+		return j.during(
+			func() error { return j.run(ctx, `cp -a "$from/." "$new"`, values) },
+			func() *v1.WorkResponse {
+				done := min(max(free-freeBytes(dir), 0), size)
+				return &v1.WorkResponse{Progress: "copies " + from, Done: done, Total: size}
+			})
+	})
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(ownFile(dir, fromFile), []byte(source+"\n"), 0o600)
+}
+
+// eraseDir empties a directory of the service. Its mark goes last, so that this can be repeated.
+func (j *job) eraseDir(dir string) error {
+	if service, _ := ownerOf(dir); service != j.service {
+		return vacant(dir)
+	}
+	if user := userOf(dir); user != "" {
+		return fmt.Errorf("%s uses %s: end it", user, dir)
+	}
+	all, err := mounts.Read(mounts.Own)
+	if err != nil {
+		return err
+	}
+	for _, m := range all {
+		if strings.HasPrefix(m.Point, dir+"/") {
+			return fmt.Errorf("something is mounted at %s: unmount it", m.Point)
+		}
+	}
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if e.Name() != recipe.OwnDir && e.Name() != "lost+found" {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return os.RemoveAll(filepath.Join(dir, recipe.OwnDir))
+}

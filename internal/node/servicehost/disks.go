@@ -1,0 +1,171 @@
+package servicehost
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/linux/disksig"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+)
+
+func (s survey) disks(ctx context.Context) {
+	for _, path := range s.q.GetDisks() {
+		d, err := lookAtDisk(ctx, path)
+		if err != nil {
+			s.problem("%v", err)
+			d = &v1.SurveyedDisk{Path: path}
+		}
+		s.Disks = append(s.Disks, d)
+	}
+}
+
+// lookAtDisk needs no volume manager: a new node runs none yet.
+func lookAtDisk(ctx context.Context, path string) (*v1.SurveyedDisk, error) {
+	device, err := filepath.EvalSymlinks(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("there is no disk %s: lsblk lists them", path)
+	}
+	found, size, err := disks.Inspect(ctx, path)
+	if err != nil {
+		return nil, err
+	}
+	layout, err := ondisk.Plan(size, 0)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", path, err)
+	}
+	d := &v1.SurveyedDisk{Path: path, Device: device, Size: layout.Public.Length}
+	switch view := found.View; {
+	case found.Err != nil:
+		d.Content, err = contentOf(path)
+	case view.GroupID().IsZero(): // it is prepared, and in no group
+	case isDestroyed(view):
+		d.Content = "the destroyed disk group " + view.GetGroupName()
+	default:
+		d.Group, d.GroupId = view.GetGroupName(), view.GroupID().String()
+		d.Shared, d.Volumes = len(view.GetLock().GetCluster()) > 0, volumesOn(view)
+	}
+	return d, err
+}
+
+func isDestroyed(view *ondisk.View) bool {
+	return view.GetLock().GetState() == recordpb.LockState_LOCK_STATE_DESTROYED
+}
+
+func volumesOn(view *ondisk.View) (all []*v1.SurveyedVolume) {
+	var newest *recordpb.Group
+	for _, c := range view.Configs {
+		if c != nil && c.GetGeneration() >= newest.GetGeneration() {
+			newest = c.Group
+		}
+	}
+	for _, v := range newest.GetVolumes() {
+		all = append(all, &v1.SurveyedVolume{Name: v.GetName(), Tags: v.GetTags()})
+	}
+	return all
+}
+
+// unknownContent is what has no signature, and is not empty either.
+const unknownContent = "data of an unknown kind"
+
+// contentOf says what a device holds; "" if it is empty. One that is in use is an error.
+func contentOf(path string) (string, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_EXCL, 0)
+	if errors.Is(err, unix.EBUSY) {
+		return "", fmt.Errorf("%s is in use: lsblk shows by what", path)
+	}
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return "", err
+	}
+	head, end := make([]byte, min(size, disksig.HeadBytes)), make([]byte, min(size, disksig.TailBytes))
+	_, headErr := f.ReadAt(head, 0)
+	_, endErr := f.ReadAt(end, size-int64(len(end)))
+	if err := errors.Join(headErr, endErr); err != nil {
+		return "", err
+	}
+	content := cmp.Or(disksig.Find(head), disksig.FindEnd(end, size))
+	if content == "" && bytes.Count(head, []byte{0}) < len(head) {
+		content = unknownContent
+	}
+	return content, nil
+}
+
+// diskGroups finds those with the service's name.
+func (s survey) diskGroups(ctx context.Context, v vold) {
+	list, err := call(ctx, v.groups.List, &v1.ListDiskGroupsRequest{})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ECONNREFUSED) {
+		s.problem("%v", err)
+	}
+	saysDestroyed := func(condition string) bool { return strings.HasPrefix(condition, "was destroyed") }
+	for _, g := range list.GetGroups() {
+		if g.GetName() == s.q.GetService() && !slices.ContainsFunc(g.GetConditions(), saysDestroyed) {
+			s.DiskGroups = append(s.DiskGroups, g.GetId())
+			s.Imported = s.Imported || g.GetImported()
+		}
+	}
+	if !s.Imported {
+		return
+	}
+	if s.Volumes, err = v.volumesOf(ctx, s.q.GetService()); err != nil {
+		s.problem("%v", err)
+	}
+}
+
+// volumesOf a disk group, without the caches of snapshots, which hold nothing by themselves.
+func (v vold) volumesOf(ctx context.Context, group string) (all []*v1.SurveyedVolume, _ error) {
+	list, err := call(ctx, v.volumes.List, &v1.ListVolumesRequest{Group: group})
+	for _, volume := range list.GetVolumes() {
+		if volume.GetRole() != "cache" {
+			all = append(all, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags()})
+		}
+	}
+	return all, err
+}
+
+func (j *job) prepareDisk(ctx context.Context, step *v1.WorkRequest_Disk) error {
+	d, err := lookAtDisk(ctx, step.GetPath())
+	if err != nil {
+		return err
+	}
+	if d.GetGroup() != "" || d.GetContent() != step.GetContent() { // H1
+		return fmt.Errorf("%s has changed since the plan was made", d.GetPath())
+	}
+	paths := []string{d.GetPath()}
+	if err := commit(ctx, j.disks.Init, &v1.InitDiskRequest{Paths: paths, Force: d.GetContent() != ""}); err != nil {
+		return err
+	}
+	return commit(ctx, j.disks.Share, &v1.ShareDisksRequest{Paths: paths})
+}
+
+// release clears this node's disks of a destroyed disk group, so that they count as empty.
+func (j *job) release(ctx context.Context, id string) error {
+	list, err := call(ctx, j.disks.List, &v1.ListDisksRequest{})
+	for _, d := range list.GetDisks() {
+		if !filepath.IsAbs(d.GetPath()) { // it is missing, or another node's
+			continue
+		}
+		found, _, lookErr := disks.Inspect(ctx, d.GetPath())
+		if lookErr == nil && found.Err == nil && found.View.GroupID().String() == id && isDestroyed(found.View) {
+			err = errors.Join(err, commit(ctx, j.disks.Clear, &v1.ClearDiskRequest{Path: d.GetPath()}))
+		}
+	}
+	return err
+}
