@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: demo-sites sim-sites test-sites
+.PHONY: test-recipes demo-sites sim-sites test-sites
 .PHONY: sim-tickets test-fs-many console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
@@ -70,7 +70,7 @@ test-vm-gfs2: ## GFS2 on Linux 6.1 and 6.12 in QEMU, through a kill, a pause and
 
 INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/dev/installtest
 
-test-install: ## as root: the pages on install, set-up, a database and an upgrade, on three booted Debian systems
+test-install: ## as root: the ten commands, recipes, and the pages on set-up, a database and an upgrade, on three booted Debian systems
 	$(GO) run ./internal/dev/testrun -only needs
 	$(INSTALLTEST) -timeout 20m -skip 'TestReboots|TestAppArmor|TestArm64'
 
@@ -89,6 +89,10 @@ test-arm64: ## as root: builds the arm64 package, and runs it and the tests of t
 test-import: ## as root: imports nine sample clusters, runs each in a lab, and kills a node
 	$(GO) run ./internal/dev/testrun -only needs
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
+
+test-recipes: ## as root: makes a service by each recipe that a lab can run, and kills their node
+	$(GO) run ./internal/dev/testrun -only needs
+	$(GO) test -count=1 -timeout 15m -v -run '^TestBundledRecipes$$' ./internal/lab -recipes
 
 test-fs: ## as root: ROUNDS=N of overlapping faults under a cluster file system, from SEED or from a fresh one
 	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \

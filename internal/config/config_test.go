@@ -156,8 +156,8 @@ func drawMessage(t *rapid.T, m protoreflect.Message) {
 				seen[name] = true
 			}
 		case f.IsList():
-			for _, s := range rapid.SliceOfN(texts, 0, 3).Draw(t, label) {
-				m.Mutable(f).List().Append(protoreflect.ValueOfString(s))
+			for range rapid.IntRange(0, 3).Draw(t, label) {
+				m.Mutable(f).List().Append(drawScalar(t, f, label))
 			}
 		case f.Message() != nil && f.Message().Name() == "Duration":
 			m.Set(f, protoreflect.ValueOfMessage(spans.Draw(t, label).ProtoReflect()))

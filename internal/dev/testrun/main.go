@@ -141,7 +141,8 @@ func steps(simTime time.Duration) []step {
 		{name: "tests", run: raced},
 		{name: "alone", run: test(append([]string{"-count=1", "-p=1", "-timeout=45m"}, existing(alone)...)...)},
 		{name: "install", when: withAll,
-			run: installtest("-timeout=20m", "-parallel=4", "-skip=^TestBuild|^TestReboots|^TestAppArmor|^TestArm64")},
+			run: installtest("-timeout=20m", "-parallel=4",
+				"-skip=^TestBuild|^TestReboots|^TestAppArmor|^TestArm64|^TestDatabase$|^TestRecipes")},
 		{name: "vm", when: withAll, run: tool("run", "./internal/dev/vmtest")},
 
 		{name: "peers", when: ifNamed, run: func(ctx context.Context) error { return install(ctx, peers) }},

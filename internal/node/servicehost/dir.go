@@ -186,14 +186,15 @@ func (j *job) fillDir(ctx context.Context, step *v1.WorkRequest_Fill) error {
 		return err
 	}
 	values := readOwn(dir, step.GetSecrets()...)
-	values["new"] = fresh
-	if step.GetFrom() != "" {
-		if err := j.copyIn(ctx, step.GetFrom(), dir, values); err != nil {
-			return err
-		}
+	values["new"], values["from"] = fresh, step.GetFrom()
+	var err error
+	if step.GetFrom() == "" {
+		j.say("makes the data")
+		err = j.run(ctx, step.GetScript(), values)
+	} else {
+		err = j.copyIn(ctx, step, values)
 	}
-	j.say("makes the data")
-	if err := j.run(ctx, step.GetScript(), values); err != nil {
+	if err != nil {
 		return err
 	}
 	if err := syncFileSystem(dir); err != nil {
@@ -237,18 +238,24 @@ func clearAway(dir, from string) error {
 	return nil
 }
 
-func (j *job) copyIn(ctx context.Context, from, dir string, values recipe.Values) error {
+// copyIn copies the source, and runs the script on the copy.
+func (j *job) copyIn(ctx context.Context, step *v1.WorkRequest_Fill, values recipe.Values) error {
+	from, dir := step.GetFrom(), step.GetDir()
 	if err := atomicfile.Write(ownFile(dir, fromFile), []byte(copying+from+"\n"), 0o600); err != nil {
 		return err
 	}
 	source, err := whileUnchanged(ctx, from, func(size int64) error {
 		free := freeBytes(dir)
-		return j.during(
+		err := j.during(
 			func() error { return j.run(ctx, `cp -a "$from/." "$new"`, values) },
 			func() *v1.WorkResponse {
 				done := min(max(free-freeBytes(dir), 0), size)
 				return &v1.WorkResponse{Progress: "copies " + from, Done: done, Total: size}
 			})
+		if err != nil {
+			return err
+		}
+		return j.run(ctx, step.GetScript(), values)
 	})
 	if err != nil {
 		return err

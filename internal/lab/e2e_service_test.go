@@ -1,0 +1,199 @@
+package lab
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+)
+
+var allRecipes = flag.Bool("recipes", false, "TestBundledRecipes runs all recipes that a lab can, not just one")
+
+// says runs a script that must succeed, and print each of some texts.
+func (r *reader) says(node, script string, want ...string) string {
+	r.t.Helper()
+	said := r.shell(node, "exec 2>&1\n"+script)
+	for _, text := range want {
+		if !strings.Contains(said, text) {
+			r.t.Fatalf("%s# %s\nlacks %q:\n%s", node, script, text, said)
+		}
+	}
+	return said
+}
+
+// refuses runs a command that must fail, and print each of some texts.
+func (r *reader) refuses(node, command string, want ...string) {
+	r.t.Helper()
+	r.says(node, "if "+command+"; then exit 1; fi", want...)
+}
+
+// loseFirstNode cuts the power of n1, and waits until the groups run elsewhere.
+func (r *reader) loseFirstNode(groups ...string) {
+	_, err := r.Kill("n1")
+	r.must(err)
+	r.await(func(s *v1.StatusResponse) string {
+		for _, g := range s.Groups {
+			if slices.Contains(groups, g.Name) && (g.State != v1.GroupState_GROUP_STATE_ONLINE || g.Node == "n1") {
+				return g.Name + " has not moved"
+			}
+		}
+		return ""
+	})
+}
+
+func newServiceLab(t *testing.T) *reader {
+	if os.Geteuid() != 0 {
+		t.Skip("the nodes need namespaces of their own: run as root")
+	}
+	return newReader(t, Options{})
+}
+
+// notesRecipe hangs while it makes its data, if the node has the pipe /run/hang.
+const notesRecipe = `kind: Recipe
+name: notes
+storage: files
+address: required
+from: a directory
+parameters:
+- {name: text, kind: text}
+programs:
+- {name: /run/notes-installed, package: notes}
+checks:
+- {name: version, title: one version, script: cat /run/version}
+secrets: [password]
+initialize: |
+  printf '%s\n' "$text" >"$new/notes"
+  [ ! -p /run/hang ] || { echo $$ >/run/hang; exec sleep 600; }
+groups:
+- name: ${name}
+client: notes://${password}@${ip}
+`
+
+// A service is refused, interrupted, made, moved, deleted and brought back, and keeps what its user has written.
+func TestServiceByRecipe(t *testing.T) {
+	t.Parallel()
+	r := newServiceLab(t)
+	r.must(os.WriteFile(filepath.Join(r.home, "notes.yaml"), []byte(notesRecipe), 0o600))
+	r.shell("n1", "truncate -s 100M d1 d2; mkfs.ext4 -q d2; cksum d1 d2 >sums; mkdir old; echo old >old/notes")
+	const install = "ln -sf /bin/sh /run/notes-installed; echo 1 >/run/version"
+	const base = "holdfast service create ./notes.yaml notes --disk n1:$PWD/d1 --disk n2:$PWD/d2 --size 32M " +
+		`--dir /run/notes --set 'text=$(id) "x": <b>' `
+	const create = base + "--address 10.77.1.150/24 --erase n2:$PWD/d2"
+
+	t.Log("all that is wrong is reported together, and neither that nor a no changes anything")
+	r.shell("n1", install)
+	r.refuses("n3", base+"--address 10.77.1.3/24 --yes --set txet=1", `no parameter "txet"`,
+		"n2: the program notes-installed is missing", "d2 holds an ext2", "10.77.1.3 is in use", "4 checks failed")
+	r.shell("n2", install+"; echo 2 >/run/version")
+	r.refuses("n3", create+" --yes", "1 on n1 and 2 on n2")
+	r.shell("n2", install)
+	r.says("n3", create+" --dry-run", "n2# holdfast disk init "+r.home+"/d2 --force", "type: Mount")
+	r.refuses("n3", "echo no | "+create, "WHICH HOLDS an ext2", "nothing was changed")
+	r.refuses("n3", create+" </dev/null", "add --yes")
+	r.says("n1", "cksum d1 d2 | cmp - sums; holdfast export | grep -c '^kind: Group' | grep -x 1")
+
+	t.Log("Ctrl-C ends the script; somebody uses what is there; the same command goes on")
+	r.says("n1", "mkfifo /run/hang; "+create+" --yes & read script </run/hang; kill -TERM $!; wait $! || :\n"+
+		`flock /run/holdfast/service-notes.lock true; rm /run/hang; test ! -e /proc/$script
+		mount /dev/holdfast/notes/data /run/notes; echo mine | tee /run/notes/mine >/run/notes/unfinished/mine`,
+		"cancelled at the step")
+	first := r.says("n3", create, "notes runs on n1, and n2 can take it over")
+	client := first[strings.Index(first, "notes://"):]
+	r.says("n1", "cd /run/notes; grep mine mine; grep mine unfinished.1/mine; echo later >>data/notes; sync -f .")
+	r.refuses("n3", base+"--address 10.77.1.151/24", "there is a service notes already, with another value for address")
+	r.says("n2", "holdfast service test notes; holdfast service list", "is back on n1", "10.77.1.150/24")
+
+	t.Log("its data outlive it, and no source is taken for them")
+	r.says("n3", "holdfast service delete notes", "Its data stay")
+	r.refuses("n3", create+" --from $PWD/old", "they are no copy of")
+	r.says("n3", create, client)
+	r.loseFirstNode("notes")
+	r.says("n2", "cat /run/notes/data/notes", "$(id) \"x\": <b>\nlater\n")
+
+	t.Log("erasing needs all nodes, and a yes; then the disks are empty")
+	r.refuses("n2", "holdfast service delete notes --erase --yes", "n1: it is not in the cluster now")
+	r.must(r.Start("n1"))
+	r.await(settled(r.Nodes()))
+	r.shell("n1", install)
+	r.refuses("n2", "holdfast service delete notes --erase </dev/null", "destroy the disk group notes")
+	r.says("n2", "holdfast service delete notes --erase --yes")
+	r.says("n3", base+"--address 10.77.1.150/24 --from $PWD/old --yes", "notes runs on n1")
+	r.says("n1", "cmp old/notes /run/notes/data/notes")
+}
+
+// A cooked service has what prepares each node for its recipe, and what its client does. $CLIENT is the line that
+// the recipe has printed. read must print "gloves".
+type cooked struct {
+	name, recipe, prepare, flags, write, read string
+	disks                                     bool
+}
+
+const (
+	writeOrder = ` "CREATE TABLE orders AS SELECT 'gloves' AS item"`
+	readOrder  = ` 'SELECT item FROM orders'`
+	// The nodes share the machine's files.
+	ownDirs = `for dir in /var/lib/postgresql /var/lib/containers /var/log/samba; do
+		[ ! -d $dir ] || { owner=$(stat -c %u $dir); mount -t tmpfs -o mode=755,uid=$owner tmpfs $dir; }; done`
+	loadImage = `[ -e image.tar ] || { mkdir -p root/bin; cp "$(command -v busybox)" root/bin
+			tar -C root -c . | podman import - box; podman save -o image.tar box; }
+		podman load -i image.tar`
+)
+
+var bundledRecipes = []cooked{
+	{name: "front", recipe: "address", flags: "--address 10.77.1.150/24", write: "true",
+		read: `ip -br address | grep -q "$CLIENT/24" && echo gloves`},
+	{name: "shop", recipe: "postgresql", disks: true, flags: "--address 10.77.1.151/24 --dir /run/shop",
+		write: "$CLIENT -c" + writeOrder, read: "$CLIENT -c" + readOrder},
+	{name: "bank", recipe: "postgresql-replicated", flags: "--address 10.77.1.152/24 --dir /run/bank --set port=5433",
+		write: "$CLIENT -c" + writeOrder, read: "$CLIENT -c" + readOrder},
+	{name: "blog", recipe: "mariadb", disks: true, flags: "--address 10.77.1.153/24 --dir /run/blog",
+		write: "$CLIENT -e" + writeOrder, read: "$CLIENT -e" + readOrder},
+	{name: "scans", recipe: "samba", disks: true, flags: "--address 10.77.1.154/24 --dir /run/scans --set user=daemon",
+		write: "echo gloves | $CLIENT -c 'put - order'; sync -f /run/scans", read: "$CLIENT -c 'get order -'"},
+	{name: "box", recipe: "container", disks: true, prepare: loadImage,
+		flags: "--address 10.77.1.155/24 --dir /run/box --set image=localhost/box --set datadir=/www " +
+			"--set 'command=/bin/busybox httpd -f -p 8080 -h /www'",
+		write: "echo gloves >/run/box/data/order; sync -f /run/box", read: "busybox wget -qO- $CLIENT:8080/order"},
+	{name: "mail", recipe: "guest", disks: true, flags: "--from $PWD/mail.qcow2 --set memory=64M --set cpus=1",
+		prepare: "yes gloves | head -c 1M >mail.img; qemu-img convert -O qcow2 mail.img mail.qcow2", write: "true",
+		read: "pgrep -f 'qemu.*mail-vm' && head -c 7 /dev/holdfast/mail/data"},
+}
+
+// Each recipe's service survives the loss of its node. internal/dev/installtest has those that need systemd.
+func TestBundledRecipes(t *testing.T) {
+	t.Parallel()
+	services := bundledRecipes
+	if !*allRecipes {
+		services = services[:1]
+	}
+	r := newServiceLab(t)
+	for _, node := range r.Nodes() {
+		r.shell(node, ownDirs)
+	}
+	var names []string
+	client := map[string]string{}
+	for _, s := range services {
+		flags := s.flags
+		if s.disks {
+			r.shell("n1", "truncate -s 400M "+s.name+"1 "+s.name+"2")
+			flags += " --disk n1:$PWD/" + s.name + "1 --disk n2:$PWD/" + s.name + "2"
+		}
+		r.says("n1", s.prepare)
+		r.says("n2", s.prepare)
+		said := r.says("n3", "holdfast service create --yes "+s.recipe+" "+s.name+" "+flags, s.name+" runs on n1")
+		lines := strings.Split(strings.TrimSpace(said), "\n")
+		names, client[s.name] = append(names, s.name), "CLIENT='"+lines[len(lines)-1]+"'\n"
+		t.Log(r.says("n3", "holdfast service test "+s.name+" 2>/dev/null"))
+	}
+	for _, s := range services {
+		r.says("n1", client[s.name]+s.write)
+	}
+	r.loseFirstNode(names...)
+	for _, s := range services {
+		r.says("n2", client[s.name]+s.read, "gloves")
+	}
+}
