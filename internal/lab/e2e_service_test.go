@@ -156,9 +156,10 @@ var bundledRecipes = []cooked{
 		write: "echo gloves | $CLIENT -c 'put - order'; sync -f /run/scans", read: "$CLIENT -c 'get order -'"},
 	{name: "box", recipe: "container", disks: true, prepare: loadImage,
 		flags: "--address 10.77.1.155/24 --dir /run/box --set image=localhost/box --set datadir=/www " +
-			"--set 'command=/bin/busybox httpd -f -p 8080 -h /www'",
+			"--set stop_wait=1s --set 'command=/bin/busybox httpd -f -p 8080 -h /www'",
 		write: "echo gloves >/run/box/data/order; sync -f /run/box", read: "busybox wget -qO- $CLIENT:8080/order"},
-	{name: "mail", recipe: "guest", disks: true, flags: "--from $PWD/mail.qcow2 --set memory=64M --set cpus=1",
+	{name: "mail", recipe: "guest", disks: true,
+		flags:   "--from $PWD/mail.qcow2 --set memory=64M --set cpus=1 --set stop_wait=1s",
 		prepare: "yes gloves | head -c 1M >mail.img; qemu-img convert -O qcow2 mail.img mail.qcow2", write: "true",
 		read: "pgrep -f 'qemu.*mail-vm' && head -c 7 /dev/holdfast/mail/data"},
 }

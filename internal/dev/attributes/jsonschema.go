@@ -51,7 +51,8 @@ func Schema(ctx context.Context, root string) ([]byte, error) {
 		w.keysOf(kind)["kind"] = object{"const": kind}
 		w.definitions[kind].(object)["required"] = []string{"name"}
 	}
-	delete(w.keysOf("Group"), "package") // it is written as a document of its own
+	delete(w.definitions["Cluster"].(object), "required") // a running cluster has its name
+	delete(w.keysOf("Group"), "package")                  // it is written as a document of its own
 	w.bundledTypes()
 
 	var b bytes.Buffer

@@ -259,7 +259,10 @@ func (c *creation) checkAddress() {
 			}
 		}
 	}
-	for _, node := range c.Nodes {
+	for i, node := range c.Nodes {
+		if i > 0 && c.Address.Addr().Is4() {
+			break // the others ask the network at one time, and take each other's question for a claim
+		}
 		if holder := c.found[node].GetAddressHolder(); holder != "" {
 			c.fail("", "%s is in use by %s: choose a free address", c.Address.Addr(), holder)
 			return

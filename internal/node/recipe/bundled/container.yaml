@@ -13,6 +13,7 @@ parameters:
 - {name: environment, kind: text, description: "Variables, as in A=1 B=2."}
 - {name: memory, description: "Limit of its memory, such as 512M."}
 - {name: health, kind: text, description: Command in it that must exit with 0.}
+- {name: stop_wait, default: 30s, description: Time between the request to end and the kill.}
 programs:
 - {name: podman, package: podman}
 - {name: runc crun, package: crun}
@@ -41,5 +42,6 @@ groups:
       Command: ${command}
       Environment: ${environment}
       Memory: ${memory}
+      StopWait: ${stop_wait}
       HealthCommand: ${health}
 client: ${ip}

@@ -9,6 +9,7 @@ parameters:
 - {name: iso, kind: path, description: An installer to boot. Each node needs the file.}
 - {name: bridge, description: Bridge for its network card. Each node needs it.}
 - {name: firmware, words: [uefi], description: Set it for UEFI; else BIOS.}
+- {name: stop_wait, default: 2m, description: Time between the power button and the kill.}
 programs:
 - {name: qemu-system-x86_64 /usr/libexec/qemu-kvm, package: qemu-system-x86}
 checks:
@@ -53,5 +54,6 @@ groups:
       Volumes: ${name}/data
       ISO: ${iso}
       Networks: bridge=${bridge}
+      StopWait: ${stop_wait}
       Firmware: ${firmware}
 client: holdfast resource action ${name}-vm logs
