@@ -27,10 +27,10 @@ func loopDevice(t *testing.T, path string, options ...string) string {
 }
 
 // perform a request, and return it with its answer.
-func perform(t *testing.T, d *Disk, op block.Op, offset, length int64) (*block.Request, error) {
+func perform(t *testing.T, d *Disk, op block.Op, flags block.Flags, offset, length int64) (*block.Request, error) {
 	t.Helper()
 	w := &waiter{done: make(chan error, 1)}
-	w.Op, w.Offset, w.Length, w.Owner = op, offset, length, w
+	w.Op, w.Flags, w.Offset, w.Length, w.Owner = op, flags, offset, length, w
 	err := d.loop.Do(func() {
 		if op == block.Write {
 			w.Data = d.loop.Alloc(int(length))
@@ -47,10 +47,10 @@ func TestLoopDeviceTellsTheHolesOfItsFile(t *testing.T) {
 	const mib = 1 << 20
 	path := file(t, 16*mib)
 	d := open(t, start(t, Options{}), loopDevice(t, path, "--offset", strconv.Itoa(4*mib)), DiskOptions{})
-	if _, err := perform(t, d, block.Write, 2*mib, 2*mib); err != nil {
+	if _, err := perform(t, d, block.Write, 0, 2*mib, 2*mib); err != nil {
 		t.Fatal(err)
 	}
-	r, err := perform(t, d, block.Status, 0, 12*mib)
+	r, err := perform(t, d, block.Status, 0, 0, 12*mib)
 	holes, end := block.Holes(0, r.Extents)
 	want := block.Spans{{From: 0, To: 2 * mib}, {From: 4 * mib, To: 12 * mib}}
 	if err != nil || !slices.Equal(holes, want) || end != 12*mib {
@@ -70,6 +70,32 @@ func TestAnotherFileOfTheSameNameTellsNoHoles(t *testing.T) {
 	}
 }
 
+// The kernel stops punching holes for a loop device as soon as its file has refused to zero a range.
+func TestLoopDeviceInMemoryNeverFillsItselfWithFastZeroes(t *testing.T) {
+	for _, knowsItsFile := range []bool{true, false} {
+		const size = 16 << 20
+		f, err := os.CreateTemp("/dev/shm", "holdfast-test")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer os.Remove(f.Name())
+		defer f.Close()
+		if err := f.Truncate(size); err != nil {
+			t.Fatal(err)
+		}
+		d := open(t, start(t, Options{}), loopDevice(t, f.Name()), DiskOptions{})
+		d.noZeroRange = d.noZeroRange && knowsItsFile
+		if _, err := perform(t, d, block.Zero, 0, 0, block.Align); err != nil {
+			t.Fatal(err)
+		}
+		_, err = perform(t, d, block.Zero, block.Unmap|block.Fast, 0, size)
+		holes := FileHoles(int(f.Fd()), size).Bytes()
+		if holes < size/2 || err != nil && (knowsItsFile || !errors.Is(err, block.ErrNotFast)) {
+			t.Errorf("%d bytes of holes are left: %v", holes, err)
+		}
+	}
+}
+
 func TestDeviceThatHasShrunkIsNotFull(t *testing.T) {
 	const size = 1 << 20
 	path := file(t, size)
@@ -79,7 +105,7 @@ func TestDeviceThatHasShrunkIsNotFull(t *testing.T) {
 	if err := errors.Join(os.Truncate(path, size/2), shrink.Run()); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := perform(t, d, block.Write, size-block.Align, block.Align); !errors.Is(err, block.ErrGone) {
+	if _, err := perform(t, d, block.Write, 0, size-block.Align, block.Align); !errors.Is(err, block.ErrGone) {
 		t.Errorf("a write beyond the end: %v", err)
 	}
 }

@@ -278,6 +278,8 @@ func (t *transfer) failed(e unix.Errno) {
 	case t.kind == opAllocate && (e == unix.EOPNOTSUPP || e == unix.ENOSYS || e == unix.ENODEV):
 		if t.flags&unix.FALLOC_FL_PUNCH_HOLE != 0 {
 			d.noPunch = true
+			// The kernel takes fast zeroes from a device that has refused them once, and then writes them.
+			d.info.FastZero = d.info.FastZero && d.end != nil
 		} else {
 			d.noZeroRange = true
 		}

@@ -39,6 +39,7 @@ func (l *Loop) Open(ctx context.Context, path string, options DiskOptions) (*Dis
 	d.sequence, _ = sequence(fd, path)
 	if d.backing = openBacking(fd); d.backing != nil {
 		d.info.Sparse = true
+		d.noZeroRange = isInMemory(d.backing.fd) // tmpfs would refuse, and the device would then lose its discards, too
 	}
 	if stat := new(unix.Stat_t); unix.Fstat(fd, stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFREG {
 		d.end = &fileEnd{}
