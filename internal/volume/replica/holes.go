@@ -193,9 +193,9 @@ func (r *replica) holeAt(x span) int64 {
 
 // copyNext piece of an added or grown volume, and return its length.
 func (r *replica) copyNext(v *replicapb.Volume, at int64) (int64, error) {
-	hole := span{v, at, r.holeAt(span{v, at, v.Length - at})}
+	hole := span{v, at, min(v.Length-at, loggedHoleUnits*r.unit)}
+	hole.length = r.holeAt(hole)
 	if hole.length > 0 {
-		hole.length = min(hole.length, loggedHoleUnits*r.unit)
 		if err := r.copySpan(hole, true); err != errWritten {
 			return hole.length, err
 		}
