@@ -132,6 +132,10 @@ func empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) 
 				if errors.Is(err, ErrNoSpace) {
 					err = s.move(g, v, part, p, append(alone, others...), "")
 				}
+				if rules := v.Rules.GetDisks(); err != nil && len(rules) > 0 {
+					err = fmt.Errorf("%w; its rules allow only %s, and holdfast disk evacuate --to names others", err,
+						strings.Join(rules, ", "))
+				}
 				if err != nil {
 					return fmt.Errorf("a second copy of what disk %s has of volume %s: %w", old.Name, part.Name, err)
 				}

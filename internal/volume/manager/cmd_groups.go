@@ -95,7 +95,8 @@ func (s groupService) Show(ctx context.Context, q *v1.ShowDiskGroupRequest) (*v1
 	c := g.Config()
 	m := &v1.ShowDiskGroupResponse{Group: g.info()}
 	for _, d := range s.diskInfos(scan) {
-		if d.Group == c.Name {
+		isIt := func(r *recordpb.Disk) bool { return ondisk.IDOf(r.Id).String() == d.Id }
+		if slices.ContainsFunc(c.Disks, isIt) { // a replaced disk and those of a namesake have the group's name, too
 			m.Disks = append(m.Disks, d)
 		}
 	}

@@ -64,7 +64,10 @@ func (g *group) lostToCut(c *recordpb.Group, v *recordpb.Volume) bool {
 func cutAdvice(c *recordpb.Group, v *recordpb.Volume) string {
 	const cause = "its disks have shrunk, and it may have lost data"
 	if len(layout.Borrowed(c, v)) > 0 {
-		return cause + ": reattach or delete this snapshot"
+		return cause + ": delete this snapshot, and give its source another copy with holdfast plex add"
+	}
+	if layout.LogOf(c, v) != nil { // a repair gives it new space
+		return cause + ": " + lastResort(c, v)
 	}
 	return cause + ". Give all of them their size back (holdfast disk list). Then " + lastResort(c, v)
 }
@@ -76,6 +79,11 @@ func (g *group) distrustCut(ctx context.Context, state *iodpb.StateResponse) err
 	for _, v := range c.Volumes {
 		if volumeState(state, v.Id) != nil && g.lostToCut(c, v) {
 			lost = append(lost, v)
+		}
+	}
+	for _, r := range g.allReplicas() {
+		if containsVolume(lost, r.id) { // a Primary goes on with a new log; a Secondary refuses
+			r.work().rescued, _ = r.rescue(ctx)
 		}
 	}
 	// This comes first: the disks that have shrunk may be those that would take the record.

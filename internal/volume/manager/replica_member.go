@@ -32,6 +32,8 @@ type memberWork struct {
 	mending map[uint32]bool
 	// replaceLogAt is when a log that fails is replaced; 0: it does not fail.
 	replaceLogAt time.Duration
+	// rescued is the token of what iod has kept of a log that was lost to a cut, and is no longer served; 0: nothing.
+	rescued uint64
 }
 
 type replicaService struct{ *Manager }
@@ -245,6 +247,9 @@ func (r replica) state(ctx context.Context) (*replicapb.State, error) {
 
 // fault says why a member does not work.
 func (r replica) fault(live *replicapb.State) string {
+	if live == nil && r.g.lostToCut(r.g.Config(), r.log()) {
+		return "its log is not served: " + cutAdvice(r.g.Config(), r.log())
+	}
 	if live == nil {
 		return "its log is not served: " + cmp.Or(r.g.unservable[string(r.id)], "the data path is not ready")
 	}

@@ -205,8 +205,16 @@ func (n *renewal) candidateSpecs(c *recordpb.Group, v *recordpb.Volume) (all []l
 
 // rescue what the log of a Primary has, so that the new one goes on with it.
 func (r replica) rescue(ctx context.Context) (token uint64, _ error) {
+	if token = r.work().rescued; token != 0 {
+		return token, nil
+	}
 	answer, err := r.order(ctx, &replicapb.Order{Kind: &replicapb.Order_Rescue{Rescue: true}})
 	return answer.GetRescue(), err
+}
+
+// rescuable reports whether iod has in memory what a Primary's failed log had.
+func (r replica) rescuable(live *replicapb.State) bool {
+	return live.GetRescuable() || r.work().rescued != 0
 }
 
 // execute makes the renewal, and returns the member with its new log. The caller has replicaWork.busy.
@@ -257,7 +265,7 @@ func shortLog(log *recordpb.Volume) int64 {
 // replaceFailedLog of a Primary whose administrator has allowed that.
 func (r replica) replaceFailedLog(ctx context.Context, state *iodpb.StateResponse) error {
 	m, work := r.g.m, r.work()
-	if !r.stateIn(state).GetRescuable() || !r.replacesLog() {
+	if !r.rescuable(r.stateIn(state)) || !r.replacesLog() {
 		work.replaceLogAt = 0
 		return nil
 	}

@@ -80,7 +80,7 @@ func (r replica) planRepair(ctx context.Context, q *v1.RepairReplicaRequest, tok
 	case len(p.parts) == 0:
 		return nil, refused("no disk of replica %s is known to have failed here. To give up a part all the same, name "+
 			"it: holdfast replica repair %[1]s %s", r, r.log().Name)
-	case p.onlyLog() && (leads || live.GetRescuable() || token != 0):
+	case p.onlyLog() && (leads || r.rescuable(live) || token != 0):
 		p.how = rescuing()
 		p.weighStrictMembers(live)
 	case live != nil && live.Role == 0 && !containsVolume(p.parts, r.id):

@@ -173,6 +173,8 @@ func (g *group) checkRefresh(v *recordpb.Volume, state *iodpb.StateResponse) err
 	source := layout.SourceOf(c, v)
 	var flaw string
 	switch {
+	case g.lostToCut(c, v):
+		return refused("snapshot %s can't be refreshed: %s", v.Name, cutAdvice(c, v))
 	case g.judgeSnapshot(v, state).State != snapshot.Ready:
 		return nil
 	case lostBlocks(source, state) > 0:

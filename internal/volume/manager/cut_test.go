@@ -1,0 +1,46 @@
+package manager
+
+import (
+	"testing"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+)
+
+// shrink a disk to the beginning of its space for volumes, until the records have marked what it has of a volume.
+func (s *rigSite) shrink(path, disk, volume string) {
+	record, _ := diskNamed(s.config(), disk)
+	s.media[path].size = record.PublicOffset
+	s.do(&v1.ShowDiskGroupRequest{Name: "data"})
+	s.c.eventually("the volume is lost to the cut", func() bool { return !startable(layout.Find(s.config(), volume)) })
+}
+
+func TestPrimaryOutlivesACutOfItsLog(t *testing.T) {
+	for _, failure := range []string{"fail", "replace"} {
+		t.Run(failure, func(t *testing.T) {
+			_, east, west := apart(t, &v1.ReplicaSettings{LogFailure: &failure})
+			east.put("db", 2, 1, 'b') // only the log has that yet
+			east.shrink(logDisk, "data03", "db.srl")
+			if failure == "fail" {
+				east.repairs(&v1.RepairReplicaRequest{})
+			}
+			east.put("db", 3, 1, 'c')
+			east.has("db", "aabc")
+			east.settles()
+			west.has("db", "aabc")
+		})
+	}
+}
+
+func TestRefreshOfACutSnapshotIsRefused(t *testing.T) {
+	s := newCountry(t).site("east", false, 3)
+	on := func(disk string) *v1.VolumeRules { return &v1.VolumeRules{Mirrors: 1, Disks: []string{disk}} }
+	s.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib, Rules: on("data01")})
+	s.do(&v1.CreateSnapshotsRequest{
+		Group: "data", Sources: []string{"db"}, Names: map[string]string{"db": "copy"},
+		Kind: "full", Rules: on("data03"),
+	})
+	s.idles()
+	s.shrink("/d2", "data03", "copy")
+	s.refuses(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"copy"}}, "its disks have shrunk")
+}
