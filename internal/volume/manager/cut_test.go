@@ -37,7 +37,7 @@ func TestRefreshOfACutSnapshotIsRefused(t *testing.T) {
 	on := func(disk string) *v1.VolumeRules { return &v1.VolumeRules{Mirrors: 1, Disks: []string{disk}} }
 	s.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib, Rules: on("data01")})
 	s.do(&v1.CreateSnapshotsRequest{
-		Group: "data", Sources: []string{"db"}, Names: map[string]string{"db": "copy"},
+		Group: "data", Sources: &v1.SnapshotSources{Volumes: []string{"db"}}, Names: map[string]string{"db": "copy"},
 		Kind: "full", Rules: on("data03"),
 	})
 	s.idles()
