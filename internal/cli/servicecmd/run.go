@@ -21,6 +21,8 @@ import (
 const (
 	runSchema = "service-run/1"
 	pollEvery = 50 * time.Millisecond
+	// slowStep is how long a step lasts before a file gets its progress.
+	slowStep = 3 * time.Second
 	// cancelPatience is how long an interrupted command waits for its run to end.
 	cancelPatience = 10 * time.Second
 )
@@ -179,16 +181,16 @@ func (r *runner) finish(ctx context.Context, c *kit.Client, run *v1.ServiceRun) 
 func (r *runner) follow(ctx context.Context, c *kit.Client, run *v1.ServiceRun) (*v1.ServiceRun, error) {
 	progress := &kit.Progress{A: r.App}
 	defer func() { progress.End() }()
-	for next := doneSteps(run); ; {
+	for next, begun := doneSteps(run), time.Now(); ; {
 		for ; next < doneSteps(run) && !r.forPrograms(); next++ {
 			progress.End()
-			progress = &kit.Progress{A: r.App}
+			progress, begun = &kit.Progress{A: r.App}, time.Now()
 			fmt.Fprintf(r.Err, "  %-8s%s\n", "done", run.GetSteps()[next].GetTitle())
 		}
 		if run.GetState() != v1.ServiceRun_STATE_RUNNING {
 			return run, nil
 		}
-		if next < len(run.GetSteps()) && !r.forPrograms() {
+		if next < len(run.GetSteps()) && !r.forPrograms() && (r.Terminal || time.Since(begun) > slowStep) {
 			progress.ShowCalmly(progressText(run.GetSteps()[next], r.Terminal))
 		}
 		if err := retry.Sleep(ctx, pollEvery); err != nil {

@@ -69,7 +69,9 @@ func (l *look) services() map[string][]*v1.Group {
 	return all
 }
 
-func (s *recipeServer) Create(ctx context.Context, req *connect.Request[v1.CreateServiceRequest]) (*runResponse, error) {
+func (s *recipeServer) Create(ctx context.Context, req *connect.Request[v1.CreateServiceRequest]) (
+	*runResponse, error,
+) {
 	r, err := recipeOf(req.Msg)
 	if err != nil {
 		return nil, err
@@ -118,7 +120,9 @@ func (s *recipeServer) Test(ctx context.Context, req *connect.Request[v1.TestSer
 	return s.carryOut(ctx, plan, err, req.Msg.GetDryRun(), nil)
 }
 
-func (s *recipeServer) Delete(ctx context.Context, req *connect.Request[v1.DeleteServiceRequest]) (*runResponse, error) {
+func (s *recipeServer) Delete(ctx context.Context, req *connect.Request[v1.DeleteServiceRequest]) (
+	*runResponse, error,
+) {
 	l, err := s.lookWithLease(ctx)
 	if err != nil {
 		return nil, err
@@ -189,8 +193,8 @@ func (s *recipeServer) run(id string) (*v1.ServiceRun, error) {
 	if run := s.runs.Get(id); run != nil {
 		return run, nil
 	}
-	return nil, fail(CodeNotFound, "repeat the command: it goes on", "this node has no run %q; clusterd may have restarted",
-		printable(id))
+	return nil, fail(CodeNotFound, "repeat the command: it goes on",
+		"this node has no run %q; clusterd may have restarted", printable(id))
 }
 
 // censor takes out of a run what only an administrator may read: scripts, values and messages may have secrets.
@@ -205,7 +209,9 @@ func censor(ctx context.Context, run *v1.ServiceRun) *v1.ServiceRun {
 	return run
 }
 
-func (s *recipeServer) GetRun(ctx context.Context, req *connect.Request[v1.GetServiceRunRequest]) (*runResponse, error) {
+func (s *recipeServer) GetRun(ctx context.Context, req *connect.Request[v1.GetServiceRunRequest]) (
+	*runResponse, error,
+) {
 	run, err := s.run(req.Msg.GetId())
 	if err != nil {
 		return nil, err

@@ -23,11 +23,12 @@ func TestRolesOfRecipes(t *testing.T) {
 	as := func(user string) v1.RecipeServiceClient { return v1.NewRecipeServiceClient(s.as(user)) }
 	create := &v1.CreateServiceRequest{Recipe: "address", Name: "front", DryRun: true}
 	test := &v1.TestServiceRequest{Group: "web", DryRun: true}
+	work := v1.NewRecipeWorkServiceClient(s.as("admin"))
 	for what, err := range map[string]error{
-		"a group's administrator plans a service": refusal(t, as("webadmin").Create, create),
-		"a group's administrator deletes one":     refusal(t, as("webadmin").Delete, &v1.DeleteServiceRequest{Name: "web"}),
-		"a guest tests one":                       refusal(t, as("guest").Test, test),
-		"a user speaks as a node":                 refusal(t, v1.NewRecipeWorkServiceClient(s.as("admin")).Survey, &v1.SurveyRequest{}),
+		"webadmin plans a service": refusal(t, as("webadmin").Create, create),
+		"webadmin deletes one":     refusal(t, as("webadmin").Delete, &v1.DeleteServiceRequest{Name: "web"}),
+		"a guest tests one":        refusal(t, as("guest").Test, test),
+		"a user speaks as a node":  refusal(t, work.Survey, &v1.SurveyRequest{}),
 	} {
 		if connect.CodeOf(err) != connect.CodePermissionDenied {
 			t.Errorf("%s: %v", what, err)

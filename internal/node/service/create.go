@@ -102,7 +102,7 @@ func (c *creation) checkName() {
 			c.Name, differs)
 		c.existing = groups // what it uses is not in its own way
 	default:
-		c.pass("service %s exists, as this command describes it", c.Name)
+		c.pass("service %s exists; its groups, size and data stay as they are", c.Name)
 		c.existing = groups
 	}
 }

@@ -67,13 +67,33 @@ func (h Host) Work(ctx context.Context, q *v1.WorkRequest, report func(*v1.WorkR
 	case *v1.WorkRequest_AwaitMirror:
 		return j.awaitMirror(ctx)
 	}
-	switch has, err := h.HasGroup(ctx, j.service); {
-	case err != nil:
+	// A deletion's steps follow the removal of the group at once, and this node may not have heard of that yet.
+	var patience time.Duration
+	if q.GetScript() != "" || q.GetDestroy() || q.GetRelease() != "" || q.GetEraseDir() != "" {
+		patience = lagPatience
+	}
+	if err := h.withoutGroup(ctx, j.service, patience); err != nil {
 		return err
-	case has: // H4
-		return fmt.Errorf("somebody has made the group %s meanwhile", j.service)
 	}
 	return j.change(ctx, q)
+}
+
+// lagPatience is how far a node may be behind the cluster's log.
+const lagPatience = 10 * time.Second
+
+// withoutGroup returns an error if the service's group is still there after some time (H4).
+func (h Host) withoutGroup(ctx context.Context, service string, patience time.Duration) error {
+	for end := time.Now().Add(patience); ; {
+		if has, err := h.HasGroup(ctx, service); !has || err != nil {
+			return err
+		}
+		if !time.Now().Before(end) {
+			return fmt.Errorf("somebody has made the group %s meanwhile", service)
+		}
+		if err := retry.Sleep(ctx, pollEvery); err != nil {
+			return err
+		}
+	}
 }
 
 func (j *job) change(ctx context.Context, q *v1.WorkRequest) error {

@@ -22,8 +22,9 @@ func TestMain(m *testing.M) {
 // A rig is a host without a volume manager, and a service's directory.
 type rig struct {
 	*testing.T
-	dir      string
-	hasGroup bool
+	dir string
+	// groupFor is the number of looks for which the service's group is still there.
+	groupFor int
 }
 
 func newRig(t *testing.T) *rig { return &rig{T: t, dir: t.TempDir()} }
@@ -31,7 +32,10 @@ func newRig(t *testing.T) *rig { return &rig{T: t, dir: t.TempDir()} }
 // work must fail with a text, or succeed if that is empty.
 func (r *rig) work(q *v1.WorkRequest, failure string) {
 	r.Helper()
-	h := Host{RunDir: r.TempDir(), HasGroup: func(context.Context, string) (bool, error) { return r.hasGroup, nil }}
+	h := Host{RunDir: r.TempDir(), HasGroup: func(context.Context, string) (bool, error) {
+		r.groupFor--
+		return r.groupFor >= 0, nil
+	}}
 	q.Service, q.Recipe = "shop", "notes"
 	err := h.Work(r.Context(), q, func(*v1.WorkResponse) {})
 	if (err == nil) != (failure == "") || err != nil && !strings.Contains(err.Error(), failure) {
@@ -64,9 +68,8 @@ func TestDataAreMadeOnce(t *testing.T) {
 	r := newRig(t)
 	r.fill("", `echo half >"$new/f"; printf 'no \033 room for %s' "$password"; false`, "no room for HIDDEN-SECRET")
 	r.has("data/f", "")
-	r.hasGroup = true
+	r.groupFor = 1
 	r.fill("", `echo whole >"$new/f"`, "somebody has made the group")
-	r.hasGroup = false
 	r.fill("", `echo whole >"$new/f"`, "")
 	r.fill("", `echo again >"$new/f"`, "")
 	r.has("data/f", "whole")
@@ -97,6 +100,7 @@ func TestOnlyAMarkedDirectoryIsErased(t *testing.T) {
 	r.work(erase, "is not empty")
 	r.has("f", "mine")
 	r.fill("", "", "")
+	r.groupFor = 2 // this node lags
 	r.work(erase, "")
 	if err := vacant(r.dir); err != nil {
 		t.Error(err)

@@ -136,7 +136,8 @@ func (s survey) units(ctx context.Context) {
 			unit[key] = value
 		}
 		rests := unit["ActiveState"] == "inactive" || unit["ActiveState"] == "failed"
-		if id := unit["Id"]; id != "" && (!rests || unit["UnitFileState"] == "enabled") && !slices.Contains(s.Units, id) {
+		inTheWay := !rests || unit["UnitFileState"] == "enabled"
+		if id := unit["Id"]; id != "" && inTheWay && !slices.Contains(s.Units, id) {
 			s.Units = append(s.Units, id)
 		}
 	}

@@ -18,7 +18,8 @@ checks:
   title: the version of MariaDB is supported
   script: |
     version=$(PATH=$PATH:/usr/libexec mariadbd --no-defaults --version | grep -oE '[0-9]+\.[0-9]+' | head -1)
-    printf '10.5\n%s\n' "$version" | sort -CV || { echo "MariaDB $version is not supported: use 10.5 or later"; exit 1; }
+    printf '10.5\n%s\n' "$version" | sort -CV ||
+      { echo "MariaDB $version is not supported: use 10.5 or later"; exit 1; }
     echo "$version"
 - name: socket
   title: the socket has a name of its own
@@ -42,7 +43,7 @@ checks:
     if found=$(PATH=$PATH:/usr/libexec mariadbd --print-defaults | grep -oE -m1 -e "--($options)=/[^ ]*"); then
       echo "MariaDB's settings have $found, which would not move with the service: remove that"; exit 1
     fi
-- title: the data to take in are complete
+- title: no data would stay behind
   firstNode: true
   script: |
     [ -n "$from" ] || exit 0

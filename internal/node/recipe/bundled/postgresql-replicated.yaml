@@ -55,7 +55,7 @@ checks:
         echo "PostgreSQL serves databases in $d: stop it, or take them in with --from"; exit 1
       fi
     done
-- title: the data to take in are complete
+- title: no data would stay behind
   firstNode: true
   script: |
     [ -n "$from" ] || exit 0
