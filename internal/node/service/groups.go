@@ -19,6 +19,8 @@ const (
 	restAtMost = 200 * time.Millisecond
 	// startPatience is how long a group may stay offline before it is told to start: it usually does by itself.
 	startPatience = time.Second
+	// electionPatience is how long a step waits for a new leader.
+	electionPatience = 20 * time.Second
 	// startOrders is how often it is told.
 	startOrders = 5
 )
@@ -37,16 +39,18 @@ func until(ctx context.Context, look func() (done bool, err error)) error {
 	}
 }
 
-// show returns an error without a quorum: the state is then only what this node last knew.
-func (p *Plan) show(ctx context.Context, group string) (*v1.GroupInfo, error) {
-	shown, err := call(ctx, p.cluster.Show, &v1.ShowGroupRequest{Group: group})
-	if err != nil {
-		return nil, err
-	}
-	if !shown.GetSource().GetQuorum() {
-		return nil, errors.New(shown.GetSource().GetNote())
-	}
-	return shown.GetGroup(), nil
+// show waits for a quorum: without one, the state is only what this node last knew.
+func (p *Plan) show(ctx context.Context, group string) (info *v1.GroupInfo, err error) {
+	begun := time.Now()
+	err = until(ctx, func() (bool, error) {
+		shown, err := call(ctx, p.cluster.Show, &v1.ShowGroupRequest{Group: group})
+		if err == nil && !shown.GetSource().GetQuorum() && time.Since(begun) > electionPatience {
+			err = errors.New(shown.GetSource().GetNote())
+		}
+		info = shown.GetGroup()
+		return shown.GetSource().GetQuorum(), err
+	})
+	return info, err
 }
 
 // await the end of an operation.
