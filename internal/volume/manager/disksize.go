@@ -48,6 +48,14 @@ func (g *group) full(r *recordpb.Disk) bool {
 	return g.m.Now() < d.fullUntil && !d.shrunk
 }
 
+// avoidFull takes the disks that are full out of a copy of the records, so that nothing new is put there.
+func (g *group) avoidFull(free *recordpb.Group) *recordpb.Group {
+	for _, d := range free.Disks {
+		d.Removed = d.Removed || g.full(d)
+	}
+	return free
+}
+
 func fullDisk(name string) string {
 	return fmt.Sprintf("disk %s is full, and has refused writes in the last minute: %s", name, fullAdvice)
 }

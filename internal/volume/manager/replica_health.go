@@ -190,7 +190,9 @@ func (r replica) judge(info *v1.ReplicaInfo, state *iodpb.StateResponse) {
 	case broken:
 		info.Summary = "The replica does not work at this site: " + r.fault(live) + "."
 		info.State = "failed"
-		if len(stuck) == 0 {
+		if noSpace(r.fault(live)) {
+			j.say("%s; %s, and the replica goes on by itself", r.fault(live), fullAdvice)
+		} else if len(stuck) == 0 {
 			j.say("%s; bring the disks back (holdfast disk list), or replace what was on them with holdfast replica "+
 				"repair %s", r.fault(live), r)
 		}

@@ -170,6 +170,9 @@ func (n *renewal) avoidDisks(free *recordpb.Group, v *recordpb.Volume) {
 	for _, d := range under {
 		d.Removed = d.Removed || (d.Failing || suspect) && len(n.disks) == 0
 	}
+	if len(n.disks) == 0 {
+		n.r.g.avoidFull(free)
+	}
 }
 
 // candidateSpecs lists ways to give a part new space, the best first: its old disks, its rules, any disks, fewer
@@ -265,7 +268,10 @@ func shortLog(log *recordpb.Volume) int64 {
 // replaceFailedLog of a Primary whose administrator has allowed that.
 func (r replica) replaceFailedLog(ctx context.Context, state *iodpb.StateResponse) error {
 	m, work := r.g.m, r.work()
-	if !r.rescuable(r.stateIn(state)) || !r.replacesLog() {
+	live := r.stateIn(state)
+	// A log on a full disk opens again and again, and fails at its first write. That proves nothing.
+	reopens := work.replaceLogAt != 0 && (live.GetStarting() || live.GetError() != "")
+	if !r.replacesLog() || !r.rescuable(live) && !reopens {
 		work.replaceLogAt = 0
 		return nil
 	}
@@ -273,7 +279,7 @@ func (r replica) replaceFailedLog(ctx context.Context, state *iodpb.StateRespons
 		work.replaceLogAt = m.Now() + replaceLogAfter
 	}
 	n := &renewal{r: r, parts: r.failedParts(state), how: rescuing()}
-	if m.Now() < work.replaceLogAt || r.g.replicas.busy.Held() || !n.onlyLog() {
+	if m.Now() < work.replaceLogAt || !r.rescuable(live) || r.g.replicas.busy.Held() || !n.onlyLog() {
 		return transient{errors.New("its log fails, and will be replaced")}
 	}
 	defer m.Lock(&r.g.replicas.busy)()

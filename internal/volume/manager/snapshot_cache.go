@@ -65,7 +65,10 @@ func namedCache(c *recordpb.Group, name string) (*recordpb.Volume, error) {
 
 func (g *group) addCache(next *recordpb.Group, spec layout.Spec) (*recordpb.Volume, error) {
 	spec.NoChecksums = true // a cache has its own for each block
-	v, err := layout.Create(g.allocatable(next, nil), spec, g.m.newID)
+	v, err := layout.Create(g.avoidFull(g.allocatable(next, nil)), spec, g.m.newID)
+	if err != nil { // a disk that was full may have space again
+		v, err = layout.Create(g.allocatable(next, nil), spec, g.m.newID)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("cache %s: %w", spec.Name, err)
 	}
