@@ -245,7 +245,9 @@ type PlexKey struct {
 }
 
 // KeyOf a plex of a volume or a part of one.
-func KeyOf(part *recordpb.Volume, p *recordpb.Plex) PlexKey { return PlexKey{string(part.Id), p.Number} }
+func KeyOf(part *recordpb.Volume, p *recordpb.Plex) PlexKey {
+	return PlexKey{string(part.Id), p.Number}
+}
 
 // permits says whether rules for disks leave a spare to a volume. Disks that they name are those that it began with;
 // domains bind the spare, too.

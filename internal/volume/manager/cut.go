@@ -81,12 +81,8 @@ func (g *group) distrustCut(ctx context.Context, state *iodpb.StateResponse) err
 			lost = append(lost, v)
 		}
 	}
-	for _, r := range g.allReplicas() {
-		if containsVolume(lost, r.id) { // a Primary goes on with a new log; a Secondary refuses
-			r.work().rescued, _ = r.rescue(ctx)
-		}
-	}
-	// This comes first: the disks that have shrunk may be those that would take the record.
+	g.replicas.rescueLogs(ctx, lost)
+	// This comes before the record: the disks that have shrunk may be those that would take it.
 	if err := g.abandon(ctx, lost); err != nil {
 		return err
 	}

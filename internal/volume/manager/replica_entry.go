@@ -60,6 +60,15 @@ func (w *replicaWork) wake() { w.wakeups++ }
 // wakeCount grows with each call of wake, so that other background work can follow the replicas.
 func (w *replicaWork) wakeCount() uint64 { return w.wakeups }
 
+// rescueLogs among some volumes that iod is about to end, so that a Primary can go on with a new log.
+func (w *replicaWork) rescueLogs(ctx context.Context, lost []*recordpb.Volume) {
+	for _, r := range w.g.allReplicas() {
+		if containsVolume(lost, r.id) {
+			r.work().rescued, _ = r.rescue(ctx) // a Secondary refuses
+		}
+	}
+}
+
 // handleEvent takes an event of iod about a replica. It does not wait.
 func (w *replicaWork) handleEvent(news *replicapb.News) {
 	w.wake()
