@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/servicemap"
 )
@@ -21,7 +22,11 @@ func mapCommand(a *kit.App) *cobra.Command {
   holdfast map /srv/db -o json
   holdfast map disk:data/d1 -o svg`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
-			m, err := kit.Call(ctx, c, c.Maps.Show, &v1.ShowMapRequest{Target: strings.Join(args, "")})
+			target := strings.Join(args, "")
+			m, err := kit.Call(ctx, c, c.Maps.Show, &v1.ShowMapRequest{Target: target})
+			if err != nil && kit.FailureOf(err).Code == errcode.Unreachable {
+				m, err = mapOfMachine(ctx, a, target, err)
+			}
 			if err != nil {
 				return err
 			}

@@ -27,9 +27,14 @@ type Facts struct {
 	Storage Storage
 	// ClusterFileSystems are those that the groups mount.
 	ClusterFileSystems []*v1.ClusterFS
+	// Mounts are file systems that no group manages.
+	Mounts []Mount
 	// Stranded returns the groups that would be online nowhere without a node, for lack of quorum or of a place.
 	Stranded func(node string) []string
 }
+
+// A Mount is a file system on a volume, GROUP/VOLUME.
+type Mount struct{ Point, Type, Volume string }
 
 // A Group as it is configured, and as it runs.
 type Group struct {
@@ -107,6 +112,7 @@ func Build(f Facts, target string) (*v1.ShowMapResponse, *NotFound) {
 	g := &graph{Facts: f, byID: map[string]*part{}}
 	g.addNodes()
 	g.addStorage()
+	g.addMounts()
 	g.addClusterFileSystems()
 	g.addGroups()
 	m := &v1.ShowMapResponse{Gaps: f.Storage.Gaps}

@@ -32,6 +32,18 @@ func (g *graph) addStorage() {
 	}
 }
 
+func (g *graph) addMounts() {
+	for _, m := range g.Mounts {
+		p := g.part("filesystem", m.Point)
+		p.State, p.Detail, p.mountPoint = healthy, m.Type, m.Point
+		volume := g.volume(m.Volume)
+		p.needs(1, volume)
+		if !volume.works() {
+			p.State = failed
+		}
+	}
+}
+
 // volume by its name GROUP/VOLUME, whether or not a volume manager knows it.
 func (g *graph) volume(name string) *part {
 	p := g.part("volume", name)
