@@ -226,14 +226,14 @@ func linkCell(k *v1.LinkInfo) string {
 }
 
 func roundTrip(k *v1.LinkInfo) string {
-	if k.GetRoundTripP50() == nil {
+	if k.GetRoundTripP50() == nil || !kit.LinkWorks(k.GetState()) { // the figures are from before it failed
 		return ""
 	}
 	return kit.Span(k.GetRoundTripP50()) + "/" + kit.Span(k.GetRoundTripP99())
 }
 
 func loss(k *v1.LinkInfo) string {
-	if k.GetReceived()+k.GetLost() == 0 {
+	if k.GetReceived()+k.GetLost() == 0 || !kit.LinkWorks(k.GetState()) {
 		return ""
 	}
 	return fmt.Sprintf("%.1f%%", k.GetLossPercent())

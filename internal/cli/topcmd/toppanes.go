@@ -83,10 +83,14 @@ func (f *TopFacts) linkPane() top.Pane {
 		if l.GetNode() == "" { // it counts packets that came from no member
 			continue
 		}
+		roundTrip, loss := kit.Span(l.GetRoundTripP50()), fmt.Sprintf("%.1f %%", l.GetLossPercent())
+		if !kit.LinkWorks(l.GetState()) { // the figures are from before it failed
+			roundTrip, loss = "", ""
+		}
 		p.Rows = append(p.Rows, top.Row{ID: l.GetNode() + "/" + l.GetLink(), Explain: []string{"link", "list"},
 			Level: topLevel(!kit.LinkWorks(l.GetState()), l.GetState() != v1.LinkState_LINK_STATE_UP),
 			Cells: []string{l.GetLink(), l.GetNode(), kit.Word(l.GetState()), kit.Span(l.GetSinceHeard()),
-				kit.Span(l.GetRoundTripP50()), fmt.Sprintf("%.1f %%", l.GetLossPercent()), l.GetPeerAddress()}})
+				roundTrip, loss, l.GetPeerAddress()}})
 	}
 	return p
 }
