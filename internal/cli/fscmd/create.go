@@ -27,7 +27,7 @@ type creation struct {
 	size                   kit.SizeValue
 	fsType                 string
 	mirrors, journals      uint32
-	adopt                  bool
+	adopt, dryRun          bool
 }
 
 func create(a *kit.App) *cobra.Command {
@@ -57,6 +57,7 @@ With --type gfs2 it makes or adopts a GFS2. That may also be on a disk: write it
 	f.StringVar(&k.options, "options", "", "mount options: ro, nosuid, nodev, noexec, nosymfollow, sync")
 	f.StringSliceVar(&k.nodes, "nodes", nil, "nodes that mount it (default: all)")
 	f.BoolVar(&k.adopt, "adopt", false, "use an existing file system")
+	f.BoolVar(&k.dryRun, "dry-run", false, "only check a new served file system, and show what would be made")
 	f.StringVar(&k.fsType, "type", servedType, "served, or gfs2")
 	f.Uint32Var(&k.journals, "journals", 0, "journals of a new GFS2; each mount needs one (default: one for each node)")
 	a.NamesFlag(c, "nodes", kit.NodeNames)
@@ -73,6 +74,8 @@ func (k *creation) checkFlags() error {
 		return kit.Usage("%q is no name of a volume: write GROUP/VOLUME", k.volume)
 	case !filepath.IsAbs(k.point):
 		return kit.Usage("--mount needs the full path of a directory, such as /srv/home")
+	case k.dryRun && (k.adopt || k.fsType == gfs2.Type):
+		return kit.Usage("--dry-run works neither with --adopt nor with --type gfs2")
 	case k.adopt && (k.size != 0 || k.mirrors != 0):
 		return kit.Usage("--adopt takes the volume as it is: leave --size and --mirrors out")
 	case k.adopt || isDisk(k.volume) || k.size >= minSize:
@@ -91,6 +94,9 @@ func (k *creation) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if k.dryRun {
+		return k.rehearse(ctx)
+	}
 	if err := k.prepare(ctx); err != nil {
 		return err
 	}
@@ -107,6 +113,29 @@ func (k *creation) create(ctx context.Context) error {
 		return err
 	}
 	return k.mount(ctx, nil)
+}
+
+// rehearse has the volume manager judge the volume, and says what the command would make.
+func (k *creation) rehearse(ctx context.Context) error {
+	if _, err := xfsProgram("mkfs.xfs"); err != nil {
+		return err
+	}
+	v, err := k.openVolume(k.volume)
+	if err != nil {
+		return err
+	}
+	group, name, _ := strings.Cut(k.volume, "/")
+	if _, err := v.sharedGroup(ctx); err != nil {
+		return err
+	}
+	m, err := kit.Call(ctx, v.Client, v.Volumes.Create, &v1.CreateVolumeRequest{
+		Group: group, Name: name, Size: int64(k.size), Rules: &v1.VolumeRules{Mirrors: k.mirrors}, DryRun: true,
+	})
+	if err != nil {
+		return err
+	}
+	return k.Did(k.volume, fmt.Sprintf("%s would be a %s volume of %s with XFS, mounted at %s on %s", k.volume,
+		m.GetVolume().GetLayout(), kit.Size(m.GetVolume().GetSize()), k.point, strings.Join(k.nodes, ", ")))
 }
 
 // prepare makes the file system, or checks the one to adopt.

@@ -32,9 +32,9 @@ func (r run) openVolume(name string) (volume, error) {
 	return volume{v, r.App, name}, err
 }
 
-// shared returns the volume as the cluster knows it; nil: its disk group has none of that name.
-func (v volume) shared(ctx context.Context) (*v1.SharedVolume, error) {
-	group, name, _ := strings.Cut(v.name, "/")
+// sharedGroup returns the volume's disk group as the cluster knows it.
+func (v volume) sharedGroup(ctx context.Context) (*v1.SharedGroup, error) {
+	group, _, _ := strings.Cut(v.name, "/")
 	cluster, err := kit.Call(ctx, v.Client, v.Groups.ShowCluster, &v1.ShowVolumeClusterRequest{})
 	if err != nil {
 		return nil, err
@@ -43,6 +43,16 @@ func (v volume) shared(ctx context.Context) (*v1.SharedVolume, error) {
 	if g == nil {
 		return nil, kit.NotThere("shared disk group", group, kit.NamesOf(cluster.GetGroups())).
 			Then("holdfast dg create --shared makes one")
+	}
+	return g, nil
+}
+
+// shared returns the volume as the cluster knows it; nil: its disk group has none of that name.
+func (v volume) shared(ctx context.Context) (*v1.SharedVolume, error) {
+	group, name, _ := strings.Cut(v.name, "/")
+	g, err := v.sharedGroup(ctx)
+	if err != nil {
+		return nil, err
 	}
 	if g.GetMaster() == "" {
 		if _, err := kit.Call(ctx, v.Client, v.Groups.Import, &v1.ImportDiskGroupRequest{Group: group}); err != nil {
