@@ -67,6 +67,8 @@ type WatchStatusResponse struct {
 	RemovedGroups []string        `protobuf:"bytes,2,rep,name=removed_groups,json=removedGroups,proto3" json:"removed_groups,omitempty"`
 	// Changes from the console need a reason.
 	RequireReason bool `protobuf:"varint,3,opt,name=require_reason,json=requireReason,proto3" json:"require_reason,omitempty"`
+	// The loss of one node can stop groups for lack of a quorum or of a copy. The verdict says which.
+	AtRisk        bool `protobuf:"varint,4,opt,name=at_risk,json=atRisk,proto3" json:"at_risk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -118,6 +120,13 @@ func (x *WatchStatusResponse) GetRemovedGroups() []string {
 func (x *WatchStatusResponse) GetRequireReason() bool {
 	if x != nil {
 		return x.RequireReason
+	}
+	return false
+}
+
+func (x *WatchStatusResponse) GetAtRisk() bool {
+	if x != nil {
+		return x.AtRisk
 	}
 	return false
 }
@@ -686,11 +695,12 @@ var File_api_holdfast_v1_console_proto protoreflect.FileDescriptor
 const file_api_holdfast_v1_console_proto_rawDesc = "" +
 	"\n" +
 	"\x1dapi/holdfast/v1/console.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a\x1eapi/holdfast/v1/services.proto\"\x14\n" +
-	"\x12WatchStatusRequest\"\x98\x01\n" +
+	"\x12WatchStatusRequest\"\xb1\x01\n" +
 	"\x13WatchStatusResponse\x123\n" +
 	"\x06status\x18\x01 \x01(\v2\x1b.holdfast.v1.StatusResponseR\x06status\x12%\n" +
 	"\x0eremoved_groups\x18\x02 \x03(\tR\rremovedGroups\x12%\n" +
-	"\x0erequire_reason\x18\x03 \x01(\bR\rrequireReason\"\xc8\x01\n" +
+	"\x0erequire_reason\x18\x03 \x01(\bR\rrequireReason\x12\x17\n" +
+	"\aat_risk\x18\x04 \x01(\bR\x06atRisk\"\xc8\x01\n" +
 	"\x13QueryHistoryRequest\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12D\n" +
 	"\x06labels\x18\x02 \x03(\v2,.holdfast.v1.QueryHistoryRequest.LabelsEntryR\x06labels\x12\x18\n" +

@@ -33,6 +33,8 @@ type Caller struct {
 	From string
 	// Session: the caller has signed in to the console.
 	Session bool
+	// Node: the caller is another node of the cluster.
+	Node bool
 
 	// What door has found out: the caller is a user of the cluster, and an administrator of all of it.
 	known, administrator bool
@@ -108,6 +110,23 @@ var permissions = map[string]permission{
 	"TaskService/List":             {guest, cluster},
 	"ReplicaService/List":          {guest, cluster},
 	"SiteService/List":             {guest, cluster},
+	"DiskService/List":             {guest, cluster},
+	"SnapshotService/List":         {guest, cluster},
+	"VolumeService/Largest":        {guest, cluster},
+
+	// These commands are root's in a shell.
+	"MachineService/PreviewCommand":   {administrator, cluster},
+	"MachineService/StartCommand":     {administrator, cluster},
+	"MachineService/GetCommand":       {administrator, cluster},
+	"MachineService/InterruptCommand": {administrator, cluster},
+	"MachineService/Usage":            {guest, cluster},
+	// Logs may hold secrets that Holdfast does not recognize.
+	"MachineService/DaemonLog":   {administrator, cluster},
+	"MachineService/ResourceLog": {operator, group},
+	// Whoever sits at a guest's keyboard can boot it into a shell.
+	"MachineService/OpenGuest":  {administrator, group},
+	"MachineService/ReadGuest":  {administrator, group},
+	"MachineService/WriteGuest": {administrator, group},
 
 	"NodeService/List":            {guest, someone},
 	"NodeService/Show":            {guest, someone},

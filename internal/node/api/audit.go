@@ -154,6 +154,11 @@ func (s *server) noteSecret(ctx context.Context, procedure, what string) {
 	caller := callerOf(ctx)
 	e := &v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "audit.secret", TimeMs: s.now().UnixMilli(),
 		Message: fmt.Sprintf("%s from %s: %s handed out %s", caller.Who, caller.From, procedure, audit.Line(what))}
+	s.noteOrOwe(ctx, e)
+}
+
+// noteOrOwe commits an event now, or when a quorum is back.
+func (s *server) noteOrOwe(ctx context.Context, e *v1.Event) {
 	if s.note(ctx, e) == nil {
 		return
 	}

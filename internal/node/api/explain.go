@@ -46,6 +46,7 @@ func (s *explainServer) Group(ctx context.Context, req *connect.Request[v1.Expla
 	resp.Holds = l.groupInfo(g).GetHolds()
 	l.explainFSOfGroup(resp)
 	l.explainSitesOfGroup(resp)
+	l.dateGroup(g, resp)
 	return connect.NewResponse(resp), nil
 }
 
@@ -110,7 +111,8 @@ func (x *explanation) on(node string) *statepb.GroupOnNode {
 func (x *explanation) resource(r *v1.Resource, node string) *v1.ExplainedResource {
 	on := x.on(node)
 	st := on.GetResources()[r.GetName()]
-	st = seen(st)
+	stopped := x.hasStopped(r, node, st)
+	st = x.seenOn(r, node, st)
 	out := &v1.ExplainedResource{Node: node, Status: st, Want: wantOf(on, r.GetName())}
 	for _, h := range append(x.groupHolds(x.g), x.holdsOn(x.g, node)...) {
 		if (h.GetResource() == "" || h.GetResource() == r.GetName()) && (h.GetNode() == "" || h.GetNode() == node) {
@@ -120,6 +122,9 @@ func (x *explanation) resource(r *v1.Resource, node string) *v1.ExplainedResourc
 	switch {
 	case on.GetDetached():
 		out.Reasons = []string{node + " left the cluster and kept it running: nobody monitors it"}
+		return out
+	case stopped:
+		out.Reasons = []string{stoppedText(node)}
 		return out
 	case state.MemberOf(x.State, node) == nil || on == nil:
 		out.Reasons = []string{node + " is not in the cluster, so nothing is known of it there"}

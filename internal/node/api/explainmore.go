@@ -56,6 +56,7 @@ func (s *explainServer) Node(ctx context.Context, req *connect.Request[v1.Explai
 		resp.WhatIf = l.ifLost(env, name)
 	}
 	resp.Events = l.latest(func(e *v1.Event) bool { return e.GetNode() == name && e.GetResource() == "" })
+	l.dateNode(resp)
 	return connect.NewResponse(resp), nil
 }
 

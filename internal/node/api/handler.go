@@ -66,6 +66,7 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(v1.NewRecipeServiceHandler(&recipeServer{s}, opts...))
 	mux.Handle(v1.NewRecipeWorkServiceHandler(&recipeWorkServer{s}, opts...))
 	s.volumeQuestions(mux, opts)
+	s.machineCalls(mux, opts)
 	return mux
 }
 

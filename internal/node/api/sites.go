@@ -220,5 +220,7 @@ func (d *door) passOn(w http.ResponseWriter, r *http.Request, caller Caller) {
 		refuse(fail(CodeNotFound, "holdfast site list shows all", "there is no other site %q", printable(site)))
 		return
 	}
+	r = r.Clone(r.Context())
+	r.Header.Del("Authorization") // with a session, the other site could act here in the caller's name
 	handler.ServeHTTP(w, r)
 }

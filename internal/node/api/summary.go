@@ -209,7 +209,7 @@ func (l *look) countOn(g *v1.Group, node string) *v1.GroupOnNodeInfo {
 		}
 	}
 	if info.Online > 0 && l.stoppedHere(node) {
-		info.State, info.Online, info.Message = v1.GroupState_GROUP_STATE_OFFLINE, 0, node+" has stopped it: no quorum"
+		info.State, info.Online, info.Message = v1.GroupState_GROUP_STATE_OFFLINE, 0, stoppedText(node)
 	}
 	return info
 }
@@ -317,7 +317,8 @@ func (l *look) resourceInfo(g *v1.Group, r *v1.Resource) *v1.ResourceInfo {
 	promoted := l.promotion(g, r)
 	for _, n := range l.placesOf(g) {
 		on := l.GetGroupStatus()[g.GetName()].GetNodes()[n]
-		info.Nodes = append(info.Nodes, &v1.ResourceOnNode{Node: n, Status: seen(on.GetResources()[r.GetName()]),
+		status := l.seenOn(r, n, on.GetResources()[r.GetName()])
+		info.Nodes = append(info.Nodes, &v1.ResourceOnNode{Node: n, Status: status,
 			Want: wantOf(on, r.GetName()), Promoted: promoted(n)})
 	}
 	return info

@@ -302,6 +302,9 @@ func (l *look) neededNodes() string {
 	return strings.Join(parts, "; ")
 }
 
+// atRisk says whether the loss of one node can stop what the others could run. Such a cluster may be healthy.
+func (l *look) atRisk() bool { return l.tolerance().atOnce == 0 || l.neededNodes() != "" }
+
 // outlook says what the next failure would do.
 func (l *look) outlook(nodes []*v1.NodeInfo) string {
 	var last []string

@@ -18,30 +18,33 @@ type VolumeBackend interface {
 	Vold() *http.Client
 }
 
-// voldPatience is how long a question waits for the volume manager.
-const voldPatience = 10 * time.Second
+const (
+	voldURL = "http://vold"
+	// voldPatience is how long a question waits for the volume manager.
+	voldPatience = 10 * time.Second
+)
 
-// volumeQuestions passes on what shows disk groups, tasks and replicas. Changes stay with vold's socket.
+// volumeQuestions passes on what shows disks, volumes, tasks and replicas. Changes are commands of MachineService.
 func (s *server) volumeQuestions(mux *http.ServeMux, opts []connect.HandlerOption) {
 	b, ok := s.b.(VolumeBackend)
 	if !ok {
 		return
 	}
-	const base = "http://vold"
-	groups := v1.NewDiskGroupServiceClient(b.Vold(), base)
-	mux.Handle(passOn(v1.DiskGroupServiceListProcedure, groups.List, opts))
-	mux.Handle(passOn(v1.DiskGroupServiceShowProcedure, groups.Show, opts))
-	mux.Handle(passOn(v1.DiskGroupServiceShowClusterProcedure, groups.ShowCluster, opts))
-	mux.Handle(passOn(v1.TaskServiceListProcedure, v1.NewTaskServiceClient(b.Vold(), base).List, opts))
-	mux.Handle(passOn(v1.ReplicaServiceListProcedure, v1.NewReplicaServiceClient(b.Vold(), base).List, opts))
-	mux.Handle(passOn(v1.SiteServiceListProcedure, v1.NewSiteServiceClient(b.Vold(), base).List, opts))
+	m, vold := nodeMux{s, mux, opts}, b.Vold()
+	groups := v1.NewDiskGroupServiceClient(vold, voldURL)
+	onNode(m, v1.DiskGroupServiceListProcedure, ofVold(groups.List))
+	onNode(m, v1.DiskGroupServiceShowProcedure, ofVold(groups.Show))
+	onNode(m, v1.DiskGroupServiceShowClusterProcedure, ofVold(groups.ShowCluster))
+	onNode(m, v1.DiskServiceListProcedure, ofVold(v1.NewDiskServiceClient(vold, voldURL).List))
+	onNode(m, v1.VolumeServiceLargestProcedure, ofVold(v1.NewVolumeServiceClient(vold, voldURL).Largest))
+	onNode(m, v1.SnapshotServiceListProcedure, ofVold(v1.NewSnapshotServiceClient(vold, voldURL).List))
+	onNode(m, v1.TaskServiceListProcedure, ofVold(v1.NewTaskServiceClient(vold, voldURL).List))
+	onNode(m, v1.ReplicaServiceListProcedure, ofVold(v1.NewReplicaServiceClient(vold, voldURL).List))
+	onNode(m, v1.SiteServiceListProcedure, ofVold(v1.NewSiteServiceClient(vold, voldURL).List))
 }
 
-func passOn[Q, R any](
-	procedure string, ask func(context.Context, *connect.Request[Q]) (*connect.Response[R], error),
-	opts []connect.HandlerOption,
-) (string, http.Handler) {
-	answer := func(ctx context.Context, req *connect.Request[Q]) (*connect.Response[R], error) {
+func ofVold[Q, R any](ask unary[Q, R]) unary[Q, R] {
+	return func(ctx context.Context, req *connect.Request[Q]) (*connect.Response[R], error) {
 		ctx, cancel := context.WithTimeout(ctx, voldPatience)
 		defer cancel()
 		resp, err := ask(ctx, connect.NewRequest(req.Msg))
@@ -53,6 +56,4 @@ func passOn[Q, R any](
 		}
 		return connect.NewResponse(resp.Msg), nil
 	}
-	return procedure, connect.NewUnaryHandler(procedure, answer, connect.WithHandlerOptions(opts...),
-		connect.WithIdempotency(connect.IdempotencyNoSideEffects))
 }

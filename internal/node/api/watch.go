@@ -38,6 +38,7 @@ type statusServer struct {
 type frame struct {
 	state  *statepb.State
 	status *v1.StatusResponse
+	atRisk bool
 	// passed is closed when there is a newer frame, or will be none.
 	passed chan struct{}
 }
@@ -71,7 +72,7 @@ func (s *statusServer) film(ctx context.Context, last *frame) {
 		if l, err = s.look(ctx); err != nil {
 			break
 		}
-		f := &frame{state: l.State, status: secret.Hide(l.status()), passed: make(chan struct{})}
+		f := &frame{state: l.State, status: secret.Hide(l.status()), atRisk: l.atRisk(), passed: make(chan struct{})}
 		before := groupsByName(last.status)
 		for i, g := range f.status.Groups {
 			if old := before[g.Name]; proto.Equal(old, g) {
@@ -116,9 +117,10 @@ func (f *frame) since(older *v1.StatusResponse) *v1.WatchStatusResponse {
 	st, before := f.status, groupsByName(older)
 	msg := &v1.WatchStatusResponse{
 		RequireReason: f.state.GetCluster().GetConsole().GetRequireReason(),
+		AtRisk:        f.atRisk,
 		Status: &v1.StatusResponse{Source: st.Source, Cluster: st.Cluster, Epoch: st.Epoch, Health: st.Health,
 			ConfigRevision: st.ConfigRevision, Verdict: st.Verdict, Nodes: st.Nodes, Failed: st.Failed,
-			Conditions: st.Conditions, Operations: st.Operations},
+			Conditions: st.Conditions, Operations: st.Operations, Sites: st.Sites, GlobalGroups: st.GlobalGroups},
 	}
 	for _, g := range st.Groups {
 		if before[g.Name] != g {

@@ -72,6 +72,7 @@ type (
 // node is the driver. What is not said to be otherwise belongs to the loop's goroutine.
 type node struct {
 	console *console.Console
+	machine *machines
 	// browsers may connect to the API's port.
 	browsers atomic.Bool
 

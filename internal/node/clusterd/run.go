@@ -189,6 +189,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 		return stop, err
 	}
 	n.host = agents
+	n.machine = n.newMachine(agents.Host)
 	stops = append(stops, agents.Close)
 	n.notifying.log = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirEvents), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	n.notifying.decisions = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirDecisions), ClusterUUID: n.id.ClusterUUID, Log: n.log})

@@ -205,7 +205,7 @@ func (n *node) caller(r *http.Request) api.Caller {
 		case err != nil:
 			return api.Caller{Who: "somebody without a valid certificate", From: from}
 		case p.Kind == identity.KindNode:
-			return api.Caller{Trusted: true, Who: "node " + p.Name, From: from}
+			return api.Caller{Trusted: true, Node: true, Who: "node " + p.Name, From: from}
 		}
 		return api.Caller{User: p.Name, Who: "user " + p.Name, From: from}
 	}

@@ -1,0 +1,62 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/node/servicemap"
+)
+
+// StorageOf asks a vold for the facts of a map. It forwards questions about a shared disk group to its master. The wait
+// is bounded, since people want a map most when disks hang.
+func StorageOf(ctx context.Context, vold *http.Client) (s servicemap.Storage) {
+	ctx, cancel := context.WithTimeout(ctx, voldPatience)
+	defer cancel()
+	const url = voldURL
+	got := func(what string, err error) bool {
+		// A node without vold has no volumes, and an older vold has neither snapshots nor paths.
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && connect.CodeOf(err) != connect.CodeUnimplemented {
+			s.Gaps = append(s.Gaps, fmt.Sprintf("the map lacks %s: %v", what, err))
+		}
+		return err == nil
+	}
+	groups, names := v1.NewDiskGroupServiceClient(vold, url), map[string]bool{}
+	local, err := groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{Imported: true}))
+	if !got("all volumes", err) {
+		return s
+	}
+	for _, g := range local.Msg.Groups {
+		names[g.Name] = true
+	}
+	shared, err := groups.ShowCluster(ctx, connect.NewRequest(&v1.ShowVolumeClusterRequest{}))
+	if got("the volumes of other nodes", err) {
+		for _, g := range shared.Msg.Groups {
+			if g.Master != "" {
+				names[g.Name] = true
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		g, err := groups.Show(ctx, connect.NewRequest(&v1.ShowDiskGroupRequest{Name: name}))
+		if got("disk group "+name, err) {
+			s.Groups = append(s.Groups, g.Msg)
+		}
+	}
+	snapshots, err := v1.NewSnapshotServiceClient(vold, url).List(ctx, connect.NewRequest(&v1.ListSnapshotsRequest{}))
+	if got("snapshots", err) {
+		s.Snapshots = snapshots.Msg.Snapshots
+	}
+	paths, err := v1.NewPathServiceClient(vold, url).List(ctx, connect.NewRequest(&v1.ListPathsRequest{}))
+	if got("the paths of disks", err) {
+		s.Multipath = paths.Msg.Disks
+	}
+	return s
+}

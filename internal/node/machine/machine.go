@@ -1,0 +1,65 @@
+// Package machine answers MachineService for one node: it runs storage commands, reads logs, measures load, and
+// connects to guests. Package api has judged the caller's role, and has found the node.
+//
+//	M1  only the commands and flags of [Commands] run, and never through a shell
+//	M2  a preview has --dry-run, or does not run
+//	M3  a request reaches only the resources of the group that it names, since roles are given for groups
+//	M4  commands, connections and their output are bounded
+package machine
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"sync"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
+)
+
+// Options of a machine.
+type Options struct {
+	State func(context.Context) (*statepb.State, error)
+	// Host runs the node's resources.
+	Host *host.Host
+	// Program is holdfast itself, and Socket the API that its commands use.
+	Program, Socket string
+	// Log is where the daemons write. Unless it is a plain file, the journal has their lines.
+	Log *os.File
+}
+
+// A Machine implements [v1.MachineServiceHandler].
+type Machine struct {
+	Options
+
+	mu     sync.Mutex
+	jobs   map[string]*job
+	guests map[string]*guestLine
+}
+
+var _ v1.MachineServiceHandler = (*Machine)(nil)
+
+// New makes a machine.
+func New(o Options) *Machine {
+	return &Machine{Options: o, jobs: map[string]*job{}, guests: map[string]*guestLine{}}
+}
+
+func refuse(code, format string, args ...any) error {
+	return api.Answered(&api.Refusal{Code: code, Message: fmt.Sprintf(format, args...)})
+}
+
+// resource of a group, and its place here: M3.
+func (m *Machine) resource(ctx context.Context, group, name string) (*v1.Resource, host.Place, error) {
+	st, err := m.State(ctx)
+	if err != nil {
+		return nil, host.Place{}, err
+	}
+	for _, r := range st.GetGroups()[group].GetResources() {
+		if r.GetName() == name {
+			return r, m.Host.Place(host.Key{Group: group, Resource: name}), nil
+		}
+	}
+	return nil, host.Place{}, refuse(api.CodeNotFound, "group %q has no resource %q", group, name)
+}
