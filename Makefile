@@ -16,7 +16,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
 .PHONY: test-recipes demo-sites sim-sites test-sites
-.PHONY: sim-tickets test-fs-many console console-pictures bench-console bench-all bench-fs test-vm-gfs2
+.PHONY: sim-tickets test-fs-many console test-console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
 	$(GO) build -o bin/holdfast ./cmd/holdfast
@@ -179,6 +179,9 @@ sim-replica: ## SEEDS=N seeds of replicated sites from SEED on, or from a fresh 
 console: ## the built files of the web console, with a client for today's API; needs Node.js
 	$(GO) test ./internal/node/console -run ClientFits -rewrite
 	npm --prefix console run generate
+
+test-console: ## as root: a browser goes through the console's actions on storage, replicas, guests and sites
+	$(GO) test -count=1 -timeout 30m -v -run '^TestConsole(Actions|Sites)$$' ./internal/lab -console-actions
 
 bench-console: ## as root: first paint, delay of a change, cost of a viewer, and failovers beside 50 viewers
 	$(GO) test -count=1 -tags speed -v ./internal/lab -run TestConsoleSpeed

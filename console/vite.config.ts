@@ -9,7 +9,7 @@ export default defineConfig({
     assetsInlineLimit: 0,
     modulePreload: false,
     license: { fileName: "assets/licenses.txt" },
-    // One script: the node that has served the page may be gone when another part is wanted.
+    // One script, but for the viewers of guests: the node that has served the page may be gone when a part is wanted.
     chunkSizeWarningLimit: 1000,
   },
 });

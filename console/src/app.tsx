@@ -1,12 +1,12 @@
 // The frame around the pages: navigation, the connection, and the dialog of an action.
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { Action } from "./actions";
+import type { Action } from "./actions/action";
 import { time } from "./format";
 import { Role } from "./gen/objects_pb";
 import type { StatusResponse } from "./gen/services_pb";
 import icon from "./icon.svg";
-import { live, may, useLive } from "./live";
+import { hasQuorum, live, may, useLive } from "./live";
 import { Config } from "./pages/config";
 import { Events } from "./pages/events";
 import { Group } from "./pages/group";
@@ -15,9 +15,11 @@ import { Node } from "./pages/node";
 import { Overview } from "./pages/overview";
 import { Quorum } from "./pages/quorum";
 import { Replicas } from "./pages/replicas";
+import { Sites } from "./pages/sites";
 import { DiskGroup, Storage } from "./pages/storage";
 import { Badge, Choice, Heading, Notice, Quiet } from "./parts/basics";
-import { Begin, Dialog } from "./parts/dialog";
+import { Begin } from "./parts/buttons";
+import { Dialog } from "./parts/dialog";
 import { signOut } from "./session";
 import { health } from "./states";
 import { t } from "./text";
@@ -40,6 +42,7 @@ const pages = new Map<string, Page>([
     { title: t.storage.title, cluster: true, show: (name) => (name ? <DiskGroup name={name} /> : <Storage />) },
   ],
   ["replicas", { title: t.replicas.title, cluster: true, show: () => <Replicas /> }],
+  ["sites", { title: t.sites.title, show: (_, status) => <Sites status={status} /> }],
   ["events", { title: t.events.title, show: (name, status) => <Events name={name} status={status} /> }],
   ["quorum", { title: t.quorum.title, show: (_, status) => <Quorum status={status} /> }],
   [
@@ -123,6 +126,7 @@ export function App() {
         <nav aria-label={t.pages}>
           {[...pages]
             .filter(([, p]) => p.title && (!p.cluster || may(Role.GUEST)))
+            .filter(([key]) => key !== "sites" || !!status?.sites.length)
             .map(([key, p]) => (
               <a key={key} href={`#/${key}`} aria-current={key === page && "page"}>
                 {p.title}
@@ -132,7 +136,7 @@ export function App() {
         <div class="row">
           {connected && state && <Badge state={state} />}
           {connected ? (
-            <span class="quiet">{t.connection.live(status?.source?.node ?? "")}</span>
+            <span class="quiet">{t.connection[hasQuorum() ? "live" : "lastKnown"](status?.source?.node ?? "")}</span>
           ) : (
             <Badge state={status ? ["bad", t.connection.lost] : ["busy", t.connection.connecting]} />
           )}

@@ -23,6 +23,8 @@ export const live = {
   groups: new Map<string, GroupInfo>(),
   me: undefined as WhoamiResponse | undefined,
   requireReason: false,
+  /** The loss of one node can stop groups. */
+  atRisk: false,
   connected: false,
   heardAt: 0,
   /** The node that has served the page first. */
@@ -52,6 +54,16 @@ export function may(role: Role, group = ""): boolean {
   return !user || Math.max(user.role, user.groups[group] ?? Role.UNSPECIFIED) >= role;
 }
 
+/** Without a quorum, the status is what the answering node last knew. */
+export const hasQuorum = () => live.status?.source?.quorum ?? false;
+
+/** The nodes that can be asked, the answering one first. */
+export const members = () =>
+  (live.status?.nodes ?? [])
+    .filter((node) => node.self || (hasQuorum() && node.phase === NodePhase.RUNNING))
+    .toSorted((a, b) => Number(b.self) - Number(a.self))
+    .map((node) => node.name);
+
 /** Puts n2 before n10. */
 const byNumbers = new Intl.Collator("en", { numeric: true });
 
@@ -65,7 +77,8 @@ function take(message: WatchStatusResponse, first: boolean) {
   status.groups = [...groups.values()];
   status.nodes.sort((a, b) => byNumbers.compare(a.name, b.name));
   live.firstNode ||= status.source?.node ?? "";
-  Object.assign(live, { status, groups, requireReason: message.requireReason, connected: true });
+  const { requireReason, atRisk } = message;
+  Object.assign(live, { status, groups, requireReason, atRisk, connected: true });
   live.version++;
   changed();
 }

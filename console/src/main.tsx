@@ -2,6 +2,7 @@
 import { render } from "preact";
 import { App, applyTheme } from "./app";
 import { live, run } from "./live";
+import { GuestPage } from "./pages/guest";
 import { SignIn } from "./pages/signin";
 import { signIn, token, whenEnded } from "./session";
 import "./style.css";
@@ -27,7 +28,7 @@ async function start() {
   // A used ticket does not end the session that it has begun.
   if (!token()) return showSignIn(problem);
   whenEnded(showSignIn);
-  render(<App />, document.body);
+  render(location.pathname === "/guest" ? <GuestPage /> : <App />, document.body);
   await run();
 }
 

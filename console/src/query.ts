@@ -1,16 +1,22 @@
-// Answers of the API that stay current.
-import type { CallOptions } from "@connectrpc/connect";
+// Answers of the API that stay current, or say that they are not.
+import { type CallOptions, Code } from "@connectrpc/connect";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { type Api, type Problem, problemOf } from "./api";
-import { live, useLive } from "./live";
+import { type Api, onNode, type Problem, problemOf } from "./api";
+import { live, members, useLive } from "./live";
 
 export interface Query<T> {
   data?: T;
   problem?: Problem;
+  /** The data are of this time, since later questions have got no answer. */
+  staleSince?: number;
 }
 
 /** A question rests for so long after its answer, or for as long as that took. */
 const restMs = 200;
+/** An answer that is so much older than its next question is stale. */
+const patienceMs = 8000;
+
+export const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /**
  * Asks whenever key changes, and again after each change of the cluster. With everyMs it asks at that interval
@@ -18,7 +24,7 @@ const restMs = 200;
  */
 export function useQuery<T>(key: string, ask: (api: Api, o: CallOptions) => Promise<T>, everyMs = 0): Query<T> {
   const { version, line, connected } = useLive();
-  const [result, setResult] = useState<Query<T> & { key: string }>({ key });
+  const [result, setResult] = useState<Query<T> & { key: string; at?: number }>({ key });
   const latestRef = useRef(ask);
   const wakeRef = useRef(() => {});
   useEffect(() => {
@@ -28,22 +34,28 @@ export function useQuery<T>(key: string, ask: (api: Api, o: CallOptions) => Prom
     if (!connected) return undefined;
     const over = new AbortController();
     const signal = AbortSignal.any([over.signal, line.signal]);
-    const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+    // What was known is better than nothing, as long as it has its date.
+    const unanswered = (problem?: Problem) =>
+      signal.aborted ||
+      setResult((old) => (old.key === key && old.at ? { ...old, staleSince: old.at } : { key, problem }));
     void (async () => {
       while (!signal.aborted) {
         const began = performance.now();
         const stale = new Promise<void>((resolve) => (wakeRef.current = resolve));
+        const slow = setTimeout(unanswered, patienceMs);
+        let again = false;
         try {
           const data = await latestRef.current(live.api, { signal });
-          if (!signal.aborted) setResult({ key, data });
+          if (!signal.aborted) setResult({ key, data, at: Date.now() });
         } catch (error) {
           const problem = problemOf(error);
-          // The banner tells of a lost connection, and what was known is better than nothing.
-          if (problem.unanswered) await pause(1000).then(wakeRef.current);
+          again = problem.unanswered;
+          if (again) unanswered(problem);
           else if (!signal.aborted) setResult({ key, problem });
         }
+        clearTimeout(slow);
         await pause(Math.max(restMs, performance.now() - began));
-        await (everyMs ? pause(everyMs) : stale);
+        await (again ? pause(1000) : everyMs ? pause(everyMs) : stale);
         while (document.hidden && !signal.aborted) await pause(500);
       }
     })();
@@ -51,4 +63,23 @@ export function useQuery<T>(key: string, ask: (api: Api, o: CallOptions) => Prom
   }, [key, everyMs, line, connected]);
   useEffect(() => wakeRef.current(), [version]);
   return result.key === key ? result : {};
+}
+
+/** One node must not keep a page from showing the others. */
+const nodePatienceMs = 4000;
+
+/** Asks the volume manager of each member. Gaps name the nodes that have one, or may have, and did not answer. */
+export async function askAll<T>(o: CallOptions, ask: (o: CallOptions, node: string) => Promise<T>) {
+  const answers: { node: string; answer: T }[] = [];
+  const gaps: string[] = [];
+  const all = members().map((node) => ({ node, asked: ask(onNode(node, { ...o, timeoutMs: nodePatienceMs }), node) }));
+  await Promise.allSettled(all.map(({ asked }) => asked));
+  for (const { node, asked } of all) {
+    try {
+      answers.push({ node, answer: await asked });
+    } catch (error) {
+      if (problemOf(error).code !== Code.NotFound) gaps.push(`${node}: ${problemOf(error).message}`);
+    }
+  }
+  return { answers, gaps };
 }

@@ -1,8 +1,9 @@
 // Each state of the API as a word and a tone. A tone has a shape as well as a colour.
 import { MapPart_State } from "./gen/map_pb";
 import { ResourceActivity, ResourceState, type ResourceStatus, Severity } from "./gen/objects_pb";
-import { DrillResult, GroupState, Health, LinkState, NodePhase } from "./gen/services_pb";
+import { DrillResult, GroupState, Health, LinkState, type NodeInfo, NodePhase } from "./gen/services_pb";
 import { DiskState, VolumeState } from "./gen/volumes_pb";
+import { hasQuorum, live } from "./live";
 import { t } from "./text";
 
 export type Tone = "good" | "idle" | "busy" | "warn" | "bad" | "unknown" | "held";
@@ -12,11 +13,22 @@ const s = t.state;
 export const unknown: State = ["unknown", s.unknown];
 const table = (states: Record<number, State>) => (value: number) => states[value] ?? unknown;
 
-export const health = table({
+/** A state that may have changed since. */
+export const lastKnown = (state: State): State => (state === unknown ? state : ["unknown", s.was(state[1])]);
+
+/** A state from the cluster's log. Without a quorum, the answering node knows only what runs on itself. */
+export const known = (state: State, node?: string): State =>
+  hasQuorum() || (node !== undefined && node === live.status?.source?.node) ? state : lastKnown(state);
+
+const healthState = table({
   [Health.HEALTHY]: ["good", s.healthy],
   [Health.DEGRADED]: ["warn", s.degraded],
   [Health.FAILED]: ["bad", s.failed],
 });
+
+/** A healthy cluster that one failure would stop is not shown in green. */
+export const health = (value: Health): State =>
+  value === Health.HEALTHY && live.atRisk ? ["warn", s.atRisk] : healthState(value);
 
 export const groupState = table({
   [GroupState.OFFLINE]: ["idle", s.offline],
@@ -34,6 +46,12 @@ export const nodeState = table({
   [NodePhase.LEAVING]: ["busy", s.leaving],
   [NodePhase.FAULTED]: ["bad", s.lost],
 });
+
+export function stateOfNode(n: NodeInfo): State {
+  if (n.phase === NodePhase.RUNNING && n.suspected) return ["warn", s.silent];
+  if (n.self && !hasQuorum()) return ["bad", s.noQuorum];
+  return known(n.phase === NodePhase.RUNNING && n.frozen ? ["held", s.frozen] : nodeState(n.phase));
+}
 
 export const linkState = table({
   [LinkState.CONNECTING]: ["busy", s.connecting],
@@ -107,6 +125,15 @@ const tones: Record<string, Tone> = {
   ok: "good",
   replicating: "good",
   equal: "good",
+  ready: "good",
+  passed: "good",
+  filling: "busy",
+  restoring: "busy",
+  stub: "idle",
+  cancelled: "idle",
+  "not set": "idle",
+  "not reached": "idle",
+  broken: "bad",
   resynchronising: "busy",
   returning: "busy",
   temp: "busy",
@@ -123,5 +150,5 @@ const tones: Record<string, Tone> = {
   unknown: "unknown",
 };
 
-/** Of copies and replicas the API has words. */
+/** Of copies, snapshots, replicas and drills the API has words. */
 export const worded = (word: string): State => [tones[word] ?? "warn", word];

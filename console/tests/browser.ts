@@ -41,9 +41,9 @@ export async function open(address: string, options: BrowserContextOptions = {})
     ...options,
   });
   context.setDefaultTimeout(60_000);
+  context.on("weberror", (error) => complaints.push(String(error.error().stack)));
+  context.on("console", (m) => /Content Security Policy|Trusted/i.test(m.text()) && complaints.push(m.text()));
   const page = await context.newPage();
-  page.on("pageerror", (error) => complaints.push(String(error.stack)));
-  page.on("console", (m) => /Content Security Policy|Trusted/i.test(m.text()) && complaints.push(m.text()));
   await page.goto(address);
   return page;
 }

@@ -1,51 +1,12 @@
 // Each page and action, on three real nodes. TestConsole in internal/lab makes them.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { test } from "node:test";
-import { promisify } from "node:util";
 import type { Page } from "playwright-core";
+import { acting, lab, markup, on } from "./acting.js";
 import { button, given, go, inspect, open, sees } from "./browser.js";
 
-const lab = async (...args: string[]) =>
-  (await promisify(execFile)(given("HOLDFAST"), ["lab", "--name", given("LAB"), ...args])).stdout.trim();
-const on = (node: string, ...args: string[]) => lab("exec", node, "--", given("HOLDFAST"), ...args);
-
-const markup = `<img src=x onerror="alert(1)"> & größer`;
 const address = await on("n3", "console");
 const page = await open(address);
-const dialog = page.getByRole("dialog");
-
-/** Steps build on each other, so those after a failure get little time. */
-function step(name: string, run: () => Promise<void>) {
-  test(name, () =>
-    run().catch(async (error: Error) => {
-      const shown = await page.locator("body").ariaSnapshot();
-      page.context().setDefaultTimeout(10_000);
-      await page.keyboard.press("Escape");
-      throw new Error(`${error.message}\n${error.stack?.match(/lab\.test\.js:\d+/g)}\n${shown.slice(0, 4000)}`);
-    }),
-  );
-}
-
-/** Takes an action through its dialog, up to its end. */
-async function act(
-  name: string,
-  o: { begin?: string; node?: string; preview?: string | RegExp; type?: string; end?: string | RegExp } = {},
-) {
-  await button(o.begin === "Undo…" ? dialog : page, o.begin ?? name).click();
-  if (o.node) await dialog.getByRole("combobox").selectOption(o.node);
-  if (o.preview) await sees(dialog, o.preview);
-  await dialog.getByLabel("Reason").fill(markup);
-  if (o.type) {
-    await dialog.getByLabel("to confirm").fill(`${o.type}x`);
-    assert(await button(dialog, name).isDisabled());
-    await dialog.getByLabel("to confirm").fill(o.type);
-  }
-  await button(dialog, name).click();
-  await sees(dialog, o.end ?? "Done.");
-}
-const undo = (name: string, o: Parameters<typeof act>[1] = {}) => act(name, { ...o, begin: "Undo…" });
-const close = () => button(dialog, "Close").click();
+const { dialog, step, act, undo, close } = acting(page);
 const runs = (p: Page, group: string, node: string) => sees(p, new RegExp(`^${group} is online on ${node}`));
 
 step("a ticket signs in once", async () => {
@@ -83,7 +44,7 @@ step("a switch has a preview, needs a reason, and can be undone", async () => {
   assert(await button(dialog, "Switch").isDisabled());
   await inspect(page, "switch");
   await button(dialog, "Cancel").click();
-  await act("Switch", { node: "n3", preview: /online shop on n3/ });
+  await act("Switch", { node: "n3", preview: /online shop on n3/, command: "holdfast group switch shop --to=n3" });
   assert.match(await on("n1", "explain", "group", "shop"), /shop is online on n3/);
   await undo("Switch", { preview: /online shop on n1/ });
   await close();
@@ -164,13 +125,19 @@ step("disk groups", async () => {
   await sees(page, "db · copy 1");
   await page.getByRole("progressbar", { name: "copy data/archive" }).waitFor();
   await inspect(page, "disks");
+  const archive = page.getByRole("row", { name: /^archive / });
+  await act("Snapshot", { within: archive, fields: { Name: "monday" }, command: "n3# holdfast snapshot create" });
+  await close();
+  await page.getByRole("row", { name: /^archive.monday ready/ }).waitFor();
 });
 
 step("the map", async () => {
   await page.getByRole("link", { name: "Map" }).click();
-  await button(page, /^n1 node/).click();
+  await button(page, /^n1 \d groups?/).click();
   await sees(page, "If node n1 fails");
-  await button(page, /^shop group Moves/).waitFor();
+  await button(page, /^shop on n1 Moves/).click();
+  await button(page, /^shop-data resource/).click();
+  await sees(page, "If resource shop-data fails");
   await inspect(page, "map");
 });
 

@@ -52,10 +52,8 @@ resources: [{name: guest-machine, type: ocf-Dummy}]
 
 // TestConsole lets a browser go through console/tests/lab.test.ts.
 func TestConsole(t *testing.T) {
-	const sources, password = "../../console", "a long enough password"
-	if _, err := os.Stat(sources + "/node_modules"); err != nil || os.Geteuid() != 0 {
-		t.Skip("this needs root, and npm ci in console")
-	}
+	const password = "a long enough password"
+	needBrowser(t)
 	// A browser is a heavy neighbour, so the nodes are patient with each other.
 	s := newSite(t, Options{Sample: "volumes", Arbiters: 1, Tune: Tuning{PeerInact: 3 * time.Second}})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -80,16 +78,30 @@ func TestConsole(t *testing.T) {
 		t.FailNow()
 	}
 
-	cmd := exec.CommandContext(ctx, "npm", "run", "--silent", "test:lab")
-	var out strings.Builder
-	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = sources, &out, &out, time.Second
-	cmd.Env = append(os.Environ(), "HOLDFAST="+s.rec.Binary, "LAB="+s.Name(), "CLUSTER="+s.status().Cluster,
-		"PASSWORD="+password)
-	s.must(startInNetns(s.rec.Plan.ProbeNetns, cmd.Start))
-	if err := cmd.Wait(); err != nil {
+	browse(ctx, t, s.Lab, "test:lab", "CLUSTER="+s.status().Cluster, "PASSWORD="+password)
+}
+
+const consoleSources = "../../console"
+
+func needBrowser(t *testing.T) {
+	if _, err := os.Stat(consoleSources + "/node_modules"); err != nil || os.Geteuid() != 0 {
+		t.Skip("this needs root, and npm ci in console")
+	}
+}
+
+// browse runs a script of the console's package where it reaches the lab's nodes.
+func browse(ctx context.Context, t *testing.T, l *Lab, script string, env ...string) {
+	cmd := exec.CommandContext(ctx, "npm", "run", "--silent", script)
+	out := t.Output()
+	cmd.Dir, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = consoleSources, out, out, time.Second
+	cmd.Env = append(append(os.Environ(), "HOLDFAST="+l.rec.Binary, "LAB="+l.Name()), env...)
+	err := startInNetns(l.rec.Plan.ProbeNetns, cmd.Start)
+	if err == nil {
+		err = cmd.Wait()
+	}
+	if err != nil {
 		t.Error(err)
 	}
-	t.Log(out.String())
 }
 
 // consoleVolumes are a mirror, a copy that takes long, and a replica.

@@ -1,13 +1,14 @@
 // The configuration as text. Nothing is applied before its differences and their effects have been shown.
 import { create } from "@bufbuild/protobuf";
-import { useContext, useState } from "preact/hooks";
-import { apply } from "../actions";
+import { useContext, useEffect, useState } from "preact/hooks";
+import { apply } from "../actions/groups";
 import { type Problem, problemOf } from "../api";
 import { type Configuration, ConfigurationSchema, Role } from "../gen/objects_pb";
 import type { StatusResponse } from "../gen/services_pb";
 import { live, may } from "../live";
 import { Answer, Card, Choice, Heading, href, Notice, Quiet, Refusal } from "../parts/basics";
-import { Begin } from "../parts/dialog";
+import { Begin } from "../parts/buttons";
+import { Editor } from "../parts/editor";
 import { useQuery } from "../query";
 import { t } from "../text";
 
@@ -20,6 +21,28 @@ interface Draft {
 
 async function parse(text: string): Promise<Configuration> {
   return (await live.api.documents.parse({ text })).documents ?? create(ConfigurationSchema);
+}
+
+/** Says what the node can't read in a text, once the typing pauses. */
+function Check({ text }: { text: string }) {
+  const [problem, setProblem] = useState<Problem>();
+  useEffect(() => {
+    let current = true;
+    const note = (found?: Problem) => current && setProblem(found);
+    const timer = setTimeout(
+      () =>
+        parse(text).then(
+          () => note(),
+          (error) => note(problemOf(error)),
+        ),
+      700,
+    );
+    return () => {
+      current = false;
+      clearTimeout(timer);
+    };
+  }, [text]);
+  return problem ? <Refusal problem={problem} /> : null;
 }
 
 /** With a name, it edits that group alone. */
@@ -43,7 +66,7 @@ export function Config({ name, status }: { name: string; status: StatusResponse 
     setResult(undefined);
     try {
       const action = await apply(await parse(original), await parse(text), !name, revision);
-      if (action.diff?.changes.length === 0) return setResult("unchanged");
+      if (action.changes === 0) return setResult("unchanged");
       begin({ ...action, run: (...given) => action.run(...given).then((outcome) => (setDraft(undefined), outcome)) });
     } catch (error) {
       setResult(problemOf(error));
@@ -94,15 +117,9 @@ export function Config({ name, status }: { name: string; status: StatusResponse 
               )
             }
           >
-            <textarea
-              aria-label={t.config.text}
-              value={shown.text}
-              readOnly={!writable}
-              spellcheck={false}
-              autocapitalize="off"
-              wrap="off"
-              onInput={(e) => setDraft({ ...shown, text: e.currentTarget.value })}
-            />
+            <Editor text={shown.text} set={writable ? (text) => setDraft({ ...shown, text }) : undefined}>
+              {draft && !result && <Check text={draft.text} />}
+            </Editor>
             {!writable ? <Quiet>{t.config.readOnly}</Quiet> : !name && <Quiet>{t.config.prunes}</Quiet>}
           </Card>
         )}

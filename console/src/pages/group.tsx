@@ -1,23 +1,27 @@
 // A group: its resources as a graph, and why beside it.
 import { useState } from "preact/hooks";
-import { groupActions, probe } from "../actions";
+import { groupActions, probe } from "../actions/groups";
+import { serviceActions } from "../actions/services";
 import { seconds, time } from "../format";
 import { Role } from "../gen/objects_pb";
 import type { ExplainGroupResponse, ResourceInfo } from "../gen/services_pb";
-import { may, useLive } from "../live";
+import { hasQuorum, may, useLive } from "../live";
 import { Answer, Badge, Card, Choice, Heading, Holds, href, Mention, Quiet, Sentences } from "../parts/basics";
-import { Actions } from "../parts/dialog";
+import { Actions } from "../parts/buttons";
 import { type Box, Graph } from "../parts/graph";
 import { History } from "../parts/history";
+import { Guest, Log } from "../parts/machine";
 import { useQuery } from "../query";
-import { groupState, resourceState } from "../states";
+import { groupState, known, resourceState, unknown } from "../states";
 import { t } from "../text";
+
+const guestTypes = ["VirtualMachine", "Container"];
 
 const boxOf = ({ resource, nodes }: ResourceInfo, node: string): Box => ({
   id: resource?.name ?? "",
   name: resource?.name ?? "",
   kind: resource?.type ?? "",
-  state: resourceState(nodes.find((on) => on.node === node)?.status),
+  state: known(resourceState(nodes.find((on) => on.node === node)?.status), node),
   needs: [
     ...(resource?.requires ?? []).map((id) => ({ id })),
     ...(resource?.requiresAtLeast ?? []).flatMap((some) => some.of.map((id) => ({ id, loose: true }))),
@@ -101,13 +105,16 @@ export function Group({ name }: { name: string }) {
   const migrates = resources.some((r) =>
     types.data?.types.some((type) => type.migrate && type.name === r.resource?.type),
   );
+  const guests = resources.flatMap(({ resource: r }) => (r && guestTypes.includes(r.type) ? [r] : []));
   const labels = { group: name };
+  const service = shown.data?.configuration?.service?.name;
+  const actions = [...groupActions(group, migrates), ...(service ? serviceActions(service) : [])];
   return (
     <>
-      <Heading kind={t.group.kind} title={name} tools={<Actions of={groupActions(group, migrates)} />}>
-        <Badge state={groupState(group.state)} />
+      <Heading kind={t.group.kind} title={name} tools={<Actions of={actions} />}>
+        <Badge state={hasQuorum() ? groupState(group.state) : unknown} />
         {group.frozen && <Badge state={["held", t.state.frozen]} />}
-        {group.activeOn.length > 0 && <span class="quiet">{t.holds.on(group.activeOn.join(", "))}</span>}
+        {hasQuorum() && group.activeOn.length > 0 && <span class="quiet">{t.holds.on(group.activeOn.join(", "))}</span>}
       </Heading>
       <div class="beside">
         <Card
@@ -117,7 +124,7 @@ export function Group({ name }: { name: string }) {
               label={t.group.shownOn}
               value={node}
               set={choose}
-              options={group.nodes.map((on) => [on.node, `${on.node} · ${groupState(on.state)[1]}`])}
+              options={group.nodes.map((on) => [on.node, `${on.node} · ${known(groupState(on.state), on.node)[1]}`])}
             />
           }
         >
@@ -141,11 +148,22 @@ export function Group({ name }: { name: string }) {
         </Card>
         <div class="stack">
           {resource && <Resource info={resource} node={node} />}
+          {group.activeOn.includes(node) &&
+            guests.map((r) => (
+              <Guest key={r.name} group={name} resource={r.name} node={node} machine={r.type === "VirtualMachine"} />
+            ))}
           <Card title={t.group.why}>
             <Answer of={why}>{(data) => <Why of={data} />}</Answer>
           </Card>
         </div>
       </div>
+      {resource && may(Role.OPERATOR, name) && (
+        <Log
+          title={t.log.of(t.overview.resource(selected, node))}
+          node={node}
+          ask={(api, o) => api.machine.resourceLog({ group: name, resource: selected }, o)}
+        />
+      )}
       <History
         of={[
           { title: t.group.here, name: "group_state", labels: { ...labels, state: "online" } },

@@ -1,18 +1,27 @@
 // A node: what runs there and why, and what its loss would do.
-import { nodeActions } from "../actions";
+import { nodeActions } from "../actions/groups";
 import { duration, number, seconds } from "../format";
-import type { GroupReason } from "../gen/services_pb";
-import { useLive } from "../live";
+import { Role } from "../gen/objects_pb";
+import { type GroupReason, type LinkInfo, LinkState } from "../gen/services_pb";
+import { may, members, useLive } from "../live";
 import { Answer, Badge, Card, EventList, Gauge, Heading, Holds, Mention, Sentences, Table } from "../parts/basics";
-import { Actions } from "../parts/dialog";
+import { Actions } from "../parts/buttons";
 import { History } from "../parts/history";
+import { Log, NodeUsage } from "../parts/machine";
 import { useQuery } from "../query";
-import { linkState } from "../states";
+import { linkState, stateOfNode } from "../states";
 import { t } from "../text";
-import { stateOfNode } from "./overview";
 
 const reasons = (all: GroupReason[]) =>
   all.map((g) => <Mention key={g.group} page="group" name={g.group} text={g.reason} />);
+
+/** The figures of a link that does not work are from before it failed. */
+function figures(l: LinkInfo): [roundTrip: string, loss: string] {
+  if (l.state !== LinkState.DOWN && l.state !== LinkState.CONNECTING) {
+    return [duration(l.roundTripP50), `${number(l.lossPercent)} %`];
+  }
+  return ["–", l.received > 0 && l.sinceHeard ? t.node.silentFor(duration(l.sinceHeard)) : t.node.neverHeard];
+}
 
 export function Node({ name }: { name: string }) {
   const { status } = useLive();
@@ -47,6 +56,7 @@ export function Node({ name }: { name: string }) {
               <Sentences title={t.node.couldNot} of={reasons(m.couldNotTake)} />
             </Card>
             <div class="stack">
+              {members().includes(name) && <NodeUsage node={name} />}
               {m.whatIf.length > 0 && (
                 <Card title={t.node.whatIf}>
                   <Sentences of={m.whatIf} />
@@ -80,11 +90,13 @@ export function Node({ name }: { name: string }) {
               l.link,
               <Badge key="" state={linkState(l.state)} />,
               l.peerAddress,
-              duration(l.roundTripP50),
-              `${number(l.lossPercent)} %`,
+              ...figures(l),
             ])}
           />
         </Card>
+      )}
+      {may(Role.ADMINISTRATOR) && (
+        <Log title={t.log.daemons} node={name} ask={(api, o) => api.machine.daemonLog({}, o)} />
       )}
       <History
         of={[

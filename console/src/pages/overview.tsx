@@ -1,22 +1,20 @@
 // One sentence, what is wrong, and what runs where.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import { Severity } from "../gen/objects_pb";
-import { type GroupInfo, GroupState, type NodeInfo, NodePhase, type StatusResponse } from "../gen/services_pb";
+import { createService } from "../actions/services";
+import { Role, Severity } from "../gen/objects_pb";
+import { type GroupInfo, GroupState, NodePhase, type StatusResponse } from "../gen/services_pb";
+import { hasQuorum, may } from "../live";
 import { Answer, Badge, Card, EventList, Icon, Mention, Quiet, Search, Sentences } from "../parts/basics";
+import { Actions } from "../parts/buttons";
 import { Matrix } from "../parts/matrix";
 import { useQuery } from "../query";
-import { groupState, health, nodeState, severity, type State } from "../states";
+import { groupState, health, known, severity, type State, stateOfNode } from "../states";
 import { t } from "../text";
 
 const troubled = (g: GroupInfo) => g.brief !== "" || ![GroupState.ONLINE, GroupState.OFFLINE].includes(g.state);
 
-const cells = (g: GroupInfo) => new Map(g.nodes.map((on) => [on.node, groupState(on.state)]));
-
-export function stateOfNode(n: NodeInfo): State {
-  if (n.phase === NodePhase.RUNNING && n.suspected) return ["warn", t.state.trouble];
-  return n.phase === NodePhase.RUNNING && n.frozen ? ["held", t.state.frozen] : nodeState(n.phase);
-}
+const cells = (g: GroupInfo) => new Map(g.nodes.map((on) => [on.node, known(groupState(on.state), on.node)]));
 
 const Line = (p: { state: State; page: string; name: string; text: string }) => (
   <span class="line">
@@ -36,7 +34,13 @@ const Lines = ({ title, of }: { title: string; of: ComponentChildren[] }) =>
     </Card>
   );
 
-/** What is not as it should be, and what is under way. */
+/** A group that starts, stops or moves because somebody has asked for that is no problem. */
+const works = (g: GroupInfo, status: StatusResponse) =>
+  status.operations.some((op) => op.group === g.name || op.id === g.operation) &&
+  !status.failed.some((f) => f.group === g.name) &&
+  [GroupState.ONLINE, GroupState.OFFLINE, GroupState.STARTING, GroupState.STOPPING].includes(g.state);
+
+/** What is not as it should be. */
 const attention = (status: StatusResponse) => [
   ...status.nodes
     .filter((n) => n.phase !== NodePhase.RUNNING)
@@ -50,7 +54,7 @@ const attention = (status: StatusResponse) => [
       />
     )),
   ...status.groups
-    .filter(troubled)
+    .filter((g) => troubled(g) && !works(g, status))
     .map((g) => (
       <Line
         key={`group ${g.name}`}
@@ -62,16 +66,18 @@ const attention = (status: StatusResponse) => [
         text={g.brief || groupState(g.state)[1]}
       />
     )),
-  ...status.operations.map((op) => (
+];
+
+const underWay = (status: StatusResponse) =>
+  status.operations.map((op) => (
     <Line
       key={op.id}
-      state={["busy", t.overview.running]}
+      state={known(["busy", t.overview.running])}
       page={op.group ? "group" : "node"}
       name={op.group || op.node}
       text={op.message || t.overview.running}
     />
-  )),
-];
+  ));
 
 const warnings = (status: StatusResponse) =>
   status.conditions
@@ -83,7 +89,13 @@ const warnings = (status: StatusResponse) =>
 function Note({ group }: { group: GroupInfo }) {
   if (group.frozen) return <Badge state={["held", t.state.frozen]} />;
   if (group.heldOffline) return <Badge state={["idle", t.hold[2]]} />;
+  if (!hasQuorum()) return <Badge state={["unknown", t.state.unknown]} />;
   return group.state === GroupState.ONLINE ? null : <Badge state={groupState(group.state)} />;
+}
+
+function CreateService() {
+  const recipes = useQuery("", (api, o) => api.recipes.list({}, o), 60_000).data?.recipes;
+  return <Actions of={recipes ? [createService(recipes)] : []} />;
 }
 
 export function Overview({ status }: { status: StatusResponse }) {
@@ -96,7 +108,7 @@ export function Overview({ status }: { status: StatusResponse }) {
   const nodes = status.nodes.map((n) => ({
     name: n.name,
     state: stateOfNode(n),
-    note: [t.overview.groups(n.groups.length), n.leader && t.state.leader.toLowerCase(), n.site]
+    note: [t.overview.groups(n.groups.length), n.leader && hasQuorum() && t.state.leader.toLowerCase(), n.site]
       .filter(Boolean)
       .join(" · "),
   }));
@@ -110,7 +122,16 @@ export function Overview({ status }: { status: StatusResponse }) {
         </div>
       </header>
       <Lines title={t.overview.attention} of={attention(status)} />
-      <Card title={t.overview.placement} tools={<Search label={t.overview.filter} value={filter} set={setFilter} />}>
+      <Lines title={t.overview.running} of={underWay(status)} />
+      <Card
+        title={t.overview.placement}
+        tools={
+          <>
+            <Search label={t.overview.filter} value={filter} set={setFilter} />
+            {may(Role.ADMINISTRATOR) && <CreateService />}
+          </>
+        }
+      >
         <Matrix nodes={nodes} groups={groups} cells={cells} note={(g) => <Note group={g} />} />
         {groups.length === 0 && <Quiet>{filter ? t.overview.noMatch : t.overview.noGroups}</Quiet>}
       </Card>

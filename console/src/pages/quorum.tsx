@@ -94,7 +94,7 @@ export function Quorum({ status }: { status: StatusResponse }) {
                         {p.error && <Quiet>{p.error}</Quiet>}
                       </>,
                       p.where,
-                      duration(p.roundTrip),
+                      duration(p.reachable ? p.roundTrip : undefined),
                     ])}
                   />
                 )}

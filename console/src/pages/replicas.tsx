@@ -1,11 +1,14 @@
 // Replicas and their sites: who is Primary, who is behind, and how full the log is.
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { Code } from "@connectrpc/connect";
+import type { CallOptions } from "@connectrpc/connect";
+import { replicaActions, Resync, resynchronising } from "../actions/replicas";
+import type { Api } from "../api";
 import { bytes, duration, time } from "../format";
-import type { ReplicaInfo, ReplicaVerification } from "../gen/replicas_pb";
-import { Answer, Badge, Card, Gauge, Heading, Notice, Quiet, Table } from "../parts/basics";
+import type { ReplicaInfo, ReplicaMember, ReplicaVerification } from "../gen/replicas_pb";
+import { Answer, Badge, Card, Gaps, Gauge, Heading, Quiet, Table } from "../parts/basics";
+import { Actions } from "../parts/buttons";
 import { History } from "../parts/history";
-import { useQuery } from "../query";
+import { askAll, useQuery } from "../query";
 import { worded } from "../states";
 import { t } from "../text";
 import { volumesEveryMs } from "./storage";
@@ -19,14 +22,18 @@ const Verified = ({ of }: { of?: ReplicaVerification }) =>
     <>{t.replicas.never}</>
   );
 
-const Replica = ({ of: r }: { of: ReplicaInfo }) => (
-  <Card title={`${r.group}/${r.name}`} tools={<Badge state={worded(r.state)} />}>
-    <p class="lead">{r.summary}</p>
-    {[r.throttle, ...r.conditions].filter(Boolean).map((text) => (
-      <Notice key={text} tone="warn">
-        {text}
-      </Notice>
-    ))}
+/** A Secondary that does not hear its Primary can't tell how far behind it is. */
+function lagOf(r: ReplicaInfo, m: ReplicaMember): string {
+  if (r.role !== "primary" && !m.connected) return t.state.unknown;
+  return m.behind ? `${bytes(m.behindBytes)} · ${duration(m.behind)}` : bytes(m.behindBytes);
+}
+
+const Replica = ({ node, of: r }: { node: string; of: ReplicaInfo }) => (
+  <Card title={`${r.group}/${r.name}`} tools={<Actions of={replicaActions(node, r)} />}>
+    <p class="lead">
+      <Badge state={worded(r.state)} /> {r.summary}
+    </p>
+    <Gaps of={[r.throttle, ...r.conditions]} />
     <Gauge label={t.replicas.log} value={r.logUsed} of={r.logSize}>
       {t.node.of(bytes(r.logUsed), bytes(r.logSize))} {r.logFullIn && `· ${t.replicas.fullIn(duration(r.logFullIn))}`}
     </Gauge>
@@ -34,7 +41,7 @@ const Replica = ({ of: r }: { of: ReplicaInfo }) => (
       label={r.name}
       head={[t.column.site, t.replicas.role, t.column.state, t.replicas.lag, t.replicas.verified]}
       rows={[
-        [`${r.site} (${t.replicas.thisSite})`, r.role, <Badge key="" state={worded(r.state)} />, "", ""],
+        [`${r.site} (${t.holds.on(node)})`, r.role, <Badge key="" state={worded(r.state)} />, "", ""],
         ...r.members.map((m) => [
           m.site,
           m.synchronous ? `${m.role}, ${t.replicas.synchronous}` : m.role,
@@ -43,69 +50,74 @@ const Replica = ({ of: r }: { of: ReplicaInfo }) => (
             {m.reason && <Quiet>{m.reason}</Quiet>}
             {m.next && <code>{m.next}</code>}
           </>,
-          m.behind ? `${bytes(m.behindBytes)} · ${duration(m.behind)}` : bytes(m.behindBytes),
+          lagOf(r, m),
           <Verified key="" of={m.verification} />,
         ]),
       ]}
     />
-    {r.members
-      .filter((m) => m.resyncDone < m.resyncBytes)
-      .map((m) => (
-        <Gauge key={m.site} label={`${t.replicas.resync}: ${m.site}`} value={m.resyncDone} of={m.resyncBytes}>
-          {t.node.of(bytes(m.resyncDone), bytes(m.resyncBytes))}
-        </Gauge>
-      ))}
+    {resynchronising(r).map((m) => (
+      <Resync key={m.site} of={m} />
+    ))}
   </Card>
 );
 
-export function Replicas() {
-  const all = useQuery("", (api, o) => Promise.all([api.replicas.list({}, o), api.sites.list({}, o)]), volumesEveryMs);
-  const empty = (
-    <div class="card">
-      <Quiet>{t.replicas.empty}</Quiet>
-    </div>
+async function survey(api: Api, o: CallOptions) {
+  const { answers, gaps } = await askAll(o, (there) =>
+    Promise.all([api.replicas.list({ imported: true }, there), api.sites.list({}, there)]),
   );
+  const sites = answers.flatMap(({ answer: [, m] }) => m.sites);
+  return {
+    replicas: answers.flatMap(({ node, answer: [m] }) => m.replicas.map((info) => ({ node, info }))),
+    // Each node lists the sites of a shared disk group.
+    sites: [...new Map(sites.map((s) => [s.fingerprint, s])).values()],
+    gaps,
+  };
+}
+
+export function Replicas() {
+  const all = useQuery("", survey, volumesEveryMs);
   return (
     <>
       <Heading title={t.replicas.title} />
-      {all.problem?.code === Code.NotFound ? (
-        empty
-      ) : (
-        <Answer of={all}>
-          {([{ replicas }, { sites }]) => (
-            <>
-              {replicas.length === 0 && empty}
-              {replicas.map((r) => (
-                <Replica key={`${r.group}/${r.name}`} of={r} />
-              ))}
-              {sites.length > 0 && (
-                <Card title={t.replicas.sites}>
-                  <Table
-                    label={t.replicas.sites}
-                    head={[t.column.site, t.storage.kind, t.replicas.addresses, t.replicas.title]}
-                    rows={sites.map((s) => [
-                      <>
-                        {s.name} {s.fault && <Badge state={["bad", s.fault]} />}
-                      </>,
-                      s.local ? s.group : s.remoteGroup,
-                      s.addresses.join(", "),
-                      s.replicas.join(", "),
-                    ])}
-                  />
-                </Card>
-              )}
-              {replicas.length > 0 && (
-                <History
-                  of={[
-                    { title: t.replicas.lagCurve, name: "replica_link_behind_bytes", unit: bytes },
-                    { title: t.replicas.logCurve, name: "replica_log_used_bytes", unit: bytes },
-                  ]}
+      <Answer of={all}>
+        {({ replicas, sites, gaps }) => (
+          <>
+            <Gaps of={gaps} />
+            {replicas.length === 0 && (
+              <div class="card">
+                <Quiet>{t.replicas.empty}</Quiet>
+              </div>
+            )}
+            {replicas.map(({ node, info }) => (
+              <Replica key={`${node} ${info.group}/${info.name}`} node={node} of={info} />
+            ))}
+            {sites.length > 0 && (
+              <Card title={t.replicas.sites}>
+                <Table
+                  label={t.replicas.sites}
+                  head={[t.column.site, t.storage.kind, t.replicas.addresses, t.replicas.title]}
+                  rows={sites.map((s) => [
+                    <>
+                      {s.name} {s.fault && <Badge state={["bad", s.fault]} />}
+                    </>,
+                    s.local ? s.group : s.remoteGroup,
+                    s.addresses.join(", "),
+                    s.replicas.join(", "),
+                  ])}
                 />
-              )}
-            </>
-          )}
-        </Answer>
-      )}
+              </Card>
+            )}
+            {replicas.length > 0 && (
+              <History
+                of={[
+                  { title: t.replicas.lagCurve, name: "replica_link_behind_bytes", unit: bytes },
+                  { title: t.replicas.logCurve, name: "replica_log_used_bytes", unit: bytes },
+                ]}
+              />
+            )}
+          </>
+        )}
+      </Answer>
     </>
   );
 }

@@ -1,114 +1,99 @@
-// Disk groups: what lies where, the copies, and the tasks.
-import { Code } from "@connectrpc/connect";
-import { bytes, duration } from "../format";
-import type { DiskUse, ShowDiskGroupResponse, TaskInfo } from "../gen/volumes_pb";
-import { Answer, Badge, Card, Gauge, Heading, href, Notice, Paged, Quiet, Table } from "../parts/basics";
+// Disk groups: what lies where, the copies, snapshots and tasks.
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import type { CallOptions } from "@connectrpc/connect";
+import { replicate } from "../actions/replicas";
+import * as act from "../actions/storage";
+import { type Api, onNode } from "../api";
+import { bytes, time } from "../format";
+import type { ClusterFS } from "../gen/clusterfs_pb";
+import type { SnapshotInfo } from "../gen/snapshots_pb";
+import type { DiskGroupInfo, DiskUse, ShowDiskGroupResponse, TaskInfo, VolumeInfo } from "../gen/volumes_pb";
+import { live } from "../live";
+import { Answer, Badge, Card, Gaps, Heading, href, Paged, Quiet, Table } from "../parts/basics";
+import { Actions } from "../parts/buttons";
 import { History } from "../parts/history";
-import { useQuery } from "../query";
+import { askAll, useQuery } from "../query";
 import { diskState, type State, volumeState, worded } from "../states";
 import { t } from "../text";
 
 /** The volume manager changes without the cluster's log, so its pages ask at this interval. */
 export const volumesEveryMs = 2000;
 
-const Tasks = ({ of }: { of: TaskInfo[] }) => (
+const Tasks = ({ of }: { of: { node: string; task: TaskInfo }[] }) => (
   <Card title={t.storage.tasks}>
     {of.length === 0 && <Quiet>{t.storage.noTasks}</Quiet>}
-    {of.map((task) => (
-      <Gauge key={task.id} label={`${task.kind} ${task.volume}`} value={task.done} of={task.total}>
-        {[
-          t.node.of(bytes(task.done), bytes(task.total)),
-          task.paused ? t.state.paused : `${bytes(task.rate)}/s`,
-          task.left && t.storage.left(duration(task.left)),
-        ]
-          .filter(Boolean)
-          .join(" · ")}
-      </Gauge>
+    {of.map(({ node, task }) => (
+      <act.Task key={node + task.id} node={node} of={task} />
     ))}
   </Card>
 );
 
-export function Storage() {
-  const known = useQuery(
-    "",
-    async (api, o) => {
-      const [list, cluster, tasks] = await Promise.all([
-        api.diskGroups.list({}, o),
-        api.diskGroups.showCluster({}, o),
-        api.tasks.list({}, o),
-      ]);
-      const names = [...new Set([...list.groups, ...cluster.groups].map((g) => g.name))].toSorted();
-      const groups = await Promise.all(
-        names.map(async (name) => {
-          const here = list.groups.find((g) => g.name === name);
-          const master = cluster.groups.find((g) => g.name === name)?.master;
-          // Only the node that serves a disk group knows how it is.
-          const info =
-            master && !here?.imported ? (await api.diskGroups.show({ name }, o).catch(() => undefined))?.group : here;
-          return { name, info, at: master || (here?.imported ? cluster.node : here?.importedBy) };
-        }),
-      );
-      return { groups, tasks: tasks.tasks };
-    },
-    2 * volumesEveryMs,
+/** The disk groups that any node serves, and those that the answering node sees lying there. */
+async function survey(api: Api, o: CallOptions) {
+  const { answers, gaps } = await askAll(o, (there, node) =>
+    Promise.all([
+      api.diskGroups.list({ imported: node !== live.status?.source?.node }, there),
+      api.tasks.list({}, there),
+    ]),
   );
-  const none = known.problem?.code === Code.NotFound || known.data?.groups.length === 0;
+  const all = answers.flatMap(({ node, answer: [{ groups }] }) => groups.map((info) => ({ node, info })));
+  const served = new Set(all.filter(({ info }) => info.imported).map(({ info }) => info.id));
+  return {
+    groups: all
+      .filter(({ info }) => info.imported || !served.has(info.id))
+      .toSorted((a, b) => (a.info.name < b.info.name ? -1 : 1)),
+    tasks: answers.flatMap(({ node, answer: [, { tasks }] }) => tasks.map((task) => ({ node, task }))),
+    gaps,
+  };
+}
+
+function stateOfGroup(info: DiskGroupInfo): State {
+  if (!info.imported) return info.importedBy ? ["unknown", t.state.unknown] : ["idle", t.storage.elsewhere];
+  const wrong = info.disksMissing > 0 || info.conditions.length > 0 || info.outage !== "";
+  return wrong ? ["warn", t.state.degraded] : ["good", t.state.online];
+}
+
+export function Storage() {
+  const known = useQuery("", survey, 2 * volumesEveryMs);
+  const { name, state, disks, volumes, size, free } = t.column;
   return (
     <>
-      <Heading title={t.storage.title} />
-      {none ? (
-        <Card title={t.storage.groups}>
-          <Quiet>{t.storage.empty}</Quiet>
-        </Card>
-      ) : (
-        <Answer of={known}>
-          {({ groups, tasks }) => (
-            <>
-              <Card title={t.storage.groups}>
+      <Heading title={t.storage.title} tools={<Actions of={act.administer(act.createDiskGroup())} />} />
+      <Answer of={known}>
+        {({ groups, tasks, gaps }) => (
+          <>
+            <Gaps of={gaps} />
+            <Card title={t.storage.groups}>
+              {groups.length === 0 ? (
+                <Quiet>{t.storage.empty}</Quiet>
+              ) : (
                 <Table
                   label={t.storage.groups}
-                  head={[
-                    t.column.name,
-                    t.column.state,
-                    t.storage.at,
-                    t.column.disks,
-                    t.column.volumes,
-                    t.column.size,
-                    t.column.free,
-                  ]}
-                  rows={groups.map(({ name, info, at }) => {
-                    const wrong = !info || info.disksMissing > 0 || info.conditions.length > 0 || info.outage !== "";
-                    const state: State = !at
-                      ? ["idle", t.storage.elsewhere]
-                      : wrong
-                        ? ["warn", t.state.degraded]
-                        : ["good", t.state.online];
-                    return [
-                      <a key="" href={href("storage", name)}>
-                        {name}
-                      </a>,
-                      <Badge key="" state={state} />,
-                      at,
-                      info?.disks,
-                      info?.volumes,
-                      info && bytes(info.size),
-                      info && bytes(info.free),
-                    ];
-                  })}
+                  head={[name, state, t.storage.at, disks, volumes, size, free]}
+                  rows={groups.map(({ node, info }) => [
+                    <a key="" href={href("storage", info.shared ? info.name : `${info.name}@${node}`)}>
+                      {info.name}
+                    </a>,
+                    <Badge key="" state={stateOfGroup(info)} />,
+                    info.imported ? node : info.importedBy,
+                    ...(info.imported
+                      ? [info.disks, info.volumes, bytes(info.size), bytes(info.free)]
+                      : ["", "", "", ""]),
+                  ])}
                 />
-              </Card>
-              <Tasks of={tasks} />
-            </>
-          )}
-        </Answer>
-      )}
+              )}
+            </Card>
+            {groups.length > 0 && <Tasks of={tasks} />}
+          </>
+        )}
+      </Answer>
     </>
   );
 }
 
 const hues = 6;
 
-function Drawing({ of }: { of: ShowDiskGroupResponse }) {
+function Drawing({ at, of }: { at: act.Place; of: ShowDiskGroupResponse }) {
   const total = (uses: DiskUse[]) => uses.reduce((sum, use) => sum + Number(use.length), 0);
   const largest = Math.max(1, ...of.maps.map((m) => total(m.uses)));
   const run = (use: DiskUse) => {
@@ -132,11 +117,14 @@ function Drawing({ of }: { of: ShowDiskGroupResponse }) {
         disks.map((disk) => {
           const uses = of.maps.find((m) => m.disk === disk.name)?.uses ?? [];
           return (
-            <div key={disk.name} class="disk">
+            <div key={disk.name} class="disk" role="group" aria-label={disk.name}>
               <div class="row">
                 <b>{disk.name}</b>
                 <Badge state={disk.failing ? ["warn", t.state.trouble] : diskState(disk.state)} />
-                <span class="quiet">{[bytes(disk.size), ...disk.domains, disk.fault].filter(Boolean).join(" · ")}</span>
+                <span class="quiet">
+                  {[disk.path, bytes(disk.size), ...disk.domains, disk.fault].filter(Boolean).join(" · ")}
+                </span>
+                <Actions small of={act.diskActions(at, disk, of.volumes)} />
               </div>
               <ol style={{ width: `${(100 * total(uses)) / largest}%` }}>{uses.map(run)}</ol>
             </div>
@@ -147,75 +135,153 @@ function Drawing({ of }: { of: ShowDiskGroupResponse }) {
   );
 }
 
+const Copies = ({ of }: { of: VolumeInfo }) => (
+  <>
+    {of.plexes.map((p) => (
+      <p key={`${p.volume} ${p.number}`} class="row">
+        <Badge state={worded(p.state)} />
+        {[
+          `${t.storage.copy(p.number)} ${t.holds.on(p.disks.join(", "))}`,
+          p.missing > 0 && t.storage.lacks(bytes(p.missing)),
+          p.reason,
+        ]
+          .filter(Boolean)
+          .join(" · ")}
+      </p>
+    ))}
+  </>
+);
+
+function mountsOf(fs: ClusterFS): string {
+  const mounted = fs.mounts.filter((m) => m.mounted);
+  if (mounted.length === 0) return t.storage.unmounted;
+  return t.storage.mounted(
+    [...new Set(mounted.map((m) => m.mountPoint))],
+    mounted.map((m) => m.node),
+  );
+}
+
+function Volumes({ of: { at, shown, fileSystems, sites, replicas } }: { of: Details }) {
+  const row = (v: VolumeInfo) => {
+    const fs = fileSystems.find((one) => one.volume === `${at.group}/${v.name}`);
+    const replicated = replicas.some((r) => r.volumes.some((one) => one.name === v.name));
+    const replicates = sites.length > 0 && !replicated && replicate(at, v.name, sites);
+    const ordinary = !v.role && !replicas.some((r) => r.log === v.name);
+    return [
+      <>
+        <a href={href("map", `volume:${at.group}/${v.name}`)}>{v.name}</a>
+        {fs && <Quiet>{mountsOf(fs)}</Quiet>}
+      </>,
+      <>
+        <Badge state={volumeState(v.state)} />
+        {[...v.conditions, fs?.trouble].map((c) => c && <Quiet key={c}>{c}</Quiet>)}
+      </>,
+      bytes(v.size),
+      v.role || v.layout,
+      <Copies key="" of={v} />,
+      ordinary && <Actions key="" small of={[...act.volumeActions(at, v, fs), ...act.administer(replicates)]} />,
+    ];
+  };
+  return (
+    <Card title={t.column.volumes}>
+      <Table
+        label={t.column.volumes}
+        head={[t.column.name, t.column.state, t.column.size, t.storage.layoutOf, t.storage.copies, t.action.actions]}
+        rows={shown.volumes.filter((v) => v.role !== "snapshot").map(row)}
+      />
+    </Card>
+  );
+}
+
+const Snapshots = ({ at, of }: { at: act.Place; of: SnapshotInfo[] }) => (
+  <Card title={t.storage.snapshots}>
+    <Table
+      label={t.storage.snapshots}
+      head={[t.column.name, t.column.state, t.storage.taken, t.storage.used, t.action.actions]}
+      rows={of.toReversed().map((s) => [
+        s.name,
+        <>
+          <Badge state={worded(s.state)} />
+          {s.reason && <Quiet>{s.reason}</Quiet>}
+        </>,
+        s.taken && time(timestampMs(s.taken)),
+        bytes(s.used),
+        <Actions key="" small of={act.snapshotActions(at, s)} />,
+      ])}
+    />
+  </Card>
+);
+
+/** Without a node, the group is a shared one, or the answering node's. */
+async function details(api: Api, group: string, given: string | undefined, o: CallOptions) {
+  const master = given ? "" : (await api.diskGroups.showCluster({}, o)).groups.find((g) => g.name === group)?.master;
+  const node = given || master || (live.status?.source?.node ?? "");
+  const there = onNode(node, o);
+  const [shown, { tasks }, { snapshots }, { sites }, { replicas }, { fileSystems }] = await Promise.all([
+    api.diskGroups.show({ name: group }, there),
+    api.tasks.list({}, there),
+    api.snapshots.list({ group }, there),
+    api.sites.list({ group }, there),
+    api.replicas.list({ group }, there),
+    api.fileSystems.list({}, o),
+  ]);
+  return {
+    at: { group, node, shared: shown.group?.shared ?? false },
+    shown,
+    fileSystems,
+    tasks: tasks.filter((task) => task.volume.startsWith(`${group}/`)).map((task) => ({ node, task })),
+    snapshots: snapshots.filter((s) => s.state !== "deleted"),
+    sites: sites.filter((site) => !site.local).map((site) => site.name),
+    replicas,
+  };
+}
+
+type Details = Awaited<ReturnType<typeof details>>;
+
+/** The name of a private disk group has its node: NAME@NODE. */
 export function DiskGroup({ name }: { name: string }) {
-  const shown = useQuery(name, (api, o) => api.diskGroups.show({ name }, o), volumesEveryMs);
-  const tasks = useQuery(name, (api, o) => api.tasks.list({}, o), volumesEveryMs);
-  const g = shown.data?.group;
+  const [group = "", node] = name.split("@");
+  const all = useQuery(name, (api, o) => details(api, group, node, o), volumesEveryMs);
+  const { at, shown } = all.data ?? {};
+  const g = shown?.group;
   return (
     <>
-      <Heading kind={t.storage.kind} title={name}>
-        {g && <span class="quiet">{t.storage.summary(g.disks, g.volumes, bytes(g.free), bytes(g.size))}</span>}
+      <Heading kind={t.storage.kind} title={group} tools={at && <Actions of={act.diskGroupActions(at)} />}>
+        {g && (
+          <span class="quiet">
+            {t.holds.on(at?.node ?? "")} · {t.storage.summary(g.disks, g.volumes, bytes(g.free), bytes(g.size))}
+          </span>
+        )}
       </Heading>
-      {[g?.outage, ...(g?.conditions ?? [])].filter(Boolean).map((text) => (
-        <Notice key={text} tone="warn">
-          {text}
-        </Notice>
-      ))}
-      <Answer of={shown}>
+      <Gaps of={[g?.outage ?? "", ...(g?.conditions ?? [])]} />
+      <Answer of={all}>
         {(m) => (
           <>
             <Card title={t.storage.layout}>
-              <Drawing of={m} />
+              <Drawing at={m.at} of={m.shown} />
             </Card>
-            <Card title={t.column.volumes}>
-              <Table
-                label={t.column.volumes}
-                head={[t.column.name, t.column.state, t.column.size, t.storage.layoutOf, t.storage.copies]}
-                rows={m.volumes.map((v) => [
-                  <a key="" href={href("map", `volume:${name}/${v.name}`)}>
-                    {v.name}
-                  </a>,
-                  <>
-                    <Badge state={volumeState(v.state)} />
-                    {v.conditions.map((c) => (
-                      <Quiet key={c}>{c}</Quiet>
-                    ))}
-                  </>,
-                  bytes(v.size),
-                  v.role || v.layout,
-                  v.plexes.map((p) => (
-                    <p key={`${p.volume} ${p.number}`} class="row">
-                      <Badge state={worded(p.state)} />
-                      {[
-                        `${t.storage.copy(p.number)} ${t.holds.on(p.disks.join(", "))}`,
-                        p.missing > 0 && t.storage.lacks(bytes(p.missing)),
-                        p.reason,
-                      ]
-                        .filter(Boolean)
-                        .join(" · ")}
-                    </p>
-                  )),
-                ])}
-              />
-            </Card>
+            {m.shown.volumes.length > 0 && <Volumes of={m} />}
+            {m.snapshots.length > 0 && <Snapshots at={m.at} of={m.snapshots} />}
+            <Tasks of={m.tasks} />
           </>
         )}
       </Answer>
-      <Answer of={tasks}>{(m) => <Tasks of={m.tasks.filter((task) => task.volume.startsWith(`${name}/`))} />}</Answer>
-      <History
-        of={[
-          ...(shown.data?.volumes ?? [])
-            .filter((v) => !v.role)
-            .slice(0, 3)
-            .map((v) => ({
-              title: `${t.storage.throughput}: ${v.name}`,
-              name: "volume_bytes_total",
-              labels: { volume: `${name}/${v.name}` },
-              unit: bytes,
-            })),
-          { title: t.storage.freeSpace, name: "disk_group_free_bytes", labels: { disk_group: name }, unit: bytes },
-        ]}
-      />
+      {at?.node === live.status?.source?.node && (
+        <History
+          of={[
+            ...(shown?.volumes ?? [])
+              .filter((v) => !v.role)
+              .slice(0, 3)
+              .map((v) => ({
+                title: `${t.storage.throughput}: ${v.name}`,
+                name: "volume_bytes_total",
+                labels: { volume: `${group}/${v.name}` },
+                unit: bytes,
+              })),
+            { title: t.storage.freeSpace, name: "disk_group_free_bytes", labels: { disk_group: group }, unit: bytes },
+          ]}
+        />
+      )}
     </>
   );
 }

@@ -55,7 +55,7 @@ export const Heading = ({ kind, title, children, tools }: Titled & { kind?: stri
 );
 
 export const Card = ({ title, children, tools }: Titled) => (
-  <section class="card">
+  <section class="card" role="group" aria-label={title}>
     <header>
       <h2>{title}</h2>
       {tools && <div class="row">{tools}</div>}
@@ -83,7 +83,22 @@ export const Refusal = ({ problem }: { problem: Problem }) => (
   </div>
 );
 
-/** Shows an answer, its problem, or that it is on its way. */
+/** Warnings. Empty ones are left out. */
+export const Gaps = ({ of }: { of: string[] }) => (
+  <>
+    {of.filter(Boolean).map((text) => (
+      <Notice key={text} tone="warn">
+        {text}
+      </Notice>
+    ))}
+  </>
+);
+
+/** What a command has printed. */
+export const Output = ({ text, bad }: { text?: string; bad?: boolean }) =>
+  text ? <pre class={bad ? "output bad" : "output"}>{text}</pre> : null;
+
+/** Shows an answer, with its date if it is stale; or its problem; or that it is on its way. */
 export function Answer<T>({ of, children }: { of: Query<T>; children: (data: T) => ComponentChildren }) {
   if (of.problem) return <Refusal problem={of.problem} />;
   return of.data === undefined ? (
@@ -91,7 +106,10 @@ export function Answer<T>({ of, children }: { of: Query<T>; children: (data: T) 
       {t.loading}
     </p>
   ) : (
-    <>{children(of.data)}</>
+    <>
+      {of.staleSince && <Notice tone="warn">{t.connection.staleSince(time(of.staleSince))}</Notice>}
+      {children(of.data)}
+    </>
   );
 }
 

@@ -1,134 +1,124 @@
-// The way of every action: preview, reason, confirmation, progress, undo.
-import { isMessage } from "@bufbuild/protobuf";
-import { createContext } from "preact";
+// The way of every action: fields, preview, command, reason, confirmation, progress, undo.
+import type { CallOptions } from "@connectrpc/connect";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
-import type { Action, Outcome } from "../actions";
-import { type Problem, problemOf } from "../api";
-import { type Operation, OperationState } from "../gen/objects_pb";
-import {
-  ChangeKind,
-  type DiffResponse,
-  type DrillGroupResponse,
-  DrillGroupResponseSchema,
-  type SimulateResponse,
-} from "../gen/services_pb";
+import { type Action, commandLine, type Field, type Progress, type Run, type Values } from "../actions/action";
+import { type Problem, problemOf, withReason } from "../api";
 import { live, useLive } from "../live";
-import { useQuery } from "../query";
-import { drillResult } from "../states";
+import { pause, useQuery } from "../query";
 import { t } from "../text";
-import { Answer, Badge, Choice, Notice, Paged, Quiet, Refusal, Sentences, Table } from "./basics";
+import { Answer, Notice, Quiet, Refusal } from "./basics";
+import { Begin } from "./buttons";
 
-/** Opens the dialog of an action. */
-export const Begin = createContext<(action?: Action) => void>(() => {});
+/** A preview waits so long for the next key. */
+const typingMs = 300;
+const followEveryMs = 200;
 
-export function Actions({ of }: { of: Action[] }) {
-  const begin = useContext(Begin);
-  return (
-    <div class="row" role="group" aria-label={t.action.actions}>
-      {of.map((action) => (
-        <button
-          key={action.words[0]}
-          class={action.dangerous ? "danger" : ""}
-          disabled={!live.connected}
-          onClick={() => begin(action)}
-        >
-          {action.words[0]}
-        </button>
-      ))}
-    </div>
-  );
+/** The fields of an action, and their values: what was entered, or else what they begin with. */
+function fill(action: Action, entered: Map<string, string>): [Field[], Map<string, string>] {
+  const valueOf = (field: Field) => {
+    const value = entered.get(field.key) ?? field.initial;
+    if (!field.options) return value ?? "";
+    return (field.options.find(([option]) => option === value) ?? field.options[0])?.[0] ?? "";
+  };
+  const valuesOf = (fields: Field[]) => new Map(fields.map((field) => [field.key, valueOf(field).trim()]));
+  const first = valuesOf(action.fields?.((key) => entered.get(key) ?? "") ?? []);
+  const fields = action.fields?.((key) => first.get(key) ?? "") ?? [];
+  return [fields, valuesOf(fields)];
 }
 
-function Simulation({ of }: { of: SimulateResponse }) {
-  const [step] = of.steps;
-  const moves = of.groups.filter((g) => g.before !== g.after);
-  return (
-    <>
-      {step?.note ? (
-        <Notice tone="warn">{step.note}</Notice>
-      ) : (
-        moves.length === 0 && <p class="lead">{t.action.noMoves}</p>
-      )}
-      {moves.length > 0 && (
-        <Table
-          label={t.action.preview}
-          head={[t.column.group, t.column.before, t.column.after]}
-          rows={moves.map((g) => [
-            g.group,
-            g.before || t.nowhere,
-            g.after || <Badge key="" state={["warn", t.nowhere]} />,
-          ])}
-        />
-      )}
-      <Sentences
-        of={(step?.decisions ?? []).map((d) => (
-          <>
-            <b>{d.action}</b>: {d.reasons[0]}
-          </>
-        ))}
-      />
-    </>
-  );
-}
-
-const Diff = ({ of }: { of: DiffResponse }) => (
-  <>
-    <h3>{t.config.changes}</h3>
-    <Paged of={of.changes}>
-      {(some) =>
-        some.map((c) => (
-          <div key={c.path} class="change">
-            <p>
-              <b>{t.config.kinds[c.kind]}</b> {c.path}
-            </p>
-            {c.kind !== ChangeKind.ADDED && <del>{c.old}</del>}
-            {c.kind !== ChangeKind.REMOVED && <ins>{c.new}</ins>}
-          </div>
-        ))
-      }
-    </Paged>
-    <Sentences of={of.notes.map((n) => `${n.path}: ${n.problem}`)} />
-  </>
-);
-
-const Drill = ({ of }: { of: DrillGroupResponse }) => (
-  <>
-    <Notice tone={of.would ? "good" : "bad"}>{of.verdict}</Notice>
-    <Table
-      label={t.action.drill[0]}
-      head={[t.column.what, t.column.state, t.column.why]}
-      rows={of.checks.map((c) => [
-        `${c.resource} ${c.check}`,
-        <Badge key="" state={drillResult(c.result)} />,
-        c.message,
-      ])}
-    />
-  </>
-);
-
-/** Follows an operation by its number, so that another node can take over. */
-function Progress({ of, undo }: { of?: Operation; undo?: () => void }) {
-  const { data } = useQuery(String(of?.id), async (api, o) => of && api.operations.get({ id: of.id }, o));
-  const operation = data?.operation ?? of;
-  if (operation?.state === OperationState.RUNNING) {
+function Input({ of: field, value, set }: { of: Field; value: string; set: (value: string) => void }) {
+  if (field.tick) {
     return (
-      <>
-        <Notice tone="busy">{data?.progress || t.action.working}</Notice>
-        <progress aria-label={t.action.working} />
-      </>
+      <label class="field wide">
+        <input type="checkbox" checked={value !== ""} onChange={(e) => set(e.currentTarget.checked ? "yes" : "")} />
+        {field.label}
+      </label>
     );
   }
-  if (operation?.state === OperationState.FAILED) return <Notice tone="bad">{operation.message}</Notice>;
+  return (
+    <label class="field tall">
+      <span>{field.optional && !field.options ? t.action.optionally(field.label) : field.label}</span>
+      {field.options ? (
+        <select value={value} onChange={(e) => set(e.currentTarget.value)}>
+          {field.options.map(([option, text]) => (
+            <option key={option} value={option}>
+              {text}
+            </option>
+          ))}
+        </select>
+      ) : (
+        <input
+          value={value}
+          placeholder={field.example}
+          maxLength={field.key === "reason" ? 200 : undefined}
+          autocomplete="off"
+          autocapitalize="off"
+          spellcheck={false}
+          onInput={(e) => set(e.currentTarget.value)}
+        />
+      )}
+      {field.hint && <span class="small">{field.hint}</span>}
+    </label>
+  );
+}
+
+function Following({ run, options }: { run: Run; options: () => CallOptions }) {
+  const begin = useContext(Begin);
+  const endRef = useRef<Progress | undefined>(undefined);
+  const [cancelled, setCancelled] = useState(false);
+  const [problem, setProblem] = useState<Problem>();
+  const progress = useQuery(
+    "",
+    async (api, o) => {
+      const now = endRef.current ?? (await run.follow(api, o));
+      if (now.state !== "running") endRef.current = now;
+      return now;
+    },
+    followEveryMs,
+  );
+  const attempt = (work: () => Promise<unknown>) => {
+    setProblem(undefined);
+    work().catch((error) => {
+      setProblem(problemOf(error));
+      setCancelled(false);
+    });
+  };
+  const cancel = (now: Progress) => {
+    setCancelled(true);
+    attempt(async () => now.cancel?.(live.api, options()));
+  };
   return (
     <>
-      <Notice tone="good">
-        <b>{t.action.done}</b> {operation?.message}
-      </Notice>
-      {undo && (
-        <button type="button" onClick={undo}>
-          {t.action.undo}
-        </button>
-      )}
+      <Answer of={progress}>
+        {(now) => (
+          <>
+            {now.state === "running" && (
+              <>
+                <Notice tone="busy">{now.text || t.action.working}</Notice>
+                <progress key={now.part === undefined} aria-label={t.action.working} value={now.part} />
+              </>
+            )}
+            {now.state === "failed" && <Notice tone="bad">{now.text}</Notice>}
+            {now.state === "done" && (
+              <Notice tone="good">
+                <b>{t.action.done}</b> {now.text}
+              </Notice>
+            )}
+            {now.view}
+            {now.cancel && (
+              <button type="button" class="danger" disabled={cancelled} onClick={() => cancel(now)}>
+                {t.action.interrupt}
+              </button>
+            )}
+            {now.state === "done" && run.undo && (
+              <button type="button" onClick={() => attempt(async () => begin(await run.undo?.()))}>
+                {t.action.undo}
+              </button>
+            )}
+          </>
+        )}
+      </Answer>
+      {problem && <Refusal problem={problem} />}
     </>
   );
 }
@@ -137,11 +127,11 @@ export function Dialog({ action }: { action: Action }) {
   const { requireReason, connected } = useLive();
   const begin = useContext(Begin);
   const dialog = useRef<HTMLDialogElement>(null);
-  const [node, setNode] = useState(action.nodes?.[0] ?? "");
+  const [entered, setEntered] = useState(new Map<string, string>());
   const [reason, setReason] = useState("");
   const [typed, setTyped] = useState("");
   const [sent, setSent] = useState(false);
-  const [outcome, setOutcome] = useState<Outcome>();
+  const [run, setRun] = useState<Run>();
   const [problem, setProblem] = useState<Problem>();
   useEffect(() => {
     dialog.current?.showModal();
@@ -149,17 +139,33 @@ export function Dialog({ action }: { action: Action }) {
     dialog.current?.querySelector("h2")?.focus();
   }, []);
 
-  // The preview follows the cluster: it shows what somebody else does meanwhile.
-  const preview = useQuery(node, async (api, o) =>
-    action.step && !sent ? api.simulate.simulate({ steps: [{ step: action.step(node) }] }, o) : null,
+  const [fields, values] = fill(action, entered);
+  const v: Values = (key) => (key === "reason" ? reason.trim() : (values.get(key) ?? ""));
+  const complete = fields.every((field) => field.optional || field.tick || v(field.key) !== "");
+
+  // The preview follows the cluster: it shows what somebody else does meanwhile. It belongs to the present values.
+  const preview = useQuery(
+    JSON.stringify([...values]),
+    async (api, o) => {
+      if (!action.preview || !complete || sent) return null;
+      if (entered.size > 0) await pause(typingMs);
+      return action.preview(api, v, o);
+    },
+    action.previewEveryMs,
   );
-  const choices = { node, reason: reason.trim() };
+  const questions = preview.data?.questions ?? [];
+  const dangerous = action.dangerous || questions.length > 0;
+  const name = action.name || v("name");
+  const command = preview.data?.command ?? (action.command && commandLine(action.command(v), action.node?.(v)));
+  const foreseen = preview.problem ? action.urgent : preview.data !== undefined && !preview.data?.refused;
   const ready =
     connected &&
     !sent &&
-    (preview.data !== undefined || !!preview.problem) &&
-    (!requireReason || choices.reason !== "") &&
-    (!action.dangerous || typed.trim() === action.name);
+    complete &&
+    foreseen &&
+    (!requireReason || v("reason") !== "") &&
+    (!dangerous || typed.trim() === name);
+  const options = () => withReason(v("reason"), { signal: live.line.signal });
 
   async function submit(e: Event) {
     e.preventDefault();
@@ -167,20 +173,11 @@ export function Dialog({ action }: { action: Action }) {
     setSent(true);
     setProblem(undefined);
     try {
-      const headers = { "Holdfast-Reason": encodeURIComponent(choices.reason) };
-      setOutcome(await action.run(live.api, choices, { headers, signal: live.line.signal }));
+      setRun(await action.run(live.api, v, options(), questions));
     } catch (error) {
       const found = problemOf(error);
       setProblem(found.unanswered ? { ...found, message: t.connection.uncertain } : found);
       setSent(false);
-    }
-  }
-
-  async function undo() {
-    try {
-      if (outcome) begin(await action.undo?.(choices, outcome));
-    } catch (error) {
-      setProblem(problemOf(error));
     }
   }
 
@@ -190,64 +187,61 @@ export function Dialog({ action }: { action: Action }) {
         <h2 id="action" tabIndex={-1}>
           {action.words[1](action.name)}
         </h2>
-        {!outcome && (
-          <>
-            {action.nodes && (
-              <Choice
-                label={t.action.node}
-                value={node}
-                set={setNode}
-                options={action.nodes.map((n) => [n, n || t.action.best])}
-              />
-            )}
-            {action.diff && <Diff of={action.diff} />}
+        <div class="body" role="group" aria-labelledby="action" tabIndex={0}>
+          {!run && fields.length > 0 && (
+            <div class="fields">
+              {fields.map((field) => (
+                <Input
+                  key={field.key}
+                  of={field}
+                  value={field.options ? v(field.key) : (entered.get(field.key) ?? v(field.key))}
+                  set={(value) => setEntered(new Map(entered).set(field.key, value))}
+                />
+              ))}
+            </div>
+          )}
+          {!run && (
             <div class="preview" aria-live="polite">
               <h3>{t.action.preview}</h3>
-              <Answer of={preview}>{(simulated) => simulated && <Simulation of={simulated} />}</Answer>
-              {action.note &&
-                (action.dangerous ? <Notice tone="warn">{action.note}</Notice> : <Quiet>{action.note}</Quiet>)}
+              {action.note && (dangerous ? <Notice tone="warn">{action.note}</Notice> : <Quiet>{action.note}</Quiet>)}
+              {questions.map((question) => (
+                <Notice key={question} tone="warn">
+                  {question}
+                </Notice>
+              ))}
+              {complete ? <Answer of={preview}>{(data) => data?.view}</Answer> : <Quiet>{t.action.fill}</Quiet>}
             </div>
-            <label class="field tall">
-              <span>{requireReason ? t.action.reason : t.action.optional}</span>
-              <input
-                value={reason}
-                maxLength={200}
-                required={requireReason}
-                onInput={(e) => setReason(e.currentTarget.value)}
-              />
-            </label>
-            {action.dangerous && (
-              <label class="field tall">
-                <span>{t.action.confirm(action.name)}</span>
-                <input
-                  value={typed}
-                  autocomplete="off"
-                  autocapitalize="off"
-                  spellcheck={false}
-                  onInput={(e) => setTyped(e.currentTarget.value)}
-                />
-              </label>
-            )}
-          </>
-        )}
-        <div class="outcome" role="status">
-          {isMessage(outcome, DrillGroupResponseSchema) ? (
-            <Drill of={outcome} />
-          ) : (
-            outcome && <Progress of={outcome.operation} undo={action.undo && undo} />
           )}
+          <div class="outcome" role="status">
+            {run && <Following run={run} options={options} />}
+          </div>
         </div>
+        {complete && command && (
+          <code class="command" aria-label={t.action.command} role="note">
+            {command}
+          </code>
+        )}
         {problem && <Refusal problem={problem} />}
+        {!run && (
+          <div class="fields">
+            <Input
+              of={{ key: "reason", label: t.action.reason, optional: !requireReason }}
+              value={reason}
+              set={setReason}
+            />
+            {dangerous && <Input of={{ key: "name", label: t.action.confirm(name) }} value={typed} set={setTyped} />}
+          </div>
+        )}
         <div class="row end">
           <button
-            ref={(b) => void (outcome && document.activeElement === document.body && b?.focus())}
+            ref={(b) => void (run && document.activeElement === document.body && b?.focus())}
             type="button"
             onClick={() => dialog.current?.close()}
           >
             {sent ? t.action.close : t.action.cancel}
           </button>
-          {!outcome && (
-            <button class={action.dangerous ? "primary danger" : "primary"} disabled={!ready}>
+          {!run && (
+            <button class={dangerous ? "primary danger" : "primary"} disabled={!ready}>
               {sent ? t.action.working : action.words[0]}
             </button>
           )}

@@ -79,7 +79,9 @@ func New(o Options) *Console {
 func (c *Console) Handler(services http.Handler) http.Handler {
 	pages := http.NewServeMux()
 	pages.HandleFunc("GET /{$}", c.page)
+	pages.HandleFunc("GET "+guestPath, c.page)
 	pages.HandleFunc("GET /assets/{file}", asset)
+	pages.HandleFunc("GET /console/schema.json", schema)
 	pages.HandleFunc("GET /console/ways", c.ways)
 	pages.HandleFunc("POST /console/sign-in", c.signIn)
 	pages.HandleFunc("GET /console/openid", c.toProvider)
@@ -133,7 +135,8 @@ func preflight(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
 	h.Set("Access-Control-Allow-Headers",
-		"Authorization, Content-Type, Connect-Protocol-Version, Connect-Timeout-Ms, "+api.ReasonHeader)
+		"Authorization, Content-Type, Connect-Protocol-Version, Connect-Timeout-Ms, "+
+			strings.Join([]string{api.ReasonHeader, api.NodeHeader, api.SiteHeader}, ", "))
 	h.Set("Access-Control-Max-Age", "7200")
 	w.WriteHeader(http.StatusNoContent)
 }
@@ -195,7 +198,10 @@ func (c *Console) Caller(r *http.Request) api.Caller {
 	if r.TLS == nil || bearer(r) == "" {
 		return c.Holder(r)
 	}
-	s, err := c.session(r.Context(), forCalls, bearer(r))
+	// Work that outlasts its request, such as a recipe's, asks again later.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), visitFor)
+	defer cancel()
+	s, err := c.session(ctx, forCalls, bearer(r))
 	if err != nil {
 		return api.Caller{Who: "somebody whose session has ended", From: from(r), Session: true}
 	}

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"compress/gzip"
 	"embed"
+	"io"
 	"net/http"
 	"net/netip"
 	"path"
 	"strings"
 	"sync"
 
+	"github.com/holdfast-ha/holdfast/api"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
@@ -59,6 +61,16 @@ func asset(w http.ResponseWriter, r *http.Request) {
 	send(w, r, "assets/"+r.PathValue("file"))
 }
 
+// schema serves what the editor suggests from. It is the same in all clusters.
+func schema(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "application/schema+json")
+	_, _ = io.WriteString(w, api.Schema)
+}
+
+// guestPath shows only the screen or the serial port of a guest. It has a policy of its own, since xterm.js makes style
+// sheets, and noVNC makes pictures and cursors from what the guest sends.
+const guestPath = "/guest"
+
 // page may load nothing but the node's own files. Once signed in it may also call the other nodes; strangers do not
 // learn their addresses.
 func (c *Console) page(w http.ResponseWriter, r *http.Request) {
@@ -76,8 +88,12 @@ func (c *Console) page(w http.ResponseWriter, r *http.Request) {
 			}
 		}
 	}
-	w.Header().Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; "+
-		"img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "+
+	looks := "style-src 'self'; img-src 'self'; "
+	if r.URL.Path == guestPath {
+		looks = "style-src 'self' 'unsafe-inline'; img-src 'self' data:; "
+	}
+	w.Header().Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; "+looks+
+		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "+
 		"require-trusted-types-for 'script'; connect-src 'self'"+nodes)
 	send(w, r, "index.html")
 }

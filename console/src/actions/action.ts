@@ -1,0 +1,86 @@
+// What the dialog needs to know of an action: its fields, preview, command, call and progress.
+import type { CallOptions } from "@connectrpc/connect";
+import type { ComponentChildren } from "preact";
+import type { Api } from "../api";
+
+/** What a person has entered, by the key of the field. A box that is ticked has "yes". */
+export type Values = (key: string) => string;
+
+export interface Field {
+  key: string;
+  label: string;
+  /** Values and their texts. The first is chosen at first. */
+  options?: (readonly [value: string, text: string])[];
+  /** A box to tick. */
+  tick?: boolean;
+  initial?: string;
+  example?: string;
+  /** It stands under the field. */
+  hint?: string;
+  optional?: boolean;
+}
+
+export interface Preview {
+  view: ComponentChildren;
+  /** The action would be refused. */
+  refused?: boolean;
+  /** What it destroys or stops. A person agrees by typing the action's name. */
+  questions?: string[];
+  /** The node's words for the command, where it has them. */
+  command?: string;
+}
+
+export interface Progress {
+  state: "running" | "done" | "failed";
+  text?: string;
+  view?: ComponentChildren;
+  /** How far it is, from 0 to 1. */
+  part?: number;
+  cancel?: (api: Api, o: CallOptions) => Promise<unknown>;
+}
+
+/** An action that has begun. */
+export interface Run {
+  /** Asked again and again, until it has ended. */
+  follow: (api: Api, o: CallOptions) => Promise<Progress>;
+  undo?: () => Action | Promise<Action>;
+}
+
+export interface Action {
+  words: readonly [label: string, title: (name: string) => string];
+  name: string;
+  note?: string;
+  /** The name must be typed. */
+  dangerous?: boolean;
+  /** It needs no quorum. */
+  local?: boolean;
+  /** Later fields may depend on the values of earlier ones. */
+  fields?: (v: Values) => Field[];
+  /** Without it the note is the preview. */
+  preview?: (api: Api, v: Values, o: CallOptions) => Promise<Preview>;
+  /** Set: the preview is repeated at this interval, and not after each change of the cluster. */
+  previewEveryMs?: number;
+  /** It may be sent although its preview has failed. */
+  urgent?: boolean;
+  /** What follows "holdfast" in a shell, and the node of that shell where it matters. */
+  command?: (v: Values) => string[];
+  node?: (v: Values) => string;
+  /** The value "reason" is what the event records. */
+  run: (api: Api, v: Values, o: CallOptions, agreed: string[]) => Promise<Run>;
+}
+
+export const choices = (values: string[]) => values.map((value) => [value, value] as const);
+
+/** A flag with its value, or nothing without one. */
+export const flag = (name: string, value: string) => (value ? [`--${name}=${value}`] : []);
+
+export const only = (...all: (Action | false | undefined)[]) => all.filter((action) => !!action);
+
+/** A run that has ended with its call. */
+export const ended = (progress: Progress = { state: "done" }): Run => ({ follow: async () => progress });
+
+/** The line for a shell. What a person has typed stays one word. */
+export function commandLine(words: string[], node = ""): string {
+  const quote = (word: string) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
+  return `${node && `${node}# `}holdfast ${words.map(quote).join(" ")}`;
+}

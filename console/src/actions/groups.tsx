@@ -1,0 +1,279 @@
+// The actions on groups, nodes and the configuration: each with its simulation, its call and its way back.
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { CallOptions } from "@connectrpc/connect";
+import type { Api } from "../api";
+import { type Configuration, type Operation, OperationKind, OperationState, Role } from "../gen/objects_pb";
+import * as pb from "../gen/services_pb";
+import { live, may } from "../live";
+import { Diff, Drill, Simulation } from "../parts/reports";
+import { t } from "../text";
+import { type Action, ended, flag, only, type Run, type Values } from "./action";
+
+type Step = NonNullable<MessageInitShape<typeof pb.SimulateStepSchema>["step"]>;
+
+const a = t.action;
+const placeOf = (group: string) => live.groups.get(group)?.node ?? "";
+
+/** "" is the best node. */
+const nodeField = (nodes: string[]) => () => [
+  { key: "node", label: a.node, optional: true, options: nodes.map((n) => [n, n || a.best] as const) },
+];
+
+const simulated = (step: (node: string) => Step): Pick<Action, "preview" | "urgent"> => ({
+  urgent: true,
+  preview: async (api, v, o) => ({
+    view: <Simulation of={await api.simulate.simulate({ steps: [{ step: step(v("node")) }] }, o)} />,
+  }),
+});
+
+/** Follows an operation by its number, so that another node can take over. at sends a call to its site. */
+export const operated = (begun?: Operation, at = (o: CallOptions) => o): Run => ({
+  async follow(api, o) {
+    // A node that is stopped can't be asked about that.
+    const running = begun?.state === OperationState.RUNNING;
+    const now = running ? await api.operations.get({ id: begun.id }, at(o)) : { operation: begun, progress: "" };
+    const { state, message, kind, group } = now.operation ?? {};
+    if (state !== OperationState.RUNNING) {
+      return { state: state === OperationState.FAILED ? "failed" : "done", text: message };
+    }
+    const cancel = (to: Api, how: CallOptions) => to.groups.cancelMigration({ group }, how);
+    return { state: "running", text: now.progress, cancel: kind === OperationKind.GROUP_MIGRATE ? cancel : undefined };
+  },
+});
+
+/** Makes the run of a call that may begin an operation. */
+const calls =
+  (
+    call: (api: Api, v: Values, o: CallOptions) => Promise<{ $typeName: string; operation?: Operation }>,
+    undo?: (v: Values) => Action,
+  ): Action["run"] =>
+  async (api, v, o) => ({ ...operated((await call(api, v, o)).operation), undo: undo && (() => undo(v)) });
+
+function online(group: string, nodes: string[]): Action {
+  return {
+    words: a.online,
+    name: group,
+    fields: nodeField(nodes),
+    ...simulated((node) => ({ case: "online", value: { group, node } })),
+    command: (v) => ["group", "online", group, ...flag("node", v("node"))],
+    run: calls(
+      (api, v, o) => api.groups.online({ group, node: v("node") }, o),
+      (v) => offline(group, v("node")),
+    ),
+  };
+}
+
+function offline(group: string, node = ""): Action {
+  const was = node || placeOf(group);
+  return {
+    words: a.offline,
+    name: group,
+    note: a.notes.offline,
+    dangerous: true,
+    ...simulated(() => ({ case: "offline", value: { group, node } })),
+    command: () => ["group", "offline", group, ...flag("node", node)],
+    run: calls(
+      (api, _, o) => api.groups.offline({ group, node }, o),
+      () => online(group, [was]),
+    ),
+  };
+}
+
+function move(how: "switch" | "migrate", group: string, nodes: string[]): Action {
+  const was = placeOf(group);
+  return {
+    words: a[how],
+    name: group,
+    fields: nodeField(nodes),
+    note: how === "switch" ? a.notes.switch : undefined,
+    ...simulated((node) => ({ case: how, value: { group, node } })),
+    command: (v) => ["group", how, group, ...flag("to", v("node"))],
+    run: calls(
+      (api, v, o) => api.groups[how]({ group, node: v("node") }, o),
+      was ? () => move(how, group, [was]) : undefined,
+    ),
+  };
+}
+
+const cancelMigration = (group: string): Action => ({
+  words: a.cancelMigration,
+  name: group,
+  note: a.notes.cancelMigration,
+  command: () => ["group", "cancel-migration", group],
+  async run(api, _, o) {
+    const { node, tooLate } = await api.groups.cancelMigration({ group }, o);
+    return ended({ state: tooLate || !node ? "failed" : "done", text: a.afterCancel(group, node, tooLate) });
+  },
+});
+
+function freezeGroup(group: string, frozen: boolean): Action {
+  return {
+    words: frozen ? a.freeze : a.unfreeze,
+    name: group,
+    note: frozen ? a.notes.freezeGroup : undefined,
+    ...simulated(() => ({ case: "freeze", value: { group, frozen } })),
+    command: () => ["group", frozen ? "freeze" : "unfreeze", group],
+    run: calls(
+      (api, v, o) =>
+        frozen ? api.groups.freeze({ group, reason: v("reason") }, o) : api.groups.unfreeze({ group }, o),
+      () => freezeGroup(group, !frozen),
+    ),
+  };
+}
+
+function enable(group: string, enabled: boolean, nodes: string[]): Action {
+  return {
+    words: enabled ? a.enable : a.disable,
+    name: group,
+    fields: nodeField(nodes),
+    note: enabled ? undefined : a.notes.disable,
+    ...simulated((node) => ({ case: "enable", value: { group, node, enabled } })),
+    command: (v) => ["group", enabled ? "enable" : "disable", group, ...flag("node", v("node"))],
+    run: calls(
+      (api, v, o) =>
+        enabled
+          ? api.groups.enable({ group, node: v("node") }, o)
+          : api.groups.disable({ group, node: v("node"), reason: v("reason") }, o),
+      (v) => enable(group, !enabled, [v("node")]),
+    ),
+  };
+}
+
+const clear = (group: string): Action => ({
+  words: a.clear,
+  name: group,
+  ...simulated(() => ({ case: "clear", value: { group } })),
+  command: () => ["group", "clear", group],
+  run: calls((api, _, o) => api.groups.clear({ group }, o)),
+});
+
+const drill = (group: string, nodes: string[]): Action => ({
+  words: a.drill,
+  name: group,
+  fields: nodeField(nodes),
+  note: a.notes.drill,
+  command: (v) => ["group", "drill", group, ...flag("node", v("node"))],
+  async run(api, v, o) {
+    const report = await api.groups.drill({ group, node: v("node") }, o);
+    return ended({ state: report.would ? "done" : "failed", text: report.verdict, view: <Drill of={report} /> });
+  },
+});
+
+export const probe = (group: string, resource: string, node: string): Action => ({
+  words: a.probe,
+  name: resource,
+  note: a.notes.probe,
+  command: () => ["resource", "probe", resource, ...flag("node", node)],
+  run: calls((api, _, o) => api.resources.probe({ group, resource, node }, o)),
+});
+
+/** The actions that make sense for a group now, the likeliest first. */
+export function groupActions(g: pb.GroupInfo, migrates: boolean): Action[] {
+  if (!may(Role.OPERATOR, g.name)) return [];
+  if (g.frozen) return [freezeGroup(g.name, false)];
+  const running = new Set(live.status?.nodes.filter((n) => n.phase === pb.NodePhase.RUNNING).map((n) => n.name));
+  const all = g.nodes.map((on) => on.node);
+  const others = all.filter((node) => running.has(node) && !g.activeOn.includes(node));
+  const disabledOn = (node: string) =>
+    g.holds.some((h) => h.kind === pb.HoldKind.DISABLED && [node, ""].includes(h.node));
+  const enabledOn = all.filter((node) => !disabledOn(node));
+  const faulted = g.nodes.some((on) => on.faulted) || live.status?.failed.some((f) => f.group === g.name);
+  const moves = g.activeOn.length > 0 && g.kind !== pb.GroupKind.PARALLEL && others.length > 0;
+  const migrating = live.status?.operations.some(
+    (op) => op.group === g.name && op.kind === OperationKind.GROUP_MIGRATE,
+  );
+  return only(
+    migrating && cancelMigration(g.name),
+    faulted && clear(g.name),
+    g.state !== pb.GroupState.ONLINE && online(g.name, ["", ...all.filter((node) => running.has(node))]),
+    moves && move("switch", g.name, ["", ...others]),
+    moves && migrates && move("migrate", g.name, others),
+    freezeGroup(g.name, true),
+    all.some(disabledOn) && enable(g.name, true, all.filter(disabledOn)),
+    enabledOn.length > 0 && enable(g.name, false, enabledOn),
+    others.length > 0 && drill(g.name, others),
+    g.activeOn.length > 0 && offline(g.name),
+  );
+}
+
+function freezeNode(node: string, frozen: boolean): Action {
+  return {
+    words: frozen ? a.freeze : a.unfreeze,
+    name: node,
+    note: frozen ? a.notes.freezeNode : undefined,
+    ...simulated(() => ({ case: "freeze", value: { node, frozen } })),
+    command: () => ["node", frozen ? "freeze" : "unfreeze", node],
+    run: calls(
+      (api, v, o) => (frozen ? api.nodes.freeze({ node, reason: v("reason") }, o) : api.nodes.unfreeze({ node }, o)),
+      () => freezeNode(node, !frozen),
+    ),
+  };
+}
+
+const evacuate = (node: string): Action => ({
+  words: a.evacuate,
+  name: node,
+  note: a.notes.switch,
+  ...simulated(() => ({ case: "evacuateNode", value: node })),
+  command: () => ["node", "evacuate", node],
+  run: calls((api, _, o) => api.nodes.evacuate({ node }, o)),
+});
+
+const stop = (node: string): Action => ({
+  words: a.stop,
+  name: node,
+  note: a.notes.stop,
+  dangerous: true,
+  ...simulated(() => ({ case: "stopNode", value: { node, evacuate: true } })),
+  command: () => ["node", "stop", node, "--evacuate"],
+  run: calls((api, _, o) => api.nodes.stop({ node, evacuate: true }, o)),
+});
+
+const confirmDown = (node: string): Action => ({
+  words: a.confirmDown,
+  name: node,
+  note: a.notes.confirmDown,
+  dangerous: true,
+  command: () => ["node", "confirm-down", node, "--yes"],
+  run: calls((api, _, o) => api.fence.confirmDown({ node }, o)),
+});
+
+export function nodeActions(n: pb.NodeInfo): Action[] {
+  const running = n.phase === pb.NodePhase.RUNNING;
+  return only(
+    may(Role.OPERATOR) && freezeNode(n.name, !n.frozen),
+    may(Role.OPERATOR) && running && n.groups.length > 0 && evacuate(n.name),
+    may(Role.ADMINISTRATOR) && running && stop(n.name),
+    may(Role.ADMINISTRATOR) && n.waitingForProof !== "" && confirmDown(n.name),
+  );
+}
+
+/** Replaces the documents before by those after, unless somebody has changed the configuration since baseRevision. */
+export async function apply(
+  before: Configuration,
+  after: Configuration,
+  prune: boolean,
+  baseRevision: bigint,
+): Promise<Action & { changes: number }> {
+  const request = { documents: after, prune, baseRevision };
+  const diff = await live.api.config.diff({ documents: after, prune });
+  return {
+    words: a.apply,
+    name: live.status?.cluster ?? "",
+    changes: diff.changes.length,
+    dangerous: diff.changes.some((c) => c.kind === pb.ChangeKind.REMOVED),
+    preview: async (api, _, o) => ({
+      view: (
+        <>
+          <Diff of={diff} />
+          <Simulation of={await api.simulate.simulate({ steps: [{ step: { case: "apply", value: request } }] }, o)} />
+        </>
+      ),
+    }),
+    command: () => ["apply", "-f", "FILE", `--base-revision=${baseRevision}`, ...(prune ? ["--prune"] : [])],
+    async run(api, _, o) {
+      const { configRevision } = await api.config.apply(request, o);
+      return { ...ended(), undo: () => apply(after, before, prune, configRevision) };
+    },
+  };
+}

@@ -1,0 +1,256 @@
+// The actions on disks, volumes, snapshots, file systems and their tasks.
+import type { CallOptions } from "@connectrpc/connect";
+import { type Api, onNode } from "../api";
+import { bytes, duration } from "../format";
+import type { ClusterFS } from "../gen/clusterfs_pb";
+import { Role } from "../gen/objects_pb";
+import type { SnapshotInfo } from "../gen/snapshots_pb";
+import { type DiskInfo, DiskState, type TaskInfo, type VolumeInfo } from "../gen/volumes_pb";
+import { may, members } from "../live";
+import { Gauge, Notice } from "../parts/basics";
+import { Actions } from "../parts/buttons";
+import { t } from "../text";
+import { type Action, choices, type Field, flag, only, type Values } from "./action";
+import { commanded } from "./command";
+
+const a = t.storage.action;
+const f = t.storage.field;
+const facts = t.storage.facts;
+
+/** A disk group, and the node that serves it. */
+export interface Place {
+  group: string;
+  node: string;
+  shared: boolean;
+}
+
+/** All of these are for the cluster's administrators. */
+export const administer = (...all: Parameters<typeof only>) => (may(Role.ADMINISTRATOR) ? only(...all) : []);
+
+function taskActions(node: string, task: TaskInfo): Action[] {
+  const steer = (verb: "pause" | "resume" | "abort", note?: string) =>
+    commanded({ words: a[verb], name: task.id, note, node: () => node, command: () => ["task", verb, task.id] });
+  const abortNote = t.storage.notes.abort[task.kind];
+  return administer(
+    task.kind !== "zero" && steer(task.paused ? "resume" : "pause"),
+    abortNote !== undefined && steer("abort", abortNote),
+  );
+}
+
+export const Task = ({ node, of: task }: { node: string; of: TaskInfo }) => (
+  <div class="task" role="group" aria-label={task.id}>
+    <Gauge label={`${task.kind} ${task.volume}`} value={task.done} of={task.total}>
+      {[
+        t.node.of(bytes(task.done), bytes(task.total)),
+        task.paused ? t.state.paused : `${bytes(task.rate)}/s`,
+        !task.paused && task.left && t.storage.left(duration(task.left)),
+      ]
+        .filter(Boolean)
+        .join(" · ")}
+    </Gauge>
+    <Actions of={taskActions(node, task)} small />
+    {task.obstacle && <Notice tone="warn">{task.obstacle}</Notice>}
+  </div>
+);
+
+/** The tasks of a volume, or of all volumes. Moves between tiers are no command's work, and may never end. */
+const tasksOf = (at: Place, volume?: (v: Values) => string) => async (api: Api, v: Values, o: CallOptions) => {
+  const mine = (name: string) => (volume ? name === `${at.group}/${volume(v)}` : name.startsWith(`${at.group}/`));
+  const all = await api.tasks.list({}, onNode(at.node, o));
+  const tasks = all.tasks.filter((task) => task.kind !== "tier" && mine(task.volume));
+  if (tasks.length === 0) return undefined;
+  const sum = (of: (task: TaskInfo) => bigint) => tasks.reduce((n, task) => n + Number(of(task)), 0);
+  return {
+    part: sum((task) => task.done) / (sum((task) => task.total) || 1),
+    view: tasks.map((task) => <Task key={task.id} node={at.node} of={task} />),
+  };
+};
+
+const nameField: Field = { key: "name", label: t.column.name };
+const sizeField: Field = { key: "size", label: t.column.size, example: "10G" };
+const copiesField: Field = { key: "copies", label: t.storage.copies, options: choices(["2", "1", "3"]) };
+
+/** A device is named on its own node. A private disk group takes only those of the node that has it. */
+const deviceFields = (nodes: string[]): Field[] => [
+  { key: "node", label: f.deviceNode, options: choices(nodes) },
+  { key: "path", label: f.device, example: "/dev/sdb" },
+];
+const nodesOf = (at: Place) => [...new Set([at.node, ...(at.shared ? members() : [])])];
+
+async function deviceFacts(api: Api, v: Values, o: CallOptions) {
+  const disk = (await api.disks.list({}, o)).disks.find((d) => d.path === v("path"));
+  if (!disk) return [facts.newDevice(v("path"))];
+  if (disk.state === DiskState.FREE) return [facts.freeDevice(disk.path, bytes(disk.size))];
+  return [disk.group ? facts.takenDevice(disk.path, disk.name, disk.group) : `${disk.path}: ${disk.fault}`];
+}
+
+export const createDiskGroup = () =>
+  commanded({
+    words: a.createGroup,
+    name: "",
+    note: t.storage.notes.createGroup,
+    fields: () => [
+      nameField,
+      ...deviceFields(members()),
+      { key: "shared", label: f.shared, tick: true, initial: "yes" },
+    ],
+    node: (v) => v("node"),
+    command: (v) => ["dg", "create", v("name"), v("path"), "--init", ...(v("shared") ? ["--shared"] : [])],
+    facts: deviceFacts,
+  });
+
+const addDisk = (at: Place) =>
+  commanded({
+    words: a.addDisk,
+    name: at.group,
+    fields: () => deviceFields(nodesOf(at)),
+    node: (v) => v("node"),
+    command: (v) => ["dg", "add-disk", at.group, v("path"), "--init"],
+    facts: deviceFacts,
+  });
+
+const createVolume = (at: Place) =>
+  commanded({
+    words: a.createVolume,
+    name: at.group,
+    fields: () => [nameField, sizeField, copiesField],
+    node: () => at.node,
+    command: (v) => ["volume", "create", `${at.group}/${v("name")}`, `--size=${v("size")}`, `--mirrors=${v("copies")}`],
+    dryRun: true,
+    work: tasksOf(at, (v) => v("name")),
+  });
+
+const createFileSystem = (at: Place) =>
+  commanded({
+    words: a.createFS,
+    name: at.group,
+    fields: () => [nameField, sizeField, copiesField, { key: "mount", label: f.mount, example: "/srv/home" }],
+    node: () => at.node,
+    command: (v) => [
+      "fs",
+      "create",
+      `${at.group}/${v("name")}`,
+      `--size=${v("size")}`,
+      `--mirrors=${v("copies")}`,
+      `--mount=${v("mount")}`,
+    ],
+    dryRun: true,
+    work: tasksOf(at, (v) => v("name")),
+  });
+
+export const diskGroupActions = (at: Place) =>
+  administer(createVolume(at), at.shared && createFileSystem(at), addDisk(at));
+
+export function diskActions(at: Place, disk: DiskInfo, volumes: VolumeInfo[]): Action[] {
+  const name = `${at.group}/${disk.name}`;
+  const held = volumes.filter((v) => v.plexes.some((p) => p.disks.includes(disk.name))).map((v) => v.name);
+  return administer(
+    commanded({
+      words: a.replaceDisk,
+      name,
+      note: t.storage.notes.replaceDisk,
+      fields: () => deviceFields(nodesOf(at)),
+      node: (v) => v("node"),
+      command: (v) => ["dg", "replace-disk", at.group, disk.name, v("path"), "--init"],
+      facts: async (api, v, o) => [...(await deviceFacts(api, v, o)), facts.holds(disk.name, held)],
+      work: tasksOf(at),
+    }),
+    commanded({
+      words: a.removeDisk,
+      name,
+      node: () => at.node,
+      command: () => ["disk", "evacuate", name, "--remove"],
+      dryRun: true,
+      work: tasksOf(at),
+    }),
+  );
+}
+
+async function roomFacts(at: Place, volume: VolumeInfo, api: Api, o: CallOptions) {
+  const { trees } = await api.diskGroups.show({ name: at.group, trees: true }, o);
+  const rules = trees.find((tree) => tree.name === volume.name)?.rules;
+  const { size } = await api.volumes.largest({ group: at.group, rules, noChecksums: !volume.checksums }, o);
+  return [facts.room(volume.name, bytes(volume.size), bytes(size))];
+}
+
+function grow(at: Place, volume: VolumeInfo, fs?: ClusterFS): Action {
+  const name = `${at.group}/${volume.name}`;
+  const attached = volume.users.length > 0 || volume.exports.some((e) => !e.kind.startsWith("nbd"));
+  const by = (v: Values) => `+${v("size").replace(/^\+/, "")}`;
+  return commanded({
+    words: a.grow,
+    name,
+    fields: () => [
+      { ...sizeField, label: f.growBy },
+      ...(fs ? [] : [{ key: "fs", label: f.withFS, tick: true, initial: attached ? "yes" : "" }]),
+    ],
+    // A cluster file system is grown through one of its mounts.
+    node: () => fs?.mounts.find((m) => m.mounted)?.node ?? at.node,
+    command: (v) =>
+      fs ? ["fs", "grow", name, by(v)] : ["volume", "resize", name, by(v), ...(v("fs") ? ["--fs"] : [])],
+    facts: (api, _, o) => roomFacts(at, volume, api, o),
+    work: tasksOf(at, () => volume.name),
+  });
+}
+
+function snapshot(at: Place, volume: VolumeInfo, fs?: ClusterFS): Action {
+  const name = `${at.group}/${volume.name}`;
+  return commanded({
+    words: a.snapshot,
+    name,
+    note: t.storage.notes.snapshot,
+    fields: () => [{ ...nameField, optional: true, example: "monday" }],
+    node: () => at.node,
+    command: (v) => [...(fs ? ["fs", "checkpoint"] : ["snapshot"]), "create", name, ...flag("name", v("name"))],
+    facts: async (_, v) => [facts.snapshot(`${name}.${v("name") || "TIME"}`)],
+  });
+}
+
+function mount(at: Place, fs: ClusterFS): Action {
+  const mounted = fs.mounts.filter((m) => m.mounted);
+  const verb = mounted.length > 0 ? "unmount" : "mount";
+  return commanded({
+    words: a[verb],
+    name: fs.volume,
+    dangerous: verb === "unmount",
+    note: verb === "unmount" ? t.storage.notes.unmount : undefined,
+    node: () => at.node,
+    command: () => ["fs", verb, fs.volume],
+    facts: async () => (verb === "mount" ? fs.mounts : mounted).map((m) => `${m.mountPoint} ${t.holds.on(m.node)}`),
+  });
+}
+
+/** fs is the cluster file system on the volume, if it has one. */
+export function volumeActions(at: Place, volume: VolumeInfo, fs?: ClusterFS): Action[] {
+  const name = `${at.group}/${volume.name}`;
+  const common = { name, node: () => at.node, work: tasksOf(at, () => volume.name) };
+  return administer(
+    grow(at, volume, fs),
+    snapshot(at, volume, fs),
+    fs && mount(at, fs),
+    commanded({ ...common, words: a.addCopy, note: t.storage.notes.addCopy, command: () => ["plex", "add", name] }),
+    commanded({ ...common, words: a.scrub, note: t.storage.notes.scrub, command: () => ["volume", "scrub", name] }),
+  );
+}
+
+export function snapshotActions(at: Place, s: SnapshotInfo): Action[] {
+  const name = `${at.group}/${s.name}`;
+  const common = { name, dangerous: true, node: () => at.node };
+  return administer(
+    commanded({
+      ...common,
+      words: a.restore,
+      note: t.storage.notes.restore(s.source),
+      command: () => ["snapshot", "restore", name],
+      dryRun: true,
+      risks: /^Risks:/m,
+      work: tasksOf(at, () => s.source),
+    }),
+    commanded({
+      ...common,
+      words: a.deleteSnapshot,
+      command: () => ["snapshot", "delete", name],
+      facts: async () => [facts.frees(bytes(s.used))],
+    }),
+  );
+}
