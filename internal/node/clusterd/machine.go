@@ -13,7 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
-	"github.com/holdfast-ha/holdfast/internal/node/machine"
+	nodemachine "github.com/holdfast-ha/holdfast/internal/node/machine"
 )
 
 // keepNodeClient for so long. A key stroke must not cost a handshake, and addresses and certificates may change.
@@ -23,14 +23,14 @@ var _ api.MachineBackend = (*backend)(nil)
 
 // machines are this node's machine, and its clients of the others.
 type machines struct {
-	own *machine.Machine
+	own *nodemachine.Machine
 	// others has an *http.Client by the name of a node.
 	others sync.Map
 }
 
 func (n *node) newMachine(agents *host.Host) *machines {
 	// By this name the program is the running one, also after an upgrade.
-	return &machines{own: machine.New(machine.Options{State: (&backend{n}).State, Host: agents,
+	return &machines{own: nodemachine.New(nodemachine.Options{State: (&backend{n}).State, Host: agents,
 		Program: "/proc/self/exe", Socket: filepath.Join(n.o.RunDir, APISocket), Log: os.Stderr})}
 }
 
