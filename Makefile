@@ -70,7 +70,7 @@ test-vm-gfs2: ## GFS2 on Linux 6.1 and 6.12 in QEMU, through a kill, a pause and
 
 INSTALLTEST = $(GO) test -tags machines -count=1 -parallel 4 -v ./internal/dev/installtest
 
-test-install: ## as root: the ten commands, recipes, and the pages on set-up, a database and an upgrade, on three booted Debian systems
+test-install: ## as root: the ten commands, recipes, set-up, a database and an upgrade, on booted Debian systems
 	$(GO) run ./internal/dev/testrun -only needs
 	$(INSTALLTEST) -timeout 20m -skip 'TestReboots|TestAppArmor|TestArm64'
 

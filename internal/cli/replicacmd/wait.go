@@ -67,7 +67,8 @@ func replicaWait(a *kit.App) *cobra.Command {
 			return changed(a, info, err)
 		})
 	c.Long = `Wait until the copies are usable, and links that should be synchronous are. On the Primary,
-the Secondaries then have all that was written before the command. An interrupt ends only the wait.`
+the Secondaries' logs then have all that was written before the command. Their volumes follow
+a moment later. An interrupt ends only the wait.`
 	siteFlag(a, c, &site, "site", "only this Secondary (default: all)")
 	c.Flags().Var(parsed("duration", parseSpan, into(&limit)), "timeout", "give up after this time (default: never)")
 	return c
