@@ -165,6 +165,9 @@ func (d *daemon) Remove(ctx context.Context, q *connect.Request[iodpb.RemoveRequ
 		return nil
 	}
 	err := d.in(func() error {
+		if q.Msg.Force && q.Msg.Untouched {
+			d.Path.Silence(q.Msg.Volumes)
+		}
 		if err := d.Path.Remove(q.Msg.Volumes, used, d.withdrawing(ctx, q.Msg.Force),
 			func(err error) { removed <- err }); err != nil {
 			return err

@@ -154,6 +154,10 @@ func TestAllCopiesAreCut(t *testing.T) {
 	do(h, h.volumes.Create,
 		&v1.CreateVolumeRequest{Group: "g", Name: "v", Size: 8 << 20, Rules: rules, NoChecksums: true})
 	h.io("v", "write -P 1 0 8M", "flush")
+	h.unused("v")
+	do(h, h.volumes.Stop, &v1.StopVolumeRequest{Volume: "v"}) // so that no map is due when the disks are cut
+	do(h, h.volumes.Start, &v1.StartVolumeRequest{Volume: "v"})
+	h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
 	kept, err := os.ReadFile(filepath.Join(h.dir, "a"))
 	if err != nil {
 		t.Fatal(err)

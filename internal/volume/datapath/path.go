@@ -267,6 +267,15 @@ func (p *Path) Remove(ids [][]byte, used func(*Volume) error, withdraw Withdraw,
 	return nil
 }
 
+// Silence volumes that are about to be removed: their requests fail, and they write nothing more.
+func (p *Path) Silence(ids [][]byte) {
+	for _, id := range ids {
+		if v, err := p.Find(id); err == nil {
+			v.Refuse(block.ErrGone)
+		}
+	}
+}
+
 // Revoke disks: another host writes there. They are cut off before anything else, and nothing can delay that; then all
 // that uses them ends.
 func (p *Path) Revoke(ids []target.ID, withdraw Withdraw, done func()) {

@@ -1429,9 +1429,11 @@ func (*ResumeResponse) Descriptor() ([]byte, []int) {
 }
 
 type RemoveRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Volumes       [][]byte               `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Volumes [][]byte               `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Force   bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// With force: nothing more is written to their disks, not even the maps.
+	Untouched     bool `protobuf:"varint,3,opt,name=untouched,proto3" json:"untouched,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1476,6 +1478,13 @@ func (x *RemoveRequest) GetVolumes() [][]byte {
 func (x *RemoveRequest) GetForce() bool {
 	if x != nil {
 		return x.Force
+	}
+	return false
+}
+
+func (x *RemoveRequest) GetUntouched() bool {
+	if x != nil {
+		return x.Untouched
 	}
 	return false
 }
@@ -5153,10 +5162,11 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\rResumeRequest\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\fR\avolumes\x12\x14\n" +
 	"\x05abort\x18\x02 \x01(\bR\x05abort\"\x10\n" +
-	"\x0eResumeResponse\"?\n" +
+	"\x0eResumeResponse\"]\n" +
 	"\rRemoveRequest\x12\x18\n" +
 	"\avolumes\x18\x01 \x03(\fR\avolumes\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\x10\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1c\n" +
+	"\tuntouched\x18\x03 \x01(\bR\tuntouched\"\x10\n" +
 	"\x0eRemoveResponse\"\x0e\n" +
 	"\fStateRequest\"\x8d\x01\n" +
 	"\rStateResponse\x120\n" +

@@ -83,7 +83,7 @@ func (g *group) distrustCut(ctx context.Context, state *iodpb.StateResponse) err
 	}
 	g.replicas.rescueLogs(ctx, lost)
 	// This comes before the record: the disks that have shrunk may be those that would take it.
-	if err := g.abandon(ctx, lost); err != nil {
+	if err := g.endUntouched(ctx, lost); err != nil {
 		return err
 	}
 	state, err := g.m.iod.state(ctx)
@@ -94,6 +94,18 @@ func (g *group) distrustCut(ctx context.Context, state *iodpb.StateResponse) err
 		return err
 	}
 	return g.amend(ctx, cause{"vold", "copies on disks that have shrunk begin again"}, state, g.detachCut)
+}
+
+// endUntouched has iod end volumes without a last write. A disk may have its size back already, and new maps there
+// would vouch for data that it has lost.
+func (g *group) endUntouched(ctx context.Context, volumes []*recordpb.Volume) error {
+	for _, v := range volumes {
+		q := &iodpb.RemoveRequest{Volumes: [][]byte{v.Id}, Force: true, Untouched: true}
+		if err := tell(ctx, g.m.iod, q); err != nil && KindOf(err) != Lost {
+			return err
+		}
+	}
+	return nil
 }
 
 func (g *group) knowsCuts(c *recordpb.Group) bool {

@@ -2,8 +2,10 @@ package manager
 
 import (
 	"testing"
+	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 )
 
@@ -30,6 +32,21 @@ func TestPrimaryOutlivesACutOfItsLog(t *testing.T) {
 			west.has("db", "aabc")
 		})
 	}
+}
+
+func TestCutVolumeGetsNoNewMaps(t *testing.T) {
+	s := newCountry(t).site("east", false, 3)
+	rules := &v1.VolumeRules{Mirrors: 1, Disks: []string{"data03"}}
+	s.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib, Rules: rules})
+	s.put("db", 0, 1, 'a')
+	s.c.runFor(time.Minute, nil)
+	s.disks["/d2"].Fault = func(r *block.Request) error {
+		if r.Op == block.Write {
+			t.Errorf("UNSAFE: %d bytes at %d are written after the cut", r.Length, r.Offset)
+		}
+		return nil
+	}
+	s.shrink("/d2", "data03", "db")
 }
 
 func TestRefreshOfACutSnapshotIsRefused(t *testing.T) {

@@ -393,6 +393,9 @@ func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error 
 		_, err := p.Resume(q)
 		done(err)
 	case *iodpb.RemoveRequest:
+		if q.Untouched {
+			p.Silence(q.Volumes)
+		}
 		return p.Remove(q.Volumes, func(*datapath.Volume) error { return nil }, withdraw, done)
 	case *iodpb.ExportRequest:
 		v, err := p.Find(q.Volume)
