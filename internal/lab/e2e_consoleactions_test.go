@@ -1,9 +1,12 @@
+//go:build actions
+
+// These tests take minutes: make test-console runs them.
+
 package lab
 
 import (
 	"bytes"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -12,14 +15,6 @@ import (
 	"testing"
 	"time"
 )
-
-var consoleActions = flag.Bool("console-actions", false, "let a browser go through all actions of the console")
-
-func needAllActions(t *testing.T) {
-	if needBrowser(t); !*consoleActions {
-		t.Skip("this takes minutes: run make test-console")
-	}
-}
 
 const consoleGuests = `
 kind: Group
@@ -65,7 +60,7 @@ func echoDisk() []byte {
 
 // TestConsoleActions lets a browser go through console/tests/actions.test.ts.
 func TestConsoleActions(t *testing.T) {
-	needAllActions(t)
+	needBrowser(t)
 	s := newSite(t, Options{Sample: "volumes", Tune: Tuning{PeerInact: 5 * time.Second}})
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
@@ -90,7 +85,7 @@ func TestConsoleActions(t *testing.T) {
 
 // TestConsoleSites lets a browser go through console/tests/sites.test.ts.
 func TestConsoleSites(t *testing.T) {
-	needAllActions(t)
+	needBrowser(t)
 	binary, err := holdfast()
 	if err != nil {
 		t.Fatal(err)
