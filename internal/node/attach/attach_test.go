@@ -22,6 +22,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpb"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
@@ -471,8 +472,11 @@ func TestBothDie(t *testing.T) {
 		t.Errorf("the new device is %s, after %s that is still mounted", n.device, old.Device)
 	}
 	run(t, "umount", dir)
-	if old.Exists() {
-		t.Errorf("%s is left after its last user", old.Device)
+	// The new daemon looks for leftovers in the background. If it has the device open now, it is the last user.
+	for deadline := time.Now().Add(30 * time.Second); old.Exists(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			testkit.TimedOut(t, "%s is left after its last user", old.Device)
+		}
 	}
 	run(t, "fsck.ext4", "-fp", n.device)
 	run(t, "mount", n.device, dir)
