@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: test-recipes demo-sites sim-sites test-sites
+.PHONY: test-recipes test-agents demo-sites sim-sites test-sites
 .PHONY: sim-tickets test-fs-many console test-console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
@@ -90,9 +90,14 @@ test-import: ## as root: imports nine sample clusters, runs each in a lab, and k
 	$(GO) run ./internal/dev/testrun -only needs
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
 
-test-recipes: ## as root: makes a service by each recipe that a lab can run, and kills their node
+test-recipes: ## as root: makes a service by each recipe that needs no systemd, and kills their node
 	$(GO) run ./internal/dev/testrun -only needs
-	$(GO) test -count=1 -timeout 15m -v -run '^TestBundledRecipes$$' ./internal/lab -recipes
+	$(GO) test -count=1 -tags long -timeout 15m -v -run '^TestRecipes' ./internal/lab
+	$(GO) run ./internal/dev/vmtest -only nfs
+
+test-agents: ## as root: the OCF agents for Redis and MariaDB promote, switch and lose their leader
+	$(GO) run ./internal/dev/testrun -only needs
+	$(GO) test -count=1 -tags long -timeout 15m -v -run '^Test(Redis|MySQL)Agent$$' ./internal/lab
 
 test-fs: ## as root: ROUNDS=N of overlapping faults under a cluster file system, from SEED or from a fresh one
 	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \

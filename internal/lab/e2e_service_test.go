@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"flag"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,8 +9,6 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
-
-var allRecipes = flag.Bool("recipes", false, "TestBundledRecipes runs all recipes that a lab can, not just one")
 
 // says runs a script that must succeed, and print each of some texts.
 func (r *reader) says(node, script string, want ...string) string {
@@ -123,78 +120,4 @@ func TestServiceByRecipe(t *testing.T) {
 	r.says("n2", "holdfast service delete notes --erase --yes")
 	r.says("n3", base+"--address 10.77.1.150/24 --from $PWD/old --yes", "notes runs on n1")
 	r.says("n1", "cmp old/notes /run/notes/data/notes")
-}
-
-// A cooked service has what prepares each node for its recipe, and what its client does. $CLIENT is the line that
-// the recipe has printed. read must print "gloves".
-type cooked struct {
-	name, recipe, prepare, flags, write, read string
-	disks                                     bool
-}
-
-const (
-	writeOrder = ` "CREATE TABLE orders AS SELECT 'gloves' AS item"`
-	readOrder  = ` 'SELECT item FROM orders'`
-	// The nodes share the machine's files.
-	ownDirs = `for dir in /var/lib/postgresql /var/lib/containers /var/log/samba; do
-		[ ! -d $dir ] || { owner=$(stat -c %u $dir); mount -t tmpfs -o mode=755,uid=$owner tmpfs $dir; }; done`
-	loadImage = `[ -e image.tar ] || { mkdir -p root/bin; cp "$(command -v busybox)" root/bin
-			tar -C root -c . | podman import - box; podman save -o image.tar box; }
-		podman load -i image.tar`
-)
-
-var bundledRecipes = []cooked{
-	{name: "front", recipe: "address", flags: "--address 10.77.1.150/24", write: "true",
-		read: `ip -br address | grep -q "$CLIENT/24" && echo gloves`},
-	{name: "shop", recipe: "postgresql", disks: true, flags: "--address 10.77.1.151/24 --dir /run/shop",
-		write: "$CLIENT -c" + writeOrder, read: "$CLIENT -c" + readOrder},
-	{name: "bank", recipe: "postgresql-replicated", flags: "--address 10.77.1.152/24 --dir /run/bank --set port=5433",
-		write: "$CLIENT -c" + writeOrder, read: "$CLIENT -c" + readOrder},
-	{name: "blog", recipe: "mariadb", disks: true, flags: "--address 10.77.1.153/24 --dir /run/blog",
-		write: "$CLIENT -e" + writeOrder, read: "$CLIENT -e" + readOrder},
-	{name: "scans", recipe: "samba", disks: true, flags: "--address 10.77.1.154/24 --dir /run/scans --set user=daemon",
-		write: "echo gloves | $CLIENT -c 'put - order'; sync -f /run/scans", read: "$CLIENT -c 'get order -'"},
-	{name: "box", recipe: "container", disks: true, prepare: loadImage,
-		flags: "--address 10.77.1.155/24 --dir /run/box --set image=localhost/box --set datadir=/www " +
-			"--set stop_wait=1s --set 'command=/bin/busybox httpd -f -p 8080 -h /www'",
-		write: "echo gloves >/run/box/data/order; sync -f /run/box", read: "busybox wget -qO- $CLIENT:8080/order"},
-	{name: "mail", recipe: "guest", disks: true,
-		flags:   "--from $PWD/mail.qcow2 --set memory=64M --set cpus=1 --set stop_wait=1s",
-		prepare: "yes gloves | head -c 1M >mail.img; qemu-img convert -O qcow2 mail.img mail.qcow2", write: "true",
-		read: "pgrep -f 'qemu.*mail-vm' && head -c 7 /dev/holdfast/mail/data"},
-}
-
-// Each recipe's service survives the loss of its node. internal/dev/installtest has those that need systemd.
-func TestBundledRecipes(t *testing.T) {
-	t.Parallel()
-	services := bundledRecipes
-	if !*allRecipes {
-		services = services[:1]
-	}
-	r := newServiceLab(t)
-	for _, node := range r.Nodes() {
-		r.shell(node, ownDirs)
-	}
-	var names []string
-	client := map[string]string{}
-	for _, s := range services {
-		flags := s.flags
-		if s.disks {
-			r.shell("n1", "truncate -s 400M "+s.name+"1 "+s.name+"2")
-			flags += " --disk n1:$PWD/" + s.name + "1 --disk n2:$PWD/" + s.name + "2"
-		}
-		r.says("n1", s.prepare)
-		r.says("n2", s.prepare)
-		said := r.says("n3", "holdfast service create --yes "+s.recipe+" "+s.name+" "+flags, s.name+" runs on n1")
-		lines := strings.Split(strings.TrimSpace(said), "\n")
-		names, client[s.name] = append(names, s.name), "CLIENT='"+lines[len(lines)-1]+"'\n"
-		t.Log(r.says("n3", "holdfast service test "+s.name+" 2>/dev/null"))
-	}
-	for _, s := range services {
-		r.says("n1", client[s.name]+s.write)
-	}
-	r.loseFirstNode(names...)
-	for _, s := range services {
-		r.says("n2", client[s.name]+s.read, "gloves")
-	}
 }

@@ -130,7 +130,7 @@ func steps(simTime time.Duration) []step {
 		)},
 		{name: "rules", run: test("-count=1", "./internal/dev/archtest")},
 		// These tags only add files.
-		{name: "vet", run: tool("vet", "-tags=vm,machines,speed,actions", "./...")},
+		{name: "vet", run: tool("vet", "-tags=vm,machines,speed,actions,long", "./...")},
 
 		{name: "staticcheck", beside: true, run: tool("tool", "staticcheck", "./...")},
 		{name: "packages", beside: true, when: withAll, run: installtest("-timeout=40m", "-run=^TestBuild")},

@@ -21,10 +21,7 @@ const (
 	taken    = "blocked=true fcntl=false flock=false"
 )
 
-var gfs2Steps = []struct {
-	name string
-	run  func(n1, n2 *directed)
-}{
+var gfs2Steps = []pairStep{
 	{"a cluster forms", formCluster},
 	{"fs create makes GFS2 on a volume and on a disk", createBoth},
 	{"locks exclude, and killed waiters get none", lockAgainstEachOther},
@@ -45,10 +42,7 @@ var gfs2Steps = []struct {
 }
 
 func formCluster(n1, n2 *directed) {
-	boot(n1, n2)
-	n1.await("holdfast group list | grep -c 'cvm .*online'", "2")
-	n1.run("holdfast lockdisk format " + lockDisk + "; holdfast quorum add lock --lock-disk " + lockDisk)
-	n2.await("holdfast volume cluster show")
+	bootPair(n1, n2)
 	n2.run("holdfast disk init " + ownDisk + "; holdfast disk share " + ownDisk)
 	n1.run("holdfast dg create data --shared --init " + ownDisk + " n2:" + ownDisk)
 }

@@ -63,6 +63,7 @@ type machine struct {
 var machines = []machine{
 	agentsMachine,
 	gfs2Machine,
+	nfsMachine,
 	drbdMachine,
 	{
 		name: "reservations", pkg: "./internal/cluster/fence", run: "^TestVM",

@@ -14,16 +14,12 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/lab/bootimage"
 )
 
-// secondKernel is Debian 12's package of Linux 6.12. Its usual kernel is 6.1.
-const secondKernel = "linux-image-6.12-amd64"
+// A pair is the cluster of pair.yaml: two directed machines, each with its own kernel.
 
-var gfs2Machine = machine{
-	name: "gfs2", onRequest: true, direct: testGFS2,
-	modules: []string{
-		"crc32c_generic", "virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4", "nbd", "dlm", "gfs2",
-	},
-	packages: []string{"gfs2-utils"},
-	files:    []string{"usr/sbin/mkfs.gfs2", "usr/sbin/fsck.gfs2"},
+// A pairStep is one part of a test on a pair. It builds on those before it.
+type pairStep struct {
+	name string
+	run  func(n1, n2 *directed)
 }
 
 // The disks of each machine, in their order. Both have the last two.
@@ -34,26 +30,16 @@ const (
 	sanDisk   = "/dev/vdd"
 )
 
-// testGFS2 runs the steps of gfs2.go on two machines, each with its own kernel.
-func testGFS2(ctx context.Context, m *machine, first *bootimage.Kernel, work string, verbose bool) error {
-	cache, err := bootimage.Cache()
-	if err != nil {
-		return err
-	}
-	cache = filepath.Join(cache, "second") // apart, so that it never stands in for the usual kernel
-	if err := os.MkdirAll(cache, 0o700); err != nil {
-		return err
-	}
-	second, err := bootimage.Fetch(ctx, cache, secondKernel)
-	if err != nil {
-		return err
-	}
-	if err := prepareGFS2(ctx, work); err != nil {
+// runOnPair makes the machines, and takes the steps.
+func (m *machine) runOnPair(
+	ctx context.Context, steps []pairStep, kernels [2]*bootimage.Kernel, work string, verbose bool,
+) error {
+	if err := m.preparePair(ctx, work); err != nil {
 		return err
 	}
 	var nodes []*directed
-	for i, k := range []*bootimage.Kernel{first, second} {
-		d, err := m.gfs2Node(ctx, i+1, k, work)
+	for i, k := range kernels {
+		d, err := m.pairNode(ctx, i+1, k, work)
 		if err != nil {
 			return err
 		}
@@ -62,7 +48,7 @@ func testGFS2(ctx context.Context, m *machine, first *bootimage.Kernel, work str
 		nodes = append(nodes, d)
 		fmt.Printf("     %s runs %s\n", d.name, k.Release)
 	}
-	for _, step := range gfs2Steps {
+	for _, step := range steps {
 		began := time.Now()
 		if err := catch(func() { step.run(nodes[0], nodes[1]) }); err != nil {
 			return fmt.Errorf("%s: %w\n%s\n%s", step.name, err, lastWords(nodes[0]), lastWords(nodes[1]))
@@ -95,15 +81,15 @@ func lastWords(d *directed) string {
 	return fmt.Sprintf("--- %s\n%s\n%s", d.name, strings.Join(lines[max(0, len(lines)-40):], "\n"), logs)
 }
 
-// prepareGFS2 makes the programs, the nodes' identities and the shared disks.
-func prepareGFS2(ctx context.Context, work string) error {
+// preparePair makes the programs, the nodes' identities and the shared disks.
+func (m *machine) preparePair(ctx context.Context, work string) error {
 	err := command(ctx, "go", "build", "-ldflags=-s -w", "-o", work, "./cmd/holdfast", "./internal/dev/vmtest/vmshell")
 	if err != nil {
 		return err
 	}
 	return errors.Join(
-		command(ctx, filepath.Join(work, "holdfast"), "cluster", "init", "-f", "internal/dev/vmtest/gfs2.yaml",
-			"--out", filepath.Join(work, "gfs2.state")),
+		command(ctx, filepath.Join(work, "holdfast"), "cluster", "init", "-f", "internal/dev/vmtest/pair.yaml",
+			"--out", filepath.Join(work, m.name+".state")),
 		emptyDisk(filepath.Join(work, "lock.disk"), 16<<20),
 		emptyDisk(filepath.Join(work, "san.disk"), 200<<20),
 	)
@@ -113,7 +99,7 @@ func emptyDisk(path string, size int64) error {
 	return errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, size))
 }
 
-func (m *machine) gfs2Node(ctx context.Context, number int, k *bootimage.Kernel, work string) (*directed, error) {
+func (m *machine) pairNode(ctx context.Context, number int, k *bootimage.Kernel, work string) (*directed, error) {
 	name := fmt.Sprint("n", number)
 	file := func(what string) string { return filepath.Join(work, name+"."+what) }
 	a, err := m.archive(ctx, k, work, file("cpio.gz"), filepath.Join(work, "vmshell"))
@@ -123,7 +109,7 @@ func (m *machine) gfs2Node(ctx context.Context, number int, k *bootimage.Kernel,
 	a.Program(ctx, "usr/bin/holdfast", filepath.Join(work, "holdfast"))
 	err = errors.Join(
 		a.Close(), emptyDisk(file("state"), 256<<20), emptyDisk(file("disk"), 512<<20),
-		command(ctx, "/sbin/mkfs.ext4", "-q", "-d", filepath.Join(work, "gfs2.state", name), file("state")),
+		command(ctx, "/sbin/mkfs.ext4", "-q", "-d", filepath.Join(work, m.name+".state", name), file("state")),
 	)
 	args := append(wiredMachine(number, k, work), "-cpu", "qemu64", "-m", "1024")
 	shared := []string{filepath.Join(work, "lock.disk"), filepath.Join(work, "san.disk")}
@@ -169,4 +155,12 @@ func boot(nodes ...*directed) {
 			d.run("tail -f /tmp/node.log >/dev/console 2>&1 &")
 		}
 	}
+}
+
+// bootPair forms the cluster, with its lock disk.
+func bootPair(n1, n2 *directed) {
+	boot(n1, n2)
+	n1.await("holdfast group list | grep -c 'cvm .*online'", "2")
+	n1.run("holdfast lockdisk format " + lockDisk + "; holdfast quorum add lock --lock-disk " + lockDisk)
+	n2.await("holdfast volume cluster show")
 }

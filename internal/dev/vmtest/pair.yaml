@@ -1,4 +1,4 @@
-# The cluster of gfs2.go. The lock manager uses the first link, and heartbeats use both.
+# The cluster of pair.go. The lock manager of GFS2 uses the first link, and heartbeats use both.
 kind: Cluster
 name: machines
 timers: {peerinact: 10s}

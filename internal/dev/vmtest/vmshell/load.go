@@ -17,6 +17,7 @@ import (
 //
 //	try FILE         prints what fcntl and flock say to a lock that does not wait
 //	hold FILE TAG    waits for both kinds of locks, prints "TAG holds", and keeps them
+//	keep FILE TAG    the same with fcntl's lock alone, since on NFS the two exclude each other
 //	flock FILE       waits for its flock
 //	count FILE N     adds 1 to the file's number N times, under a lock
 //	append FILE TAG  appends "TAG N" under a lock, and prints "TAG synced N" after each fsync
@@ -34,6 +35,8 @@ func load(args []string) error {
 		return try(f)
 	case "hold":
 		return hold(f, last)
+	case "keep":
+		return locked(f, func() error { return announceAndStay(last) })
 	case "flock":
 		return unix.Flock(int(f.Fd()), unix.LOCK_EX)
 	case "count":
@@ -78,6 +81,10 @@ func hold(f *os.File, tag string) error {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
 		return err
 	}
+	return announceAndStay(tag)
+}
+
+func announceAndStay(tag string) error {
 	fmt.Println(tag, "holds")
 	for {
 		_ = unix.Pause() // until it is killed

@@ -22,7 +22,7 @@ checks:
     fi
 secrets: [password]
 initialize: &initialize |
-  [ -n "$from" ] || chown "$user:" "$new"
+  chown -R "$user:" "$new"
   mkdir -p "$dir/samba/private" "$dir/samba/state" "$dir/samba/cache"
   cat >"$dir/samba/smb.conf" <<CONF
   [global]
