@@ -3,6 +3,8 @@
 package lab
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -107,4 +109,15 @@ func cookAndKill(r *reader, services []cooked) {
 	for _, s := range services {
 		r.says("n2", client[s.name]+s.read, "gloves")
 	}
+}
+
+// One disk that is named for two nodes fails its own command, and no later one.
+func TestRecipesAfterADiskThatIsTaken(t *testing.T) {
+	r := newServiceLab(t)
+	r.must(os.WriteFile(filepath.Join(r.home, "plain.yaml"),
+		[]byte("kind: Recipe\nname: plain\nstorage: files\ngroups: [{name: '${name}'}]\n"), 0o600))
+	r.shell("n1", "truncate -s 100M d1 d2")
+	const create = "holdfast service create ./plain.yaml notes --yes --dir /run/notes --disk n1:$PWD/d1 --disk n2:$PWD/"
+	r.refuses("n3", create+"d1", "d1 can't be shared")
+	r.says("n3", create+"d2", "notes runs on n1")
 }

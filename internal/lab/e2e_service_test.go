@@ -59,12 +59,14 @@ parameters:
 - {name: text, kind: text}
 programs:
 - {name: /run/notes-installed, package: notes}
+ports: ["7000"]
 checks:
 - {name: version, title: one version, script: cat /run/version}
 secrets: [password]
 initialize: |
   printf '%s\n' "$text" >"$new/notes"
   [ ! -p /run/hang ] || { echo $$ >/run/hang; exec sleep 600; }
+adopt: test ! -e "$new/broken"
 groups:
 - name: ${name}
 client: notes://${password}@${ip}
@@ -104,10 +106,18 @@ func TestServiceByRecipe(t *testing.T) {
 	r.refuses("n3", base+"--address 10.77.1.151/24", "there is a service notes already, with another value for address")
 	r.says("n2", "holdfast service test notes; holdfast service list", "is back on n1", "10.77.1.150/24")
 
-	t.Log("its data outlive it, and no source is taken for them")
+	t.Log("no node is said to take it over while it is frozen, or while its port is taken there")
+	r.refuses("n3", "holdfast group freeze notes; "+create, "is frozen")
+	r.says("n2", "holdfast group unfreeze notes; busybox httpd -p 7000 -h /run")
+	r.refuses("n3", create, "another program listens on port 7000 of n2")
+	r.refuses("n3", "holdfast service test notes", "could not check that n2 could run notes")
+	r.says("n2", "pkill -f '^busybox httpd -p 7000'")
+
+	t.Log("its data outlive it with their size and settings, and no source is taken for them")
 	r.says("n3", "holdfast service delete notes", "Its data stay")
+	r.refuses("n3", create+" --size 64M", "has only 32")
 	r.refuses("n3", create+" --from $PWD/old", "they are no copy of")
-	r.says("n3", create, client)
+	r.says("n3", strings.Replace(create, "$(id)", "new", 1), client, "Its data were made with text='$(id)")
 	r.loseFirstNode("notes")
 	r.says("n2", "cat /run/notes/data/notes", "$(id) \"x\": <b>\nlater\n")
 
@@ -118,6 +128,14 @@ func TestServiceByRecipe(t *testing.T) {
 	r.shell("n1", install)
 	r.refuses("n2", "holdfast service delete notes --erase </dev/null", "destroy the disk group notes")
 	r.says("n2", "holdfast service delete notes --erase --yes")
-	r.says("n3", base+"--address 10.77.1.150/24 --from $PWD/old --yes", "notes runs on n1")
+
+	t.Log("half a copy is no service, and can be erased")
+	const again = base + "--address 10.77.1.150/24 --yes"
+	r.refuses("n3", "mkdir many; seq 3000 | (cd many; xargs touch); "+again+" --from $PWD/many", "has 3000 files")
+	r.refuses("n3", "ln -s /etc old/broken; "+again+" --from $PWD/old", "broken is a link", "gives the disks back")
+	r.refuses("n3", again, "has an unfinished copy")
+	r.says("n3", "rm old/broken; holdfast service delete notes --erase --yes")
+	r.refuses("n3", "holdfast service delete notes --erase --yes", "there is no service notes")
+	r.says("n3", again+" --from $PWD/old", "notes runs on n1")
 	r.says("n1", "cmp old/notes /run/notes/data/notes")
 }

@@ -189,7 +189,11 @@ type SurveyResponse struct {
 	// Bytes that are free where the directory is.
 	Room int64 `protobuf:"varint,17,opt,name=room,proto3" json:"room,omitempty"`
 	// Of the disk group that is imported here.
-	Volumes       []*SurveyedVolume `protobuf:"bytes,18,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Volumes []*SurveyedVolume `protobuf:"bytes,18,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// Files and directories at from.
+	FromFiles int64 `protobuf:"varint,19,opt,name=from_files,json=fromFiles,proto3" json:"from_files,omitempty"`
+	// The first symbolic link there that leads elsewhere in a copy; empty: none.
+	FromLink      string `protobuf:"bytes,20,opt,name=from_link,json=fromLink,proto3" json:"from_link,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -350,6 +354,20 @@ func (x *SurveyResponse) GetVolumes() []*SurveyedVolume {
 	return nil
 }
 
+func (x *SurveyResponse) GetFromFiles() int64 {
+	if x != nil {
+		return x.FromFiles
+	}
+	return 0
+}
+
+func (x *SurveyResponse) GetFromLink() string {
+	if x != nil {
+		return x.FromLink
+	}
+	return ""
+}
+
 type SurveyedDisk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
@@ -363,7 +381,7 @@ type SurveyedDisk struct {
 	Shared  bool   `protobuf:"varint,6,opt,name=shared,proto3" json:"shared,omitempty"`
 	// Of that group, as far as this disk knows.
 	Volumes []*SurveyedVolume `protobuf:"bytes,7,rep,name=volumes,proto3" json:"volumes,omitempty"`
-	// The path without symbolic links.
+	// The same for all paths of one disk on this node.
 	Device        string `protobuf:"bytes,8,opt,name=device,proto3" json:"device,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -456,9 +474,11 @@ func (x *SurveyedDisk) GetDevice() string {
 }
 
 type SurveyedVolume struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Tags          map[string]string      `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Tags  map[string]string      `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Bytes.
+	Size          int64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -505,6 +525,13 @@ func (x *SurveyedVolume) GetTags() map[string]string {
 		return x.Tags
 	}
 	return nil
+}
+
+func (x *SurveyedVolume) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
 }
 
 type WorkRequest struct {
@@ -753,7 +780,8 @@ type WorkResponse struct {
 	Progress string                 `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
 	Done     int64                  `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`
 	Total    int64                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
-	// Of Keep: the secrets, and "from" if the data were copied in. Of destroy: "group", its identity.
+	// Of Keep: the secrets, "from" if the data were copied in, and "made.NAME" for each value that they were made with.
+	// Of destroy: "group", its identity.
 	Values        map[string]string `protobuf:"bytes,4,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1109,7 +1137,7 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\astorage\x18\f \x01(\x0e2\x1a.holdfast.v1.RecipeStorageR\astorage\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbf\x06\n" +
 	"\x0eSurveyResponse\x12\x1a\n" +
 	"\bproblems\x18\x01 \x03(\tR\bproblems\x12/\n" +
 	"\x05disks\x18\x02 \x03(\v2\x19.holdfast.v1.SurveyedDiskR\x05disks\x12<\n" +
@@ -1132,7 +1160,10 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x11from_is_directory\x18\x0f \x01(\bR\x0ffromIsDirectory\x12\x1b\n" +
 	"\tfrom_user\x18\x10 \x01(\tR\bfromUser\x12\x12\n" +
 	"\x04room\x18\x11 \x01(\x03R\x04room\x125\n" +
-	"\avolumes\x18\x12 \x03(\v2\x1b.holdfast.v1.SurveyedVolumeR\avolumes\x1a8\n" +
+	"\avolumes\x18\x12 \x03(\v2\x1b.holdfast.v1.SurveyedVolumeR\avolumes\x12\x1d\n" +
+	"\n" +
+	"from_files\x18\x13 \x01(\x03R\tfromFiles\x12\x1b\n" +
+	"\tfrom_link\x18\x14 \x01(\tR\bfromLink\x1a8\n" +
 	"\n" +
 	"UsersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1148,10 +1179,11 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\bgroup_id\x18\x05 \x01(\tR\agroupId\x12\x16\n" +
 	"\x06shared\x18\x06 \x01(\bR\x06shared\x125\n" +
 	"\avolumes\x18\a \x03(\v2\x1b.holdfast.v1.SurveyedVolumeR\avolumes\x12\x16\n" +
-	"\x06device\x18\b \x01(\tR\x06device\"\x98\x01\n" +
+	"\x06device\x18\b \x01(\tR\x06device\"\xac\x01\n" +
 	"\x0eSurveyedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
-	"\x04tags\x18\x02 \x03(\v2%.holdfast.v1.SurveyedVolume.TagsEntryR\x04tags\x1a7\n" +
+	"\x04tags\x18\x02 \x03(\v2%.holdfast.v1.SurveyedVolume.TagsEntryR\x04tags\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe6\a\n" +

@@ -69,7 +69,8 @@ func deleteCommand(a *kit.App) *cobra.Command {
 		Long: `Stop a service and remove its groups.
 
 Its data stay, and the command that has made it brings it back with them. With
---erase they are destroyed, after a question.`,
+--erase they are destroyed, after a question. That also works for data that were
+kept earlier, and for a service that was never finished.`,
 		Example: "  holdfast service delete shop\n  holdfast service delete shop --erase",
 		Args:    kit.Args(1, 1), ValidArgsFunction: a.Complete(serviceNames),
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {

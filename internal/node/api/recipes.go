@@ -132,6 +132,9 @@ func (s *recipeServer) Delete(ctx context.Context, req *connect.Request[v1.Delet
 	switch {
 	case groups == nil && l.GetGroups()[name] != nil:
 		return nil, fail(CodeConflict, "remove it with holdfast apply --prune", "no recipe has made the group %s", name)
+	case groups == nil && req.Msg.GetErase() && recipe.ValidName(name):
+		plan, err := service.EraseLeftovers(ctx, s.forPlans(), name)
+		return s.carryOut(ctx, plan, err, req.Msg.GetDryRun(), req.Msg.GetAgreed())
 	case groups == nil:
 		return nil, notFound("service", name, l.services())
 	}

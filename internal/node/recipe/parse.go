@@ -58,6 +58,12 @@ func Parse(file string, text []byte) (*v1.Recipe, error) {
 
 // Export writes a recipe as Parse reads it.
 func Export(r *v1.Recipe) []byte {
+	// A bundled one is easier to read as it was written.
+	if text, err := bundled.ReadFile("bundled/" + r.GetName() + ".yaml"); err == nil {
+		if own, err := Parse(r.GetName(), text); err == nil && proto.Equal(own, r) {
+			return text
+		}
+	}
 	return protoyaml.Options{First: []protoyaml.Pair{{Key: "kind", Value: Kind}}}.YAML(r)
 }
 

@@ -23,6 +23,9 @@ const (
 // TagFrom has the fingerprint of what was copied onto a bare volume.
 const TagFrom = "service.from"
 
+// MadeWith stands before the name of a value that the data were made with, in a node's answer.
+const MadeWith = "made."
+
 // What a service's directory holds.
 const (
 	// DataDir appears when the data are complete.
@@ -34,13 +37,13 @@ const (
 )
 
 // Owns judges the volumes of the disk group that has a service's name. made: the service's volume is among them. An
-// error says that the disk group is somebody else's; one without volumes is nobody's.
+// error says that the disk group is somebody else's; one without volumes is nobody's. An empty recipe means any.
 func Owns(service, recipe string, volumes []*v1.SurveyedVolume) (made bool, err error) {
 	for _, v := range volumes {
 		if v.GetName() != VolumeName || v.GetTags()[TagService] != service {
 			continue
 		}
-		if other := v.GetTags()[TagRecipe]; other != recipe {
+		if other := v.GetTags()[TagRecipe]; other != recipe && recipe != "" {
 			return false, fmt.Errorf("disk group %s has the data of a service of the recipe %s", service, other)
 		}
 		return true, nil

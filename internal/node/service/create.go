@@ -42,6 +42,9 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	p := newPlan(cluster, "create", q.GetName())
 	p.run.Command = printable(createCommand(r, q))
 	p.afterFailure = "The same command goes on from there"
+	if recipe.OnMirror(o.Storage) {
+		p.afterFailure += ", and holdfast service delete " + o.Name + " --erase gives the disks back"
+	}
 	c := &creation{site: site{p, o.Name, r.GetName(), o.Values}, Order: o, cfg: cfg}
 	for _, problem := range o.Problems {
 		c.fail("", "%s", problem)
@@ -101,6 +104,9 @@ func (c *creation) checkName() {
 		c.fail("", "there is a service %s already, with %s: choose another name, or change it with holdfast apply",
 			c.Name, differs)
 		c.existing = groups // what it uses is not in its own way
+	case slices.ContainsFunc(groups, (*v1.Group).GetFrozen):
+		c.fail("", "service %s exists and is frozen, so no node would take it over: run holdfast group unfreeze", c.Name)
+		c.existing = groups
 	default:
 		c.pass("service %s exists; its groups, size and data stay as they are", c.Name)
 		c.existing = groups

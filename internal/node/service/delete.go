@@ -49,10 +49,27 @@ func Delete(ctx context.Context, cluster Cluster, groups []*v1.Group, r *v1.Reci
 	d.addCleanup(ctx, r, origin, cfg)
 	if erase && (d.onMirror || d.dir != "") {
 		p.run.Command += " --erase"
-		d.addErasure(ctx)
+		d.addErasure(ctx, cfg)
 	} else {
 		d.keepData()
 	}
+	return p, ctx.Err()
+}
+
+// EraseLeftovers plans the end of a disk group that has no service: a run has not finished, or a deletion has kept it.
+func EraseLeftovers(ctx context.Context, cluster Cluster, name string) (*Plan, error) {
+	cfg, err := cluster.Configuration(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := newPlan(cluster, "delete", name)
+	p.run.Command = "holdfast service delete " + name + " --erase"
+	p.afterFailure = "holdfast service list shows whether the service is still there"
+	d := &deletion{site: site{Plan: p, name: name}, onMirror: true}
+	for _, n := range cfg.GetNodes() {
+		d.nodes = append(d.nodes, n.GetName())
+	}
+	d.addErasure(ctx, cfg)
 	return p, ctx.Err()
 }
 
@@ -132,7 +149,7 @@ func (d *deletion) keepData() {
 	}
 }
 
-func (d *deletion) addErasure(ctx context.Context) {
+func (d *deletion) addErasure(ctx context.Context, cfg *v1.Configuration) {
 	d.run.Message = "service " + d.name + " is deleted, with its data"
 	q := &v1.SurveyRequest{Service: d.name, Storage: recipe.Volume}
 	if !d.onMirror {
@@ -140,9 +157,11 @@ func (d *deletion) addErasure(ctx context.Context) {
 	}
 	found := d.survey(ctx, d.nodes, func(string) *v1.SurveyRequest { return q })
 	if d.onMirror {
+		d.checkUsers(cfg)
 		d.addDestruction(found)
 		return
 	}
+	d.run.Message += " on " + human.List(d.nodes)
 	var commands []string
 	for _, node := range d.nodes {
 		if found[node] != nil && found[node].GetDataRecipe() != d.recipe {
@@ -156,8 +175,30 @@ func (d *deletion) addErasure(ctx context.Context) {
 	d.add("erase "+d.dir, d.onEach(d.nodes, erase, nil), commands...)
 }
 
+// checkUsers refuses a disk group that another group names. That one may be offline now.
+func (d *deletion) checkUsers(cfg *v1.Configuration) {
+	usesIt := func(r *v1.Resource) bool {
+		return r.GetAttributes()["DiskGroup"] == d.name || r.GetAttributes()["CVMDiskGroup"] == d.name
+	}
+	for _, g := range cfg.GetGroups() {
+		if !d.has(g.GetName()) && slices.ContainsFunc(g.GetResources(), usesIt) {
+			d.fail("", "group %s uses the disk group %s: remove it from there first", g.GetName(), d.name)
+		}
+	}
+}
+
 func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
 	master := d.nodes[0]
+	if d.groups == nil {
+		seesIt := func(node string) bool { return len(found[node].GetDiskGroups()) > 0 }
+		i := slices.IndexFunc(d.nodes, seesIt)
+		if i < 0 {
+			d.fail("", "there is no service %s, and no disk group with its data: holdfast service list", d.name)
+			return
+		}
+		master = d.nodes[i]
+		d.nodes = slices.DeleteFunc(d.nodes, func(node string) bool { return !seesIt(node) })
+	}
 	for _, node := range d.nodes {
 		if !found[node].GetImported() {
 			continue

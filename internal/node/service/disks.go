@@ -110,7 +110,8 @@ func (c *creation) checkData() {
 	switch {
 	case c.volume != nil:
 		c.pass("the service goes on with the volume %s/%s of an earlier run, as it is", c.Name, recipe.VolumeName)
-		room = 0
+		room = c.volume.GetSize()
+		c.checkKeptSize()
 	case c.Size > room && room > 0:
 		c.fail("", "the disks hold a mirror of at most %dM: lower --size", room>>20)
 	case c.Size > 0:
@@ -133,6 +134,21 @@ func (c *creation) checkData() {
 	c.checkSource(first, room)
 }
 
+// checkKeptSize compares --size with the volume of an earlier run. A volume is a little larger than was asked for.
+func (c *creation) checkKeptSize() {
+	const rounding = 1 << 20
+	switch have := c.volume.GetSize(); {
+	case c.Size > have:
+		c.fail("", "the volume %s of an earlier run has only %s: leave out --size and grow it later, or erase it "+
+			"with holdfast service delete %s --erase", c.volumeName(), human.Size(have), c.Name)
+	case c.Size > 0 && have-c.Size > rounding:
+		c.warn("", "the volume keeps its %s", human.Size(have))
+	}
+}
+
+// bytesPerFile is what mkfs.ext4 expects. Smaller files use up the inodes before the space.
+const bytesPerFile = 16 << 10
+
 // checkSource checks what --from names. room 0 is not known.
 func (c *creation) checkSource(node string, room int64) {
 	found := c.found[node]
@@ -146,13 +162,23 @@ func (c *creation) checkSource(node string, room int64) {
 	if c.Storage == recipe.Files {
 		room -= room / 10 // for the file system itself
 	}
+	if link := found.GetFromLink(); link != "" {
+		c.warn(node, "%s is a link to a place outside the copy: what is there does not move with the service", link)
+	}
+	moreRoom := "raise --size, or take larger disks"
+	if c.volume != nil {
+		moreRoom = "erase the earlier run's volume with holdfast service delete " + c.Name + " --erase"
+	}
 	switch {
 	case found.GetFromIsDirectory() != (c.Storage != recipe.Volume):
 		c.fail(node, "--from %s is not %s", c.From, c.Recipe.GetFrom())
 	case found.GetFromUser() != "" && len(found.GetUnits()) == 0:
 		c.fail(node, "%s uses %s: stop it", found.GetFromUser(), c.From)
 	case size > room && room > 0:
-		c.fail(node, "%s has %s, and there is room for %s", c.From, human.Size(size), human.Size(room))
+		c.fail(node, "%s has %s, and there is room for %s: %s", c.From, human.Size(size), human.Size(room), moreRoom)
+	case c.Storage == recipe.Files && found.GetFromFiles() > room/bytesPerFile && room > 0:
+		c.fail(node, "%s has %d files, and there is room for %d: %s", c.From, found.GetFromFiles(), room/bytesPerFile,
+			moreRoom)
 	default:
 		c.pass("%s has %s", c.From, human.Size(size))
 	}

@@ -204,12 +204,33 @@ func behind(info *v1.GroupInfo, nodes []string) string {
 }
 
 // drill returns an error unless a group would come online on a node.
-func (p *Plan) drill(ctx context.Context, group, node string) error {
-	r, err := call(ctx, p.cluster.Drill, &v1.DrillGroupRequest{Group: group, Node: node})
-	if err == nil && !r.GetWould() {
-		err = errors.New(r.GetVerdict())
+func (p *Plan) drill(ctx context.Context, g *v1.Group, node string) error {
+	r, err := call(ctx, p.cluster.Drill, &v1.DrillGroupRequest{Group: g.GetName(), Node: node})
+	switch {
+	case err != nil:
+		return err
+	case !r.GetWould():
+		return errors.New(r.GetVerdict())
+	case hasType(g, "Leader"): // its own copy listens there
+		return nil
 	}
-	return err
+	return p.portsAreFree(ctx, g.GetService(), node)
+}
+
+// portsAreFree looks at what only the recipe knows. A program may have taken a port since the service was made.
+func (p *Plan) portsAreFree(ctx context.Context, origin *v1.ServiceOrigin, node string) error {
+	if len(origin.GetPorts()) == 0 {
+		return nil
+	}
+	found, err := p.surveyOne(ctx, node, &v1.SurveyRequest{Service: origin.GetName(), Ports: origin.GetPorts(),
+		Address: origin.GetParameters()["address"]})
+	if err != nil {
+		return fmt.Errorf("%s: %w", node, err)
+	}
+	if busy := found.GetBusyPorts(); len(busy) > 0 {
+		return fmt.Errorf("another program listens on port %d of %s: stop it; ss -tlpn names it", busy[0], node)
+	}
+	return nil
 }
 
 // change the configuration, and turn its faults into an error.

@@ -290,9 +290,13 @@ func groupWords(groups []*v1.Group) string {
 	return "the groups " + human.List(names)
 }
 
+func (c *creation) mainGroup() *v1.Group {
+	return c.groups[slices.IndexFunc(c.groups, func(g *v1.Group) bool { return g.GetName() == c.Name })]
+}
+
 // addStart adds the steps that make the service ready (V6).
 func (c *creation) addStart() {
-	main := c.groups[slices.IndexFunc(c.groups, func(g *v1.Group) bool { return g.GetName() == c.Name })]
+	main := c.mainGroup()
 	c.add("start "+c.Name, c.start(c.groups, c.Nodes))
 	if hasType(main, "Leader") {
 		c.add("wait until all copies follow", c.awaitFollowers(main, c.Nodes))
@@ -337,7 +341,7 @@ func (c *creation) drillStandbys(ctx context.Context, _ func(*v1.WorkResponse)) 
 		return err
 	}
 	for _, node := range c.standbys(active) {
-		err = errors.Join(err, c.drill(ctx, c.Name, node))
+		err = errors.Join(err, c.drill(ctx, c.mainGroup(), node))
 	}
 	return err
 }
@@ -364,6 +368,20 @@ func (c *creation) conclude(ctx context.Context, report func(*v1.WorkResponse)) 
 	active, err := c.active(ctx)
 	c.run.Message = fmt.Sprintf("%s runs on %s, and %s can take it over", c.Name, active,
 		human.List(c.standbys(active)))
+	if old := c.oldSettings(kept); len(old) > 0 {
+		c.run.Message += printable(". Its data were made with " + human.List(old) + ", and their own settings still " +
+			"say so. Change those, or clients may be refused")
+	}
 	c.run.Client = printable(values.Expand(client))
 	return err
+}
+
+// oldSettings are the values that kept data were made with, where this order has others.
+func (c *creation) oldSettings(kept recipe.Values) (old []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.Values)) {
+		if was, used := kept[recipe.MadeWith+name]; used && was != c.Values[name] && name != "from" {
+			old = append(old, name+"="+shellwords.Quote(was))
+		}
+	}
+	return old
 }

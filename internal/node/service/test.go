@@ -63,7 +63,7 @@ func (p *Plan) target(ctx context.Context, g *v1.Group, info *v1.GroupInfo, node
 func (p *Plan) addSwitches(g *v1.Group, home, away string) {
 	name := g.GetName()
 	p.add(fmt.Sprintf("check that %s could run %s", away, name),
-		func(ctx context.Context, _ func(*v1.WorkResponse)) error { return p.drill(ctx, name, away) },
+		func(ctx context.Context, _ func(*v1.WorkResponse)) error { return p.drill(ctx, g, away) },
 		command(home, "holdfast", "group", "drill", name, "--node", away))
 	for _, way := range [][2]string{{home, away}, {away, home}} {
 		p.add(fmt.Sprintf("switch %s to %s", name, way[1]), p.move(name, way[0], way[1]),

@@ -3,9 +3,11 @@ package servicehost
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,6 +27,8 @@ const (
 	ownerFile = "name"
 	// fromFile has the fingerprint of what was copied in.
 	fromFile = "from"
+	// madeWithFile has the values that the script has used for the data, in JSON.
+	madeWithFile = "made-with.json"
 )
 
 func ownFile(dir, name string) string { return filepath.Join(dir, recipe.OwnDir, name) }
@@ -165,8 +169,34 @@ func (j *job) keep(step *v1.WorkRequest_Keep) error {
 			return err
 		}
 	}
-	j.report(&v1.WorkResponse{Values: readOwn(dir, append(step.GetSecrets(), fromFile)...)})
+	values := readOwn(dir, append(step.GetSecrets(), fromFile)...)
+	for name, value := range readMadeWith(dir) {
+		values[recipe.MadeWith+name] = value
+	}
+	j.report(&v1.WorkResponse{Values: values})
 	return nil
+}
+
+// noteMadeWith which values the data are made. A later run with other values does not change the data.
+func (j *job) noteMadeWith(step *v1.WorkRequest_Fill) error {
+	used := maps.Clone(j.values)
+	maps.DeleteFunc(used, func(name, _ string) bool {
+		return !recipe.Uses(step.GetScript(), name) || slices.Contains(step.GetSecrets(), name)
+	})
+	text, err := json.Marshal(used)
+	if err != nil {
+		return err
+	}
+	return atomicfile.Write(ownFile(step.GetDir(), madeWithFile), text, 0o600)
+}
+
+// readMadeWith returns nothing for data that somebody has made by hand.
+func readMadeWith(dir string) (used recipe.Values) {
+	text, err := os.ReadFile(ownFile(dir, madeWithFile))
+	if err != nil || json.Unmarshal(text, &used) != nil {
+		return nil
+	}
+	return used
 }
 
 // fillDir makes the data unless they are there (H3).
@@ -179,7 +209,10 @@ func (j *job) fillDir(ctx context.Context, step *v1.WorkRequest_Fill) error {
 	if step.GetCompare() {
 		return nil
 	}
-	if err := errors.Join(j.mark(dir, step.GetSecrets()), clearAway(dir, step.GetFrom())); err != nil {
+	if err := clearAway(dir, step.GetFrom()); err != nil { // first, since it may have filled the disk
+		return err
+	}
+	if err := errors.Join(j.mark(dir, step.GetSecrets()), j.noteMadeWith(step)); err != nil {
 		return err
 	}
 	if err := makeDirs(fresh); err != nil {
@@ -224,8 +257,12 @@ func clearAway(dir, from string) error {
 	if user := userOf(fresh); user != "" {
 		return fmt.Errorf("%s uses %s: end it", user, fresh)
 	}
-	if readOwn(dir, fromFile)[fromFile] == copying+from {
+	source, isHalfCopy := strings.CutPrefix(readOwn(dir, fromFile)[fromFile], copying)
+	if isHalfCopy && source == from {
 		return os.RemoveAll(fresh)
+	}
+	if isHalfCopy && from == "" && exists(fresh) {
+		return fmt.Errorf("%s has an unfinished copy of %s: add --from %[2]s", fresh, source)
 	}
 	if err := os.RemoveAll(ownFile(dir, fromFile)); err != nil {
 		return err

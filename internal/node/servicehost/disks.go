@@ -35,7 +35,8 @@ func (s survey) disks(ctx context.Context) {
 
 // lookAtDisk needs no volume manager: a new node runs none yet.
 func lookAtDisk(ctx context.Context, path string) (*v1.SurveyedDisk, error) {
-	device, err := filepath.EvalSymlinks(path)
+	var st unix.Stat_t
+	err := unix.Stat(path, &st)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("there is no disk %s: lsblk lists them", path)
 	}
@@ -47,7 +48,10 @@ func lookAtDisk(ctx context.Context, path string) (*v1.SurveyedDisk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}
-	d := &v1.SurveyedDisk{Path: path, Device: device, Size: layout.Public.Length}
+	d := &v1.SurveyedDisk{Path: path, Device: fmt.Sprint("file ", st.Dev, st.Ino), Size: layout.Public.Length}
+	if st.Mode&unix.S_IFMT == unix.S_IFBLK {
+		d.Device = fmt.Sprint("device ", st.Rdev)
+	}
 	switch view := found.View; {
 	case found.Err != nil:
 		d.Content, err = contentOf(path)
@@ -73,7 +77,7 @@ func volumesOn(view *ondisk.View) (all []*v1.SurveyedVolume) {
 		}
 	}
 	for _, v := range newest.GetVolumes() {
-		all = append(all, &v1.SurveyedVolume{Name: v.GetName(), Tags: v.GetTags()})
+		all = append(all, &v1.SurveyedVolume{Name: v.GetName(), Tags: v.GetTags(), Size: v.GetLength()})
 	}
 	return all
 }
@@ -134,7 +138,7 @@ func (v vold) volumesOf(ctx context.Context, group string) (all []*v1.SurveyedVo
 	list, err := call(ctx, v.volumes.List, &v1.ListVolumesRequest{Group: group})
 	for _, volume := range list.GetVolumes() {
 		if volume.GetRole() != "cache" {
-			all = append(all, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags()})
+			all = append(all, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags(), Size: volume.GetSize()})
 		}
 	}
 	return all, err

@@ -122,7 +122,8 @@ func (j *job) awaitMirror(ctx context.Context) error {
 // destroy the service's disk group, unless that has anything else.
 func (j *job) destroy(ctx context.Context) error {
 	g, err := j.imported(ctx)
-	if g == nil && err == nil {
+	wasDeported := g == nil
+	if wasDeported && err == nil {
 		if err = commit(ctx, j.groups.Import, &v1.ImportDiskGroupRequest{Group: j.service, Shared: true}); err == nil {
 			g, err = j.imported(ctx)
 		}
@@ -135,6 +136,9 @@ func (j *job) destroy(ctx context.Context) error {
 		return err
 	}
 	if err := recipe.OwnsAlone(j.service, j.recipe, volumes); err != nil {
+		if wasDeported {
+			err = errors.Join(err, j.deport(ctx))
+		}
 		return err
 	}
 	j.report(&v1.WorkResponse{Values: map[string]string{"group": g.GetId()}})

@@ -18,6 +18,9 @@ import (
 type source struct {
 	size        int64
 	isDirectory bool
+	files       int64
+	// strayLink is the first symbolic link that a copy of the source would not keep within itself.
+	strayLink string
 	// fingerprint changes with the name, size or time of a file.
 	fingerprint string
 }
@@ -35,6 +38,10 @@ func lookAtSource(ctx context.Context, from string) (s source, err error) {
 		switch {
 		case path != from:
 			s.size += info.Sys().(*syscall.Stat_t).Blocks * 512 // a copy keeps the holes
+			s.files++
+			if s.strayLink == "" && info.Mode().Type() == fs.ModeSymlink && leadsOut(from, path) {
+				s.strayLink = path
+			}
 		case info.IsDir():
 			s.isDirectory = true
 		case info.Mode().IsRegular() || info.Mode().Type() == fs.ModeDevice:
@@ -47,6 +54,12 @@ func lookAtSource(ctx context.Context, from string) (s source, err error) {
 	})
 	s.fingerprint = fmt.Sprintf("%.16x", sum.Sum(nil))
 	return s, err
+}
+
+func leadsOut(top, link string) bool {
+	target, _ := os.Readlink(link) // one that has gone leads nowhere
+	inside, err := filepath.Rel(top, filepath.Join(filepath.Dir(link), target))
+	return filepath.IsAbs(target) || err != nil || !filepath.IsLocal(inside)
 }
 
 func lengthOf(path string) (int64, error) {
@@ -71,6 +84,7 @@ func (s survey) from(ctx context.Context) {
 		found.size = -1
 	}
 	s.FromSize, s.FromIsDirectory = found.size, found.isDirectory
+	s.FromFiles, s.FromLink = found.files, oneLine(found.strayLink)
 }
 
 // whileUnchanged copies a source that nothing uses, and returns its fingerprint. Without a source it only calls do.

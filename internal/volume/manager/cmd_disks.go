@@ -242,7 +242,10 @@ func (s diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.Sh
 		}
 		paths = append(paths, path)
 	}
-	return &v1.ShareDisksResponse{}, s.cluster.share(ctx, paths, !q.Stop)
+	if q.Stop {
+		return &v1.ShareDisksResponse{}, s.cluster.share(ctx, paths, false)
+	}
+	return &v1.ShareDisksResponse{}, s.cluster.shareOrUndo(ctx, paths)
 }
 
 // ownDisk returns this machine's disk at a path. Scans find a file only once it was named, and a node that has lost

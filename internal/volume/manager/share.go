@@ -119,6 +119,19 @@ func (c *cluster) share(ctx context.Context, paths []string, shared bool) error 
 	return c.serve(ctx)
 }
 
+// shareOrUndo keeps no disk that iod can't open among the shared ones: all later sharing would fail for it.
+func (c *cluster) shareOrUndo(ctx context.Context, paths []string) error {
+	added := slices.DeleteFunc(slices.Clone(paths), c.shares)
+	err := c.share(ctx, paths, true)
+	if err == nil || len(added) == 0 {
+		return err
+	}
+	if c.share(c.m.life, added, false) != nil { // also if the caller has given up
+		return err // those disks were not the cause
+	}
+	return refused("%s can't be shared: %v", strings.Join(added, ", "), err)
+}
+
 // shares says whether other nodes can use a disk of this machine.
 func (c *cluster) shares(path string) bool {
 	return session.Remote(path) || slices.Contains(c.m.Shared, path)

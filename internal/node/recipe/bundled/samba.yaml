@@ -51,6 +51,6 @@ groups:
     requires: ["${name}-files", "${name}-address"]
     attributes:
       ConfigFile: ${dir}/samba/smb.conf
-      Address: ${ip}
+      Address: ${host}
       Options: --option=interfaces=${address} --option=bindinterfacesonly=yes
 client: smbclient //${ip}/${name} -U ${user}%${password}
