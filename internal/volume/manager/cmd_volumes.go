@@ -187,7 +187,7 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 }
 
 func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1.StartVolumeResponse, error) {
-	g, _, err := s.find(q.Volume)
+	g, found, err := s.find(q.Volume)
 	if err != nil {
 		return nil, err
 	}
@@ -195,6 +195,11 @@ func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			return v, g.snapshots.startVolume(ctx, next, v, q.Force)
 		})
+	// A volume that was not stopped gets no new table, so iod has had no chance to refuse it.
+	if why := g.unservable[string(found.Id)]; err == nil && info.GetState() == v1.VolumeState_VOLUME_STATE_FAILED &&
+		why != "" && q.Force {
+		return nil, refused("volume %s still fails: %s", found.Name, why)
+	}
 	return &v1.StartVolumeResponse{Volume: info}, err
 }
 

@@ -18,6 +18,10 @@ import (
 // a plex that reached beyond the new end is marked as cut, and no longer counts as complete. Where another plex is
 // complete, all is copied from there. Else the volume fails until a person accepts the loss.
 
+// cuts has, by identity, the smallest size that a disk was seen with, until the records have marked its plexes. It
+// outlasts a deport: a group whose disks have shrunk may be unable to write its records.
+type cuts map[string]int64
+
 // noteShrunk: a scan shows whether the device of a missing disk is too small.
 func (g *group) noteShrunk(scan *session.Scan, r *recordpb.Disk) {
 	d := g.disk(r.Id)
@@ -29,22 +33,25 @@ func (g *group) noteShrunk(scan *session.Scan, r *recordpb.Disk) {
 			r.Name, g.Config().Name, scan.Devices[i].Path, scan.Devices[i].Err)
 	}
 	if shrunk {
-		d.noteCut(scan.Devices[i].Err)
+		g.m.cuts.note(r.Id, scan.Devices[i].Err)
 	}
 	d.shrunk = shrunk
 }
 
-// noteCut if an error says that the device is too small. It may have its size again before a scan looks at it.
-func (d *disk) noteCut(err error) {
+// note a cut if an error says that the device is too small. It may have its size again before a scan looks at it.
+func (c cuts) note(disk []byte, err error) {
 	if e, ok := errors.AsType[*ondisk.TruncatedError](err); ok {
-		d.cutAt = min(cmp.Or(d.cutAt, e.Size), e.Size)
+		c[string(disk)] = min(cmp.Or(c[string(disk)], e.Size), e.Size)
 	}
 }
+
+// has a cut of this disk that the records lack.
+func (c cuts) has(r *recordpb.Disk) bool { return c[string(r.Id)] > 0 }
 
 // isCut reports whether a plex reaches beyond a cut, whether the records say so yet or not.
 func (g *group) isCut(c *recordpb.Group, p *recordpb.Plex) bool {
 	return p.Cut || slices.ContainsFunc(c.Disks, func(r *recordpb.Disk) bool {
-		at := g.disk(r.Id).cutAt
+		at := g.m.cuts[string(r.Id)]
 		return at > 0 && layout.EndOn(p, r.Id) > at
 	})
 }
@@ -114,16 +121,15 @@ func (g *group) knowsCuts(c *recordpb.Group) bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(c.Disks, func(r *recordpb.Disk) bool { return g.disk(r.Id).cutAt > 0 })
+	return slices.ContainsFunc(c.Disks, g.m.cuts.has)
 }
 
 // markCut plexes in the records. It changes no table, so iod can't refuse it.
 func (g *group) markCut(ctx context.Context, state *iodpb.StateResponse) error {
-	recorded := map[*disk]int64{}
+	recorded := cuts{}
 	err := g.amend(ctx, cause{"vold", "a disk has shrunk"}, state, func(next *recordpb.Group) {
 		for _, r := range next.Disks {
-			d := g.disk(r.Id)
-			recorded[d] = d.cutAt
+			recorded[string(r.Id)] = g.m.cuts[string(r.Id)]
 		}
 		for _, part := range partsOf(next) {
 			for _, p := range part.Plexes {
@@ -131,9 +137,9 @@ func (g *group) markCut(ctx context.Context, state *iodpb.StateResponse) error {
 			}
 		}
 	})
-	for d, at := range recorded {
-		if err == nil && d.cutAt == at { // else it has shrunk further meanwhile
-			d.cutAt = 0
+	for id, at := range recorded {
+		if err == nil && g.m.cuts[id] == at { // else it has shrunk further meanwhile
+			delete(g.m.cuts, id)
 		}
 	}
 	return err

@@ -49,6 +49,24 @@ func TestCutVolumeGetsNoNewMaps(t *testing.T) {
 	s.shrink("/d2", "data03", "db")
 }
 
+// All disks have shrunk, so no record can take the cut. Nothing but the manager's memory shows the loss.
+func TestCutOutlastsADeport(t *testing.T) {
+	s := newCountry(t).site("east", false, 1)
+	s.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib, Rules: &v1.VolumeRules{Mirrors: 1}})
+	s.put("db", 0, 1, 'a')
+	size := s.media["/d0"].size
+	s.media["/d0"].size = s.config().Disks[0].PublicOffset
+	s.do(&v1.ShowDiskGroupRequest{Name: "data"})
+	s.c.runFor(10*time.Second, nil)
+	_, _ = s.try(&v1.DeportDiskGroupRequest{Name: "data"}) // it can't give the lock back
+	s.media["/d0"].size = size
+	s.do(&v1.ImportDiskGroupRequest{Group: "data"})
+	s.c.runFor(10*time.Second, nil)
+	if startable(layout.Find(s.config(), "db")) {
+		t.Error("UNSAFE: the volume is in use again after the import")
+	}
+}
+
 func TestRefreshOfACutSnapshotIsRefused(t *testing.T) {
 	s := newCountry(t).site("east", false, 3)
 	on := func(disk string) *v1.VolumeRules { return &v1.VolumeRules{Mirrors: 1, Disks: []string{disk}} }

@@ -100,7 +100,7 @@ func (g *group) noticeFailures() {
 		if err != nil && !d.noticed {
 			g.tendWakeups++
 			g.checkOutage()
-			d.noteCut(err)
+			g.m.cuts.note(r.Id, err)
 		}
 		d.noticed = err != nil
 	}

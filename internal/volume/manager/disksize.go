@@ -22,8 +22,6 @@ type shortage struct {
 	fullUntil time.Duration
 	// shrunk is true while its device is too small.
 	shrunk bool
-	// cutAt is the smallest size that the device was seen with, until the records have marked its plexes. Else it is 0.
-	cutAt int64
 }
 
 // noSpace reports whether an error of iod says that a disk is full.

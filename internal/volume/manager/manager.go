@@ -46,6 +46,7 @@ type Manager struct {
 	disabling fiber.Lock
 	// groups are those that are imported here, sorted by name.
 	groups []*group
+	cuts   cuts
 	// awaited groups are shared, and a vold before this one had them. This one imports them once it can write their
 	// records. iod serves them meanwhile.
 	awaited []*session.SharedGroup
@@ -63,6 +64,7 @@ type Manager struct {
 func New(life context.Context, c Config) *Manager {
 	m := &Manager{
 		Config: c, life: life, began: c.Now(), givenUp: map[ondisk.ID]bool{}, reported: map[string]string{},
+		cuts: cuts{},
 	}
 	m.loads.of = map[string]*load{}
 	m.iod = &dataPath{m: m}

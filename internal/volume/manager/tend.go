@@ -48,7 +48,7 @@ func (g *group) tend(ctx context.Context) error {
 // counts, too: iod announces it once, although its cause may change.
 func (g *group) troubled() bool {
 	bad := func(d *recordpb.Disk) bool {
-		return !d.Removed && (!g.isHealthy(d) || g.disk(d.Id).failed || g.disk(d.Id).cutAt > 0 || g.awaitedByPlex(d))
+		return !d.Removed && (!g.isHealthy(d) || g.disk(d.Id).failed || g.m.cuts.has(d) || g.awaitedByPlex(d))
 	}
 	return len(g.unservable) > 0 || len(g.Failed()) > 0 || len(g.unanswered) > 0 ||
 		slices.ContainsFunc(g.Config().Disks, bad)
@@ -85,7 +85,7 @@ func (g *group) recoverDisks(ctx context.Context) error {
 		g.alignWakeups++
 	}
 	unlock()
-	if slices.ContainsFunc(config.Disks, func(r *recordpb.Disk) bool { return g.disk(r.Id).cutAt > 0 }) {
+	if slices.ContainsFunc(config.Disks, g.m.cuts.has) {
 		return errors.New("the records do not say yet that a disk has shrunk") // so no plex may return
 	}
 	if err := g.blame(ctx); err != nil {
