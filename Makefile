@@ -100,15 +100,15 @@ test-agents: ## as root: the OCF agents for Redis and MariaDB promote, switch an
 	$(GO) test -count=1 -tags long -timeout 15m -v -run '^Test(Redis|MySQL)Agent$$' ./internal/lab
 
 test-fs: ## as root: ROUNDS=N of overlapping faults under a cluster file system, from SEED or from a fresh one
-	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \
+	$(GO) test -count=1 -tags long -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \
 		-fs-rounds $(or $(ROUNDS),200) -first $(or $(SEED),$$(date +%s))
 
 test-sites: ## as root: ROUNDS=N of overlapping faults under a database at two distant sites, from SEED or a fresh one
-	$(GO) test -count=1 -timeout 0 -v -run '^TestSiteFaults$$' ./internal/lab \
+	$(GO) test -count=1 -tags long -timeout 0 -v -run '^TestSiteFaults$$' ./internal/lab \
 		-site-rounds $(or $(ROUNDS),150) -first $(or $(SEED),$$(date +%s))
 
 test-fs-many: ## as root: a directory of FILES=N entries in a cluster file system; a million by default
-	$(GO) test -count=1 -timeout 0 -v -run '^TestClusterFSWithManyFiles$$' ./internal/lab \
+	$(GO) test -count=1 -tags long -timeout 0 -v -run '^TestClusterFSWithManyFiles$$' ./internal/lab \
 		-fs-files $(or $(FILES),1000000)
 
 test-upgrade: ## as root: upgrades under load from both releases; FROM=all adds each later format; or FROM="COMMIT ..."

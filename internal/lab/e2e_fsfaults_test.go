@@ -1,3 +1,5 @@
+//go:build long
+
 package lab
 
 import (
@@ -8,7 +10,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -28,32 +29,6 @@ import (
 )
 
 var fsRounds = flag.Int("fs-rounds", 0, "rounds of random faults in TestClusterFSFaults; 0: each fault once")
-
-// fsSite is a lab whose nodes all mount one file system.
-type fsSite struct {
-	*site
-	fs fsLab
-}
-
-func newFSSite(t *testing.T) fsSite { return newFSSiteOf(t, 512) }
-
-func newFSSiteOf(t *testing.T, mebibytes int) fsSite { return newFSSiteIn(t, mebibytes, "") }
-
-// newFSSiteIn has its disks in a directory; empty: the lab's.
-func newFSSiteIn(t *testing.T, mebibytes int, disks string) fsSite {
-	s := newSite(t, Options{Sample: "volumes", DiskDir: disks})
-	f := fsSite{s, fsLab{stage{w: io.Discard, lab: s.Lab}}}
-	s.must(f.fs.create(s.ctx, mebibytes))
-	f.whole()
-	return f
-}
-
-func (s fsSite) whole() (server string) {
-	s.t.Helper()
-	server, err := s.fs.whole(s.ctx)
-	s.must(err)
-	return server
-}
 
 // watchedWorker is a worker's process, and what it has told.
 type watchedWorker struct {
@@ -193,19 +168,6 @@ func (f *fsFaults) upgrade(node string) error {
 		return len(pids) == 3 && !slices.ContainsFunc(pids, old)
 	})
 	return nil
-}
-
-// server asks a node who serves, and which nodes have sessions.
-func (s fsSite) server(node string) (server string, mounting []string) {
-	client, err := s.Client(node)
-	s.must(err)
-	fs, _ := client.ClusterFS(s.ctx, fsVolume) // clusterd may be restarting
-	for _, m := range fs.GetMounts() {
-		if m.GetSession() != 0 {
-			mounting = append(mounting, m.GetNode())
-		}
-	}
-	return fs.GetServer(), mounting
 }
 
 // Programs on three nodes write, append, lock and rename, while nodes and daemons fail. Those on the other nodes get no

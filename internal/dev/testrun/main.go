@@ -132,7 +132,7 @@ func steps(simTime time.Duration) []step {
 		// These tags only add files.
 		{name: "vet", run: tool("vet", "-tags=vm,machines,speed,actions,long", "./...")},
 
-		{name: "staticcheck", beside: true, run: tool("tool", "staticcheck", "./...")},
+		{name: "staticcheck", beside: true, run: tool("tool", "staticcheck", "-tags=long,actions", "./...")},
 		{name: "packages", beside: true, when: withAll, run: installtest("-timeout=40m", "-run=^TestBuild")},
 		{name: "cores", beside: true, run: test(append([]string{"-timeout=40m"}, cores...)...)},
 		{name: "models", beside: true, run: models},
