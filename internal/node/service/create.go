@@ -41,10 +41,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	o := recipe.Read(r, q, cfg.GetNodes())
 	p := newPlan(cluster, "create", q.GetName())
 	p.run.Command = printable(createCommand(r, q))
-	p.afterFailure = "The same command goes on from there"
-	if recipe.OnMirror(o.Storage) {
-		p.afterFailure += ", and holdfast service delete " + o.Name + " --erase gives the disks back"
-	}
+	p.afterFailure = "The same command checks everything again, and goes on from there if it can"
 	c := &creation{site: site{p, o.Name, r.GetName(), o.Values}, Order: o, cfg: cfg}
 	for _, problem := range o.Problems {
 		c.fail("", "%s", problem)

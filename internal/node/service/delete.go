@@ -208,7 +208,13 @@ func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
 			d.fail("", "%v", err)
 		}
 	}
-	d.ask("destroy the disk group %s, with all data of the service", d.name)
+	// The two questions differ, so that a yes to the first does not cover a service that has come back since.
+	if d.groups == nil {
+		d.run.Message = "the disk group " + d.name + " is destroyed"
+		d.ask("destroy the disk group %s with all its data, which no service uses now", d.name)
+	} else {
+		d.ask("remove the service %s, and destroy the disk group %[1]s with all its data", d.name)
+	}
 	d.afterFailure += ", and holdfast dg list whether its data are"
 	destroyed := recipe.Values{}
 	release := func(ctx context.Context, report func(*v1.WorkResponse)) error {

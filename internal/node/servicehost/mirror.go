@@ -135,7 +135,12 @@ func (j *job) destroy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := recipe.OwnsAlone(j.service, j.recipe, volumes); err != nil {
+	err = recipe.OwnsAlone(j.service, j.recipe, volumes)
+	if err == nil && g.GetDisksMissing() > 0 { // that disk would bring the group back
+		err = fmt.Errorf("disk group %s lacks a disk: bring it back, and repeat this. If it is gone for good, run "+
+			"holdfast dg import %[1]s --force and holdfast dg destroy %[1]s --force", j.service)
+	}
+	if err != nil {
 		if wasDeported {
 			err = errors.Join(err, j.deport(ctx))
 		}

@@ -2,7 +2,7 @@ kind: Recipe
 name: guest
 description: A virtual machine whose disk is a mirror.
 storage: volume
-from: a disk image (raw, qcow2, vmdk, vhdx or vdi, by its suffix)
+from: a disk image (raw, qcow2, vmdk, vhd, vhdx or vdi, by its suffix)
 parameters:
 - {name: memory, default: 2G, description: Its memory.}
 - {name: cpus, kind: number, default: "2", description: Its processors.}
@@ -30,10 +30,19 @@ checks:
   script: |
     [ -n "$from" ] || exit 0
     command -v qemu-img >/dev/null || { echo "qemu-img is missing: install qemu-utils"; exit 1; }
-    case $from in *.qcow2 | *.vmdk | *.vhdx | *.vdi) format=${from##*.} ;; *) format=raw ;; esac
-    if [ "$format" = raw ] && [ "$(head -c 3 "$from" | tr -d '\0')" = QFI ]; then
-      echo "$from looks like a qcow2 image: give it the suffix .qcow2"; exit 1
-    fi
+    # The suffix decides, because a guest can give its raw disk the header of any format.
+    case $(printf %s "${from##*.}" | tr A-Z a-z) in
+      qcow2) format=qcow2 ;; vmdk) format=vmdk ;; vhd) format=vpc ;; vhdx) format=vhdx ;; vdi) format=vdi ;;
+      ova | tar) echo "$from is an archive: unpack it, and name the disk image"; exit 1 ;;
+      *) format=raw ;;
+    esac
+    case $format:$(od -An -N4 -tx1 "$from" | tr -d ' ') in
+      raw:1f8b08* | raw:425a68* | raw:fd377a58 | raw:28b52ffd | raw:504b0304 | raw:377abcaf | raw:894c5a4f)
+        echo "$from is compressed: unpack it"; exit 1 ;;
+      raw:514649fb | raw:51454400 | raw:4b444d56 | raw:23204469 | raw:636f6e65 | raw:76686478 | raw:3c3c3c20 | \
+        raw:564d4100 | raw:57697468)
+        echo "$from is no raw disk: give it the suffix of its format, or convert it with qemu-img"; exit 1 ;;
+    esac
     qemu-img info -f "$format" "$from" >/dev/null
     echo "$format"
 - name: from_size
