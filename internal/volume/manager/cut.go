@@ -48,6 +48,13 @@ func (c cuts) note(disk []byte, err error) {
 // has a cut of this disk that the records lack.
 func (c cuts) has(r *recordpb.Disk) bool { return c[string(r.Id)] > 0 }
 
+// noteLastCuts of a group that has ended. Its last requests may have been the first to see them.
+func (g *group) noteLastCuts() {
+	for _, r := range g.Config().Disks {
+		g.m.cuts.note(r.Id, g.Standing(ondisk.IDOf(r.Id)).Err)
+	}
+}
+
 // isCut reports whether a plex reaches beyond a cut, whether the records say so yet or not.
 func (g *group) isCut(c *recordpb.Group, p *recordpb.Plex) bool {
 	return p.Cut || slices.ContainsFunc(c.Disks, func(r *recordpb.Disk) bool {

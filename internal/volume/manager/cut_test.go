@@ -51,13 +51,17 @@ func TestCutVolumeGetsNoNewMaps(t *testing.T) {
 
 // All disks have shrunk, so no record can take the cut. Nothing but the manager's memory shows the loss.
 func TestCutOutlastsADeport(t *testing.T) {
+	t.Run("seen before", func(t *testing.T) { cutAndDeport(t, 10*time.Second) })
+	t.Run("seen by the deport", func(t *testing.T) { cutAndDeport(t, 0) })
+}
+
+func cutAndDeport(t *testing.T, pause time.Duration) {
 	s := newCountry(t).site("east", false, 1)
 	s.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: mib, Rules: &v1.VolumeRules{Mirrors: 1}})
 	s.put("db", 0, 1, 'a')
 	size := s.media["/d0"].size
 	s.media["/d0"].size = s.config().Disks[0].PublicOffset
-	s.do(&v1.ShowDiskGroupRequest{Name: "data"})
-	s.c.runFor(10*time.Second, nil)
+	s.c.runFor(pause, nil)
 	_, _ = s.try(&v1.DeportDiskGroupRequest{Name: "data"}) // it can't give the lock back
 	s.media["/d0"].size = size
 	s.do(&v1.ImportDiskGroupRequest{Group: "data"})

@@ -172,6 +172,7 @@ func (g *group) giveWay(why error) {
 	g.Close() // a change that was under way ends now, and may have opened disks again
 	defer m.Lock(&g.change)()
 	cut()
+	g.noteLastCuts()
 	m.drop(g)
 }
 
@@ -204,6 +205,7 @@ func (g *group) release(ctx context.Context, force bool, o session.DeportOptions
 	g.end(session.ErrClosed)
 	g.m.drop(g)
 	err := g.Deport(context.WithoutCancel(ctx), o)
+	g.noteLastCuts()
 	for _, d := range g.Config().Disks {
 		if path := g.disk(d.Id).path; g.Shared() && path != "" && !session.Remote(path) {
 			g.m.Machine.Unreserve(g.m.cluster.ID(), path, ondisk.IDOf(d.Id))
