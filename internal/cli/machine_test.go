@@ -17,7 +17,7 @@ func TestCommandsOfTheAPIExist(t *testing.T) {
 			t.Errorf("%s is no command: %v", c.Words, err)
 			continue
 		}
-		for _, flag := range c.Flags {
+		for _, flag := range append([]string{"dry-run"}, c.Flags...) {
 			if found.Flag(flag) == nil {
 				t.Errorf("%s has no --%s", c.Words, flag)
 			}

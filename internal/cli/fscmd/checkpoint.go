@@ -44,7 +44,9 @@ To end that, use holdfast snapshot schedule delete.`,
 	c.Flags().DurationVar(&every, "every", 0, "repeat this at an interval")
 	c.Flags().Uint32Var(&keep, "keep", 0, "with --every: how many checkpoints to keep")
 	c.Flags().BoolVar(&noFreeze, "no-freeze", false, "let nothing wait: take the state as after a power cut")
+	a.WithRehearsal(c)
 	c.MarkFlagsMutuallyExclusive("no-freeze", "every")
+	c.MarkFlagsMutuallyExclusive("dry-run", "every")
 	return withCheckpoints(a, c, func(ctx context.Context, k checkpoints, _ []string) error {
 		switch {
 		case every == 0 && keep == 0:
@@ -110,10 +112,14 @@ func (k checkpoints) nameOf(s *v1.SnapshotInfo) string {
 func volumeOf(s *v1.SnapshotInfo) string { return s.GetGroup() + "/" + s.GetName() }
 
 func (k checkpoints) take(ctx context.Context, name string, noFreeze bool) error {
-	m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Create, &v1.CreateSnapshotsRequest{
+	q := &v1.CreateSnapshotsRequest{
 		Group: k.group, Sources: &v1.SnapshotSources{Volumes: []string{k.source}}, Label: name, ReadOnly: true,
 		NoFreeze: noFreeze,
-	})
+	}
+	if k.Rehearses {
+		return k.Rehearse(ctx, k.vold.VolumeClient, q)
+	}
+	m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Create, q)
 	if err != nil {
 		return k.explainLoss(err)
 	}

@@ -25,9 +25,16 @@ func mount(a *kit.App) *cobra.Command {
 	c.Flags().StringSliceVar(&only, "nodes", nil, "only on these nodes; new ones are added to its group")
 	c.Flags().StringVar(&options, "options", "", "mount options of these nodes from now on, such as ro,nosuid")
 	a.NamesFlag(c, "nodes", kit.NodeNames)
+	a.WithRehearsal(c)
 	return withFS(a, c, func(ctx context.Context, r run, _ []string) error {
 		setsOptions := c.Flags().Changed("options")
-		if setsOptions || len(r.unknown(only)) > 0 {
+		configures := setsOptions || len(r.unknown(only)) > 0
+		switch {
+		case a.Rehearses && configures:
+			return kit.Usage("--dry-run works neither with --options nor with new nodes")
+		case a.Rehearses:
+			return r.rehearseMount(ctx, only)
+		case configures:
 			if err := r.configure(ctx, only, options, setsOptions); err != nil {
 				return err
 			}

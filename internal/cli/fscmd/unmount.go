@@ -23,9 +23,13 @@ The command ends the programs that still use it. It refuses while groups that de
 	}
 	c.Flags().StringSliceVar(&only, "nodes", nil, "only on these nodes")
 	a.NamesFlag(c, "nodes", kit.NodeNames)
+	a.WithRehearsal(c)
 	return withFS(a, c, func(ctx context.Context, r run, _ []string) error {
 		if unknown := r.unknown(only); len(unknown) > 0 {
 			return kit.Usage("%s is not a node of %s", unknown[0], r.fs.GetVolume())
+		}
+		if a.Rehearses {
+			return r.foreseeUnmount(ctx, only)
 		}
 		where := "all nodes"
 		if len(only) > 0 {

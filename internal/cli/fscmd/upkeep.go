@@ -22,6 +22,7 @@ func grow(a *kit.App) *cobra.Command {
 		Long:    `Grow a file system and its volume while they are in use. "+10G" adds to the size. XFS never shrinks.`,
 		Example: "  holdfast fs grow data/home +10G",
 	}
+	a.WithRehearsal(c)
 	return withFS(a, c, func(ctx context.Context, r run, args []string) error {
 		text, adds := strings.CutPrefix(args[0], "+")
 		size, err := kit.ParseSize(text)
@@ -55,9 +56,13 @@ func (r run) grow(ctx context.Context, size int64, adds bool) error {
 	if size < before.GetSize() {
 		return kit.Usage("%s has %s, and XFS never shrinks", name, kit.Size(before.GetSize()))
 	}
+	q := &v1.ResizeVolumeRequest{Volume: name, Size: size}
+	if r.Rehearses {
+		return r.Rehearse(ctx, v.VolumeClient, q, "The file system would fill its volume, and stay mounted meanwhile.")
+	}
 	if size > before.GetSize() {
 		stop := r.WhileZeroing(ctx, v.VolumeClient, name)
-		_, err = kit.CallUnlimited(ctx, v.Client, v.Volumes.Resize, &v1.ResizeVolumeRequest{Volume: name, Size: size})
+		_, err = kit.CallUnlimited(ctx, v.Client, v.Volumes.Resize, q)
 		if stop(); err != nil {
 			return err
 		}

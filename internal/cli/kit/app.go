@@ -32,6 +32,8 @@ type App struct {
 	Output    string
 	// Site is another cluster to which the daemon passes all calls; empty: it answers them.
 	Site string
+	// Rehearses is the flag of [App.WithRehearsal].
+	Rehearses bool
 	// Root makes the tree of commands, for a command that runs other ones.
 	Root func(*App) *cobra.Command
 }

@@ -20,6 +20,7 @@ type VolumeClient struct {
 	FileSystems v1.FileSystemServiceClient
 	Paths       v1.PathServiceClient
 	Space       v1.SpaceServiceClient
+	Rehearsals  v1.RehearsalServiceClient
 
 	Snapshots v1.SnapshotServiceClient
 
@@ -65,6 +66,7 @@ func (a *App) DialVolumes() (*VolumeClient, error) {
 		FileSystems: v1.NewFileSystemServiceClient(h, base),
 		Paths:       v1.NewPathServiceClient(h, base),
 		Space:       v1.NewSpaceServiceClient(h, base),
+		Rehearsals:  v1.NewRehearsalServiceClient(h, base),
 
 		Snapshots: v1.NewSnapshotServiceClient(h, base),
 

@@ -277,6 +277,9 @@ func onLinks(
 	c := onReplica(a, verb+" REPLICA", short, 0, 0,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, _ []string) error {
 			info, err := do(ctx, v, r, site)
+			if a.Rehearses {
+				return err
+			}
 			return changed(a, info, err)
 		})
 	c.Long = long
@@ -285,14 +288,18 @@ func onLinks(
 }
 
 func replicaPause(a *kit.App) *cobra.Command {
-	return onLinks(a, "pause", "Send nothing for a while",
+	c := onLinks(a, "pause", "Send nothing for a while",
 		`Send nothing for a while, at either site. The log keeps the writes.
 Protections count the link as disconnected: one that is set to fail refuses writes.`,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, site string) (*v1.ReplicaInfo, error) {
-			m, err := kit.Call(ctx, v.Client, v.Replicas.Pause,
-				&v1.PauseReplicaRequest{Group: r.Group, Replica: r.Name, Site: site})
+			q := &v1.PauseReplicaRequest{Group: r.Group, Replica: r.Name, Site: site}
+			if a.Rehearses {
+				return nil, a.Rehearse(ctx, v, q)
+			}
+			m, err := kit.Call(ctx, v.Client, v.Replicas.Pause, q)
 			return m.GetReplica(), err
 		})
+	return a.WithRehearsal(c)
 }
 
 func replicaStop(a *kit.App) *cobra.Command {
@@ -310,14 +317,18 @@ func replicaResume(a *kit.App) *cobra.Command {
 	var wait bool
 	c := onLinks(a, "resume", "Go on with a link that is paused, stopped or stale", "",
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, site string) (*v1.ReplicaInfo, error) {
-			m, err := kit.Call(ctx, v.Client, v.Replicas.Resume,
-				&v1.ResumeReplicaRequest{Group: r.Group, Replica: r.Name, Site: site})
+			q := &v1.ResumeReplicaRequest{Group: r.Group, Replica: r.Name, Site: site}
+			if a.Rehearses {
+				return nil, a.Rehearse(ctx, v, q)
+			}
+			m, err := kit.Call(ctx, v.Client, v.Replicas.Resume, q)
 			if err == nil && wait {
 				return awaitReplica(ctx, a, v, r, site, 0)
 			}
 			return m.GetReplica(), err
 		})
 	c.Flags().BoolVar(&wait, "wait", false, waitHelp)
+	a.WithRehearsal(c)
 	return c
 }
 

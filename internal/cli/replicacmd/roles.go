@@ -20,6 +20,9 @@ func replicaMigrate(a *kit.App) *cobra.Command {
 	c := onReplica(a, "migrate REPLICA [--to SITE]", "Hand the Primary's role to a Secondary, and lose nothing", 0, 0,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, _ []string) error {
 			q.Group, q.Replica = r.Group, r.Name
+			if a.Rehearses {
+				return a.Rehearse(ctx, v, q)
+			}
 			m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Migrate, q)
 			if err != nil {
 				return err
@@ -34,7 +37,7 @@ func replicaMigrate(a *kit.App) *cobra.Command {
 It refuses while either site has a volume mounted, under a loop device, or open for cached writes.
 Writes wait for the hand-over. After it the old Primary refuses them, and follows the new one.`
 	siteFlag(a, c, &q.Site, "to", "the new Primary (default: this site if it is a Secondary, else the only one)")
-	return c
+	return a.WithRehearsal(c)
 }
 
 func replicaTakeover(a *kit.App) *cobra.Command {

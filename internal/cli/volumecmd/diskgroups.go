@@ -210,6 +210,9 @@ func dgCreate(a *kit.App) *cobra.Command {
 				return err
 			}
 			q := &v1.CreateDiskGroupRequest{Name: args[0], Disks: disks, Init: init, Shared: shared, Level: level}
+			if a.Rehearses {
+				return a.Rehearse(ctx, v, q)
+			}
 			if _, err := kit.Call(ctx, v.Client, v.Groups.Create, q); err != nil {
 				return err
 			}
@@ -222,7 +225,7 @@ func dgCreate(a *kit.App) *cobra.Command {
 		"1 lets older releases import it (default: the highest that all nodes know)")
 	c.Flags().BoolVar(&shared, "shared", false,
 		"let any node import it; NODE:PATH names another node's disk (holdfast disk share)")
-	return c
+	return a.WithRehearsal(c)
 }
 
 func dgImport(a *kit.App) *cobra.Command {
@@ -329,6 +332,9 @@ func dgAddDisk(a *kit.App) *cobra.Command {
 			if q.Disks, err = absolute(args[1:]); err != nil {
 				return err
 			}
+			if a.Rehearses {
+				return a.Rehearse(ctx, v, q)
+			}
 			m, err := kit.Call(ctx, v.Client, v.Groups.AddDisk, q)
 			if err != nil {
 				return err
@@ -339,7 +345,7 @@ func dgAddDisk(a *kit.App) *cobra.Command {
 	})
 	c.Flags().BoolVar(&q.Init, "init", false, "initialize new disks first; refuses a disk that holds data")
 	c.Flags().StringSliceVar(&q.Domains, "domain", nil, `failure domain of the disks: "host=n1", "rack=7"`)
-	return c
+	return a.WithRehearsal(c)
 }
 
 func dgRemoveDisk(a *kit.App) *cobra.Command {
@@ -382,6 +388,9 @@ func dgReplaceDisk(a *kit.App) *cobra.Command {
 				return err
 			}
 			q.Group, q.Disk, q.Path = args[0], args[1], paths[0]
+			if a.Rehearses {
+				return a.Rehearse(ctx, v, q)
+			}
 			m, err := kit.Call(ctx, v.Client, v.Groups.ReplaceDisk, q)
 			if err != nil {
 				return err
@@ -404,7 +413,7 @@ func dgReplaceDisk(a *kit.App) *cobra.Command {
 	})
 	c.Flags().BoolVar(&q.Init, "init", false, "initialize the device first; refuses one that holds data")
 	c.Flags().BoolVar(&q.Force, "force", false, "even if volumes have no other copy; their data is lost")
-	return c
+	return a.WithRehearsal(c)
 }
 
 func dgSetDisk(a *kit.App) *cobra.Command {

@@ -99,10 +99,16 @@ With --every and --keep the command also creates a schedule of read-only snapsho
 			if slices.ContainsFunc(others, f.Changed) || len(o.Names) > 0 {
 				return kit.Usage("a schedule takes space-optimised snapshots and names them; it has --name and --cache")
 			}
+			if a.Rehearses {
+				return kit.Usage("a schedule has no dry run: leave --every and --keep out to check one snapshot")
+			}
 			return schedule(ctx, a, v, o)
 		}
 		if o.Rules.StripeUnit = uint32(o.unit); f.Changed("plex") {
 			o.Plex = &o.plex
+		}
+		if a.Rehearses {
+			return a.Rehearse(ctx, v, o.CreateSnapshotsRequest)
 		}
 		m, err := kit.Call(ctx, v.Client, v.Snapshots.Create, o.CreateSnapshotsRequest)
 		if err != nil {
@@ -110,7 +116,7 @@ With --every and --keep the command also creates a schedule of read-only snapsho
 		}
 		return ShowTaken(ctx, a, v, m.GetSnapshots(), o.wait)
 	})
-	return c
+	return a.WithRehearsal(c)
 }
 
 func (o *snapshotFlags) chooseSources(args []string) error {
@@ -270,12 +276,15 @@ func snapshotDelete(a *kit.App) *cobra.Command {
 	force := c.Flags().Bool("force", false, "even if they are in use, or a restore that can't go on needs them")
 	c.RunE = onNames(a, func(ctx context.Context, v *kit.VolumeClient, group string, names []string) error {
 		q := &v1.DeleteSnapshotsRequest{Group: group, Snapshots: names, Force: *force}
+		if a.Rehearses {
+			return a.Rehearse(ctx, v, q)
+		}
 		if _, err := kit.Call(ctx, v.Client, v.Snapshots.Delete, q); err != nil {
 			return err
 		}
 		return a.Did(group, "deleted: "+strings.Join(names, ", "))
 	})
-	return c
+	return a.WithRehearsal(c)
 }
 
 func snapshotRefresh(a *kit.App) *cobra.Command {

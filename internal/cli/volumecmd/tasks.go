@@ -41,6 +41,9 @@ func taskCommand(a *kit.App) *cobra.Command {
 			Use: use + " TASK", Short: short, Args: kit.Args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
 			RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 				q.Id = args[0]
+				if a.Rehearses {
+					return a.Rehearse(ctx, v, q)
+				}
 				if _, err := kit.Call(ctx, v.Client, v.Tasks.Set, q); err != nil {
 					return err
 				}
@@ -56,10 +59,10 @@ func taskCommand(a *kit.App) *cobra.Command {
 	on, off := true, false
 	return kit.Grouped(&cobra.Command{Use: "task", Short: "Follow and control copies and scrubs of volumes"}, list,
 		watch,
-		set("pause", "Pause a task, even across restarts", &v1.SetTaskRequest{Paused: &on}),
-		set("resume", "Resume a paused task", &v1.SetTaskRequest{Paused: &off}), rateCommand,
-		set("abort", "Cancel a scrub, reverse a relayout, or detach the plex that is being copied to",
-			&v1.SetTaskRequest{Abort: true}))
+		a.WithRehearsal(set("pause", "Pause a task, even across restarts", &v1.SetTaskRequest{Paused: &on})),
+		a.WithRehearsal(set("resume", "Resume a paused task", &v1.SetTaskRequest{Paused: &off})), rateCommand,
+		a.WithRehearsal(set("abort", "Cancel a scrub, reverse a relayout, or detach the plex that is being copied to",
+			&v1.SetTaskRequest{Abort: true})))
 }
 
 func writeTasks(w io.Writer, tasks []*v1.TaskInfo) {

@@ -34,6 +34,9 @@ Without --fs, resize the content yourself: after growing the volume, or before s
 				return resizeBoth(ctx, a, v, &v1.ResizeFileSystemRequest{Volume: args[0], Size: n, NoZero: noZero})
 			}
 			q := &v1.ResizeVolumeRequest{Volume: args[0], Size: n, Force: force, NoZero: noZero}
+			if a.Rehearses {
+				return a.Rehearse(ctx, v, q)
+			}
 			stop := a.WhileZeroing(ctx, v, args[0])
 			m, err := kit.CallUnlimited(ctx, v.Client, v.Volumes.Resize, q)
 			stop()
@@ -46,7 +49,7 @@ Without --fs, resize the content yourself: after growing the volume, or before s
 	c.Flags().BoolVar(&force, "force", false, "allow shrinking; data beyond the new end is lost")
 	c.Flags().BoolVar(&fs, "fs", false, "resize the file system, too: ext2, ext3, ext4, XFS or btrfs")
 	c.Flags().BoolVar(&noZero, "no-zero", false, kit.NoZeroHelp)
-	return c
+	return a.WithRehearsal(c)
 }
 
 // newSize of a volume, from "10G" or "+10G".
@@ -62,6 +65,9 @@ func newSize(ctx context.Context, v *kit.VolumeClient, volume, text string) (int
 
 // resizeBoth has no time limit: checking and shrinking take as long as the files need.
 func resizeBoth(ctx context.Context, a *kit.App, v *kit.VolumeClient, q *v1.ResizeFileSystemRequest) error {
+	if a.Rehearses {
+		return a.Rehearse(ctx, v, q)
+	}
 	defer a.Meanwhile("still resizing the file system of " + q.Volume)()
 	m, err := kit.CallUnlimited(ctx, v.Client, v.FileSystems.Resize, q)
 	if err != nil {

@@ -52,6 +52,9 @@ func plexCommand(a *kit.App) *cobra.Command {
 		ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames),
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 			add.Volume = args[0]
+			if a.Rehearses {
+				return a.Rehearse(ctx, v, add)
+			}
 			m, err := kit.Call(ctx, v.Client, v.Volumes.AddMirror, add)
 			if err != nil {
 				return err
@@ -59,6 +62,7 @@ func plexCommand(a *kit.App) *cobra.Command {
 			return volume(a, m.GetVolume())
 		}),
 	})
+	a.WithRehearsal(addCommand)
 	addCommand.Flags().StringSliceVar(&add.Disks, "disk", nil, `only on these disks or domains; "!NAME": not there`)
 	addCommand.Flags().StringSliceVar(&add.Apart, "apart", nil,
 		"kinds of domains that no two mirrors share: host, rack; disk: none (default host and site, where there are "+
@@ -457,17 +461,22 @@ func volumeSet(a *kit.App) *cobra.Command {
 }
 
 func volumeScrub(a *kit.App) *cobra.Command {
-	return a.WithOutput(&cobra.Command{
+	c := a.WithOutput(&cobra.Command{
 		Use: "scrub VOLUME", Short: "Read and compare all copies of a volume, and repair bad blocks",
 		Args:              kit.Args(1, 1),
 		ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames),
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			if _, err := kit.Call(ctx, v.Client, v.Volumes.Scrub, &v1.ScrubVolumeRequest{Volume: args[0]}); err != nil {
+			q := &v1.ScrubVolumeRequest{Volume: args[0]}
+			if a.Rehearses {
+				return a.Rehearse(ctx, v, q)
+			}
+			if _, err := kit.Call(ctx, v.Client, v.Volumes.Scrub, q); err != nil {
 				return err
 			}
 			return a.Did(args[0], "volume "+args[0]+" is being scrubbed; holdfast task watch shows its progress")
 		}),
 	})
+	return a.WithRehearsal(c)
 }
 
 func volumeLargest(a *kit.App) *cobra.Command {

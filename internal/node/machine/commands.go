@@ -11,7 +11,7 @@ import (
 // command itself, and can't come to another result than a shell.
 type Command struct {
 	Words string
-	// Flags that it may have. With "dry-run" it has a preview.
+	// Flags that it may have. Each command also has --dry-run, which is its preview.
 	Flags []string
 }
 
@@ -22,15 +22,15 @@ var Commands = []Command{
 	{"dg create", []string{"init", "shared"}},
 	{"dg add-disk", []string{"init"}},
 	{"dg replace-disk", []string{"init"}},
-	{"disk evacuate", []string{"remove", dryRun}},
-	{"volume create", []string{"size", "mirrors", dryRun}},
+	{"disk evacuate", []string{"remove"}},
+	{"volume create", []string{"size", "mirrors"}},
 	{"volume resize", []string{"fs"}},
 	{"volume scrub", nil},
 	{"plex add", nil},
 	{"snapshot create", []string{"name", "read-only"}},
-	{"snapshot restore", []string{dryRun}},
+	{"snapshot restore", nil},
 	{"snapshot delete", nil},
-	{"fs create", []string{"size", "mirrors", "mount", dryRun}},
+	{"fs create", []string{"size", "mirrors", "mount"}},
 	{"fs grow", nil},
 	{"fs mount", nil},
 	{"fs unmount", nil},
@@ -38,12 +38,12 @@ var Commands = []Command{
 	{"task pause", nil},
 	{"task resume", nil},
 	{"task abort", nil},
-	{"replica create", []string{"to", "synchronous", dryRun}},
+	{"replica create", []string{"to", "synchronous"}},
 	{"replica pause", nil},
 	{"replica resume", nil},
 	{"replica migrate", []string{"to"}},
-	{"replica takeover", []string{dryRun}},
-	{"site takeover", []string{"force", dryRun}},
+	{"replica takeover", nil},
+	{"site takeover", []string{"force"}},
 }
 
 // checkArguments refuses what is not in Commands.
@@ -75,13 +75,9 @@ func withDryRun(arguments []string) ([]string, error) {
 	if err := checkArguments(arguments); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(arguments, func(a string) bool { return strings.HasPrefix(a, "--"+dryRun) }) {
-		return nil, refuse(api.CodeBadRequest, "a preview adds --dry-run itself: leave it out")
-	}
 	first := slices.IndexFunc(arguments, func(a string) bool { return strings.HasPrefix(a, "-") })
 	if first < 0 {
 		first = len(arguments)
 	}
-	arguments = slices.Insert(slices.Clone(arguments), first, "--"+dryRun)
-	return arguments, checkArguments(arguments)
+	return slices.Insert(slices.Clone(arguments), first, "--"+dryRun), nil
 }

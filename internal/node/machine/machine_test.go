@@ -52,12 +52,12 @@ func TestOnlyListedCommandsRun(t *testing.T) {
 	for line, want := range map[string]string{
 		"volume create data/$(x); --size=1G":   "volume|create|data/$(x);|--dry-run|--size=1G|/the/socket|",
 		"volume create data/x --size":          "volume|create|data/x|--dry-run|--size|/the/socket|",
-		"volume create data/x --dry-run=false": "leave it out",
+		"volume create data/x --dry-run=false": `takes no "--dry-run"`,
 		"volume create data/x --api=/other":    `takes no "--api"`,
 		"volume create -- data/x":              `takes no "--"`,
 		"volume create -size=1G":               `takes no "-size"`,
 		"volume create data/\x1b[2J":           "control character",
-		"volume scrub data/x":                  `takes no "--dry-run"`,
+		"volume scrub data/x":                  "volume|scrub|data/x|--dry-run|/the/socket|",
 		"volume delete data/x":                 "use a shell",
 		"":                                     "use a shell",
 	} {
@@ -157,5 +157,29 @@ func TestReadingsOfTheKernel(t *testing.T) {
 	}
 	if _, resident, ok := readProcess(os.Getpid()); !ok || resident < 1<<20 || resident > 1<<30 {
 		t.Errorf("this process has %d bytes", resident)
+	}
+}
+
+// The daemons' log is a file, or the journal where systemd has given them a socket.
+func TestDaemonLog(t *testing.T) {
+	m := newMachine(t, `printf '%s\n' "$@"`)
+	must(t, os.Symlink(m.Program, m.Host.RunDir+"/journalctl"))
+	t.Setenv("PATH", m.Host.RunDir)
+	file, err := os.OpenFile(m.Host.LogDir+"/node.log", os.O_CREATE|os.O_WRONLY, 0o600)
+	must(t, err)
+	defer file.Close()
+	_, err = file.WriteString("begun PASSWORD=tiger\n")
+	must(t, err)
+	other, err := os.Open(os.DevNull)
+	must(t, err)
+	defer other.Close()
+	for log, want := range map[*os.File]string{
+		file: "begun PASSWORD=HIDDEN-SECRET", other: "--unit=holdfast.service\n--unit=holdfast-volumes.service",
+	} {
+		m.Log = log
+		r, err := call(t, m.DaemonLog, &v1.DaemonLogRequest{})
+		if must(t, err); !strings.HasSuffix(r.Text, want) {
+			t.Errorf("%q", r.Text)
+		}
 	}
 }

@@ -15,18 +15,28 @@ import (
 )
 
 // Fit implements [manager.FileSystems].
-func (m *machine) Fit(device string, size int64, check bool) (info *v1.FileSystemInfo, err error) {
+func (m *machine) Fit(device string, size int64, check bool) (*v1.FileSystemInfo, error) {
+	if check {
+		return m.fit(device, size, (*filesystem.FileSystem).Check)
+	}
+	return m.fit(device, size, (*filesystem.FileSystem).Resize)
+}
+
+// RehearseFit implements [manager.FileSystems].
+func (m *machine) RehearseFit(device string, size int64) (*v1.FileSystemInfo, error) {
+	return m.fit(device, size, (*filesystem.FileSystem).Judge)
+}
+
+func (m *machine) fit(
+	device string, size int64, step func(*filesystem.FileSystem, int64) error,
+) (info *v1.FileSystemInfo, err error) {
 	m.loop.Outside(func() {
 		var f *filesystem.FileSystem
 		if f, err = filesystem.Open(device, m.vold.RunDir); err != nil {
 			return
 		}
 		defer f.Close()
-		if check {
-			err = f.Check(size)
-		} else {
-			err = f.Resize(size)
-		}
+		err = step(f, size)
 		info = &v1.FileSystemInfo{Type: f.Type, Size: f.Size, MountPoint: f.MountPoint}
 	})
 	switch {

@@ -127,6 +127,11 @@ func (m *machine) Init(path string, force bool, create, private int64) (d *sessi
 	return d, err
 }
 
+func (m *machine) RehearseInit(path string, private int64) (d *session.Device, err error) {
+	m.loop.Outside(func() { d, err = disks.Init(path, disks.InitOptions{Private: private, DryRun: true}) })
+	return d, err
+}
+
 func createFile(path string, size int64) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if errors.Is(err, fs.ErrExist) {

@@ -71,6 +71,7 @@ func (v *vold) newServices(first connect.Interceptor) http.Handler {
 	mux.Handle(v1.NewReplicaServiceHandler(v1.UnimplementedReplicaServiceHandler{}, managed))
 	mux.Handle(v1.NewMessageServiceHandler(v1.UnimplementedMessageServiceHandler{}, managed))
 	mux.Handle(v1.NewLoadServiceHandler(v1.UnimplementedLoadServiceHandler{}, managed))
+	mux.Handle(v1.NewRehearsalServiceHandler(v1.UnimplementedRehearsalServiceHandler{}, managed))
 	mux.Handle(v1.NewTaskServiceHandler(taskService{vold: v}, managed))
 	return mux
 }

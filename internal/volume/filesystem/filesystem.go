@@ -96,6 +96,17 @@ func (f *FileSystem) Close() {
 
 // Check reports why the file system can't get a size, even on a device that is large enough.
 func (f *FileSystem) Check(size int64) error {
+	if err := f.Judge(size); err != nil {
+		return err
+	}
+	if x, ok := f.kind.(ext); ok && f.MountPoint == "" && size != f.Size {
+		return x.fsck(f)
+	}
+	return nil
+}
+
+// Judge is the part of Check that writes nothing.
+func (f *FileSystem) Judge(size int64) error {
 	switch {
 	case size == f.Size:
 		return nil

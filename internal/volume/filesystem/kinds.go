@@ -16,16 +16,21 @@ func (ext) measure(f *FileSystem) (int64, error) {
 
 func (ext) check(f *FileSystem, size int64) error {
 	switch {
-	case f.MountPoint == "": // resize2fs insists on a fresh check
-		const repaired = 1
-		if _, err := f.run("e2fsck", "-f", "-p", f.device); status(err) != repaired {
-			return err
-		}
+	case f.MountPoint == "":
 	case size < f.Size:
 		return fmt.Errorf("%s shrinks only while it is not mounted: unmount %s first", f.Type, f.MountPoint)
 	case !GrowsMountedExt():
 		return fmt.Errorf("the kernel grows a mounted %s only with CAP_SYS_RESOURCE, which vold lacks: grant it, "+
 			"or unmount %s first", f.Type, f.MountPoint)
+	}
+	return nil
+}
+
+// fsck an ext that is not mounted: resize2fs insists on a fresh check.
+func (ext) fsck(f *FileSystem) error {
+	const repaired = 1
+	if _, err := f.run("e2fsck", "-f", "-p", f.device); status(err) != repaired {
+		return err
 	}
 	return nil
 }

@@ -170,6 +170,9 @@ func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, pla
 	if next.Transfer.GetCargo() != nil && slices.ContainsFunc(places, moves) {
 		return errInTransfer(next)
 	}
+	if rehearses(ctx) {
+		return nil
+	}
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("the space of volume %s can't be zeroed: %w", name, err)

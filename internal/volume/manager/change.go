@@ -50,9 +50,12 @@ func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
 
 func (g *group) editOnce(ctx context.Context, why cause, force bool, f edit) error {
 	defer g.m.Lock(&g.change)()
-	unaligned := g.align(ctx) // V2
+	unaligned := g.align(forUpkeep(ctx)) // V2
 	g.m.Within(ctx, iodTimeout, func() bool { return !slices.ContainsFunc(g.Config().Disks, g.unconfirmed) })
 	c, err := g.draft(f)
+	if c == nil && err == nil && rehearses(ctx) {
+		return errRehearsed
+	}
 	if c == nil {
 		return err
 	}
@@ -61,6 +64,9 @@ func (g *group) editOnce(ctx context.Context, why cause, force bool, f edit) err
 	}
 	if g.staleTables != nil && layout.Allocates(c.old, c.next) {
 		return g.staleTables
+	}
+	if rehearses(ctx) {
+		return rehearsalOf(ctx).end(c)
 	}
 	if slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return diskByID(c.old, d.Id) == nil }) {
 		g.applyScan(ctx, g.m.set.Scan(ctx), c.next) // iod needs the new ones open for the tables
@@ -143,6 +149,9 @@ func (g *group) draft(f edit) (*draft, error) {
 
 // decide a draft: V1.
 func (g *group) decide(ctx context.Context, why cause, c *draft) error {
+	if rehearses(ctx) { // no rehearsal gets here, and none ever may
+		return rehearsalOf(ctx).end(c)
+	}
 	checkDraft(c)
 	g.forgetZeroed(c.next)
 	iod := g.m.iod

@@ -139,6 +139,9 @@ func (m *Manager) prepare(
 		return nil, badPath(path)
 	}
 	d, err := m.set.Alter(ctx, path, func() (*session.Device, error) {
+		if r := rehearsalOf(ctx); r != nil {
+			return r.prepare(m.Tools, path, private)
+		}
 		return m.Tools.Init(path, force, create, private)
 	})
 	switch {
@@ -146,6 +149,8 @@ func (m *Manager) prepare(
 		return nil, refused("%s does not exist; holdfast disk init --create SIZE %[1]s creates it as a file", path)
 	case err != nil:
 		return nil, cmp.Or(KindOf(err), Refused).Errorf("%v", err)
+	case rehearses(ctx):
+		return d, nil
 	}
 	m.cluster.offered = nil // a shared path may have another identity now
 	return d, m.Tools.Remember([]string{path}, true)

@@ -1,7 +1,9 @@
 package manager
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -18,6 +20,8 @@ type FileSystems interface {
 	// Fit the file system to a size, or only check that it can be done. The error is [Stale] while the device is
 	// too small.
 	Fit(device string, size int64, check bool) (*v1.FileSystemInfo, error)
+	// RehearseFit is the check of Fit without its repairs. It writes nothing.
+	RehearseFit(device string, size int64) (*v1.FileSystemInfo, error)
 	// Freeze file systems and applications. If it fails, nothing stays frozen. Snapshots of the volumes in unreplayed
 	// need Replay before they mount read-only.
 	Freeze(ctx context.Context, f Freezing) (_ Thaw, unreplayed []string, _ error)
@@ -45,8 +49,10 @@ func (s fileSystemService) Resize(
 	if slices.Contains(g.resizing, id) {
 		return nil, refused("volume %s is being resized: repeat the command when that has ended", name)
 	}
-	g.resizing = append(g.resizing, id)
-	defer func() { g.resizing = slices.DeleteFunc(g.resizing, func(x string) bool { return x == id }) }()
+	if !rehearses(ctx) {
+		g.resizing = append(g.resizing, id)
+		defer func() { g.resizing = slices.DeleteFunc(g.resizing, func(x string) bool { return x == id }) }()
+	}
 	planned, err := layout.Resize(g.allocatable(g.Config(), v), v.Name, q.Size)
 	if err != nil {
 		return nil, err
@@ -57,7 +63,12 @@ func (s fileSystemService) Resize(
 	if err != nil {
 		return nil, err
 	}
+	resize := &v1.ResizeVolumeRequest{Volume: name, Size: size, Force: shrinks, NoZero: q.NoZero}
 	fs, err := fit(true)
+	if errors.Is(err, errRehearsed) {
+		_, err = volumeService(s).Resize(ctx, resize)
+		return nil, cmp.Or(err, errRehearsed)
+	}
 	if err == nil && shrinks {
 		if fs, err = fit(false); err == nil && fs.Size > size {
 			err = refused("its file system still covers %s, and would be cut off", layout.Bytes(fs.Size))
@@ -69,8 +80,7 @@ func (s fileSystemService) Resize(
 	if _, now, err := s.find(name); err != nil || string(now.Id) != id {
 		return nil, stale("volume %s was renamed, deleted or moved meanwhile: repeat the command", name)
 	}
-	resized, err := volumeService(s).Resize(ctx,
-		&v1.ResizeVolumeRequest{Volume: name, Size: size, Force: shrinks, NoZero: q.NoZero})
+	resized, err := volumeService(s).Resize(ctx, resize)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +118,10 @@ func (s fileSystemService) fitter(
 		if node == nil {
 			return nil, refused("node %s has left the cluster: attach the volume on another one", v.Users[0].Node)
 		}
-		answer, err := s.cluster.forward(ctx, node, q, longTimeout)
+		answer, err := s.cluster.relay(ctx, node, q, longTimeout)
+		if errors.Is(err, errRehearsed) {
+			return nil, err
+		}
 		if err != nil {
 			return nil, refused("on node %s: %v", node.Node, err)
 		}
@@ -135,6 +148,14 @@ func (s fileSystemService) Fit(ctx context.Context, q *v1.FitFileSystemRequest) 
 func (s fileSystemService) fitHere(
 	ctx context.Context, device string, q *v1.FitFileSystemRequest,
 ) (*v1.FileSystemInfo, error) {
+	if r := rehearsalOf(ctx); r != nil {
+		fs, err := s.FileSystems.RehearseFit(device, q.Size)
+		if err != nil {
+			return nil, err
+		}
+		r.say("The %s of %s would get the size of its volume. It has %s now.", fs.Type, q.Volume, layout.Bytes(fs.Size))
+		return nil, errRehearsed
+	}
 	end := s.Now() + iodTimeout
 	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
 		fs, err := s.FileSystems.Fit(device, q.Size, q.Check)

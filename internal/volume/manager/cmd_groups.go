@@ -130,7 +130,7 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 	if err := s.setLevel(config, q.Level); err != nil {
 		return nil, err
 	}
-	members, err := s.newDiskRecords(ctx, q.Name, nil, q.Disks, q.Init)
+	members, err := s.newDiskRecords(ctx, config, nil, q.Disks, q.Init)
 	if err != nil {
 		return nil, err
 	}
@@ -140,6 +140,9 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 		}
 	}
 	config.Disks = members
+	if r := rehearsalOf(ctx); r != nil {
+		return nil, r.create(s.Manager, config, q.Shared)
+	}
 	made, err := s.set.Create(ctx, config, q.Shared, s.causeRecord(byCaller(ctx, "dg create "+q.Name)))
 	if err != nil {
 		return nil, refused("%v", err)

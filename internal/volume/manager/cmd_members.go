@@ -12,13 +12,14 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // newDiskRecords makes records of "PATH" or "NAME=PATH" for a group that has some already. Names that are not given are
 // group01, group02 ….
 func (m *Manager) newDiskRecords(
-	ctx context.Context, group string, have []*recordpb.Disk, args []string, init bool,
+	ctx context.Context, group *recordpb.Group, have []*recordpb.Disk, args []string, init bool,
 ) ([]*recordpb.Disk, error) {
 	var out []*recordpb.Disk
 	taken := func(name string) bool {
@@ -34,7 +35,9 @@ func (m *Manager) newDiskRecords(
 		path = m.Machine.Resolve(path)
 		i := slices.IndexFunc(scan.Devices, func(d *session.Device) bool { return d.Path == path })
 		var device *session.Device
+		record := rehearsalOf(ctx).diskAt(path)
 		switch {
+		case record != nil:
 		case i >= 0 && scan.Devices[i].Err == nil:
 			device = scan.Devices[i]
 		case session.Remote(path):
@@ -48,15 +51,22 @@ func (m *Manager) newDiskRecords(
 		default:
 			return nil, m.notScanned(ctx, path, ", or --init here")
 		}
+		if record == nil && device.Taken() && device.GroupID() != ondisk.IDOf(group.Id) {
+			return nil, refused("%s: %v, %s", path, session.ErrMember, device.GetGroupName())
+		}
 		for n := 1; name == ""; n++ {
-			if next := fmt.Sprintf("%.60s%02d", group, n); !taken(next) {
+			if next := fmt.Sprintf("%.60s%02d", group.Name, n); !taken(next) {
 				name = next
 			}
 		}
 		if taken(name) {
 			return nil, refused("the group has a disk %s already", name)
 		}
-		out = append(out, m.cluster.diskRecord(device, name))
+		if record == nil {
+			record = m.cluster.diskRecord(device, name)
+		}
+		record.Name = name
+		out = append(out, record)
 	}
 	return out, nil
 }
@@ -82,7 +92,7 @@ func (s groupService) AddDisk(ctx context.Context, q *v1.AddDiskRequest) (*v1.Ad
 	if err := checkDomains(q.Domains); err != nil {
 		return nil, err
 	}
-	members, err := s.newDiskRecords(ctx, g.Config().Name, g.Config().Disks, q.Disks, q.Init)
+	members, err := s.newDiskRecords(ctx, g.Config(), g.Config().Disks, q.Disks, q.Init)
 	if err == nil {
 		err = checkNewDisks(g.Config(), "", members)
 	}
@@ -234,6 +244,23 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 	return &v1.RemoveDiskResponse{}, err
 }
 
+// fitToReplace prepares a disk again if it keeps more for records than the old one, as a larger device does. old may be
+// nil.
+func (m *Manager) fitToReplace(ctx context.Context, d, old *recordpb.Disk) (*recordpb.Disk, error) {
+	if old == nil || d.PublicOffset <= old.PublicOffset {
+		return d, nil
+	}
+	if node, path, _ := strings.Cut(d.LastPath, ":"); session.Remote(d.LastPath) {
+		return nil, refused("%s is larger than disk %s, and must be prepared again: repeat the command on node %s, "+
+			"with the path %s", d.LastPath, old.Name, node, path)
+	}
+	device, err := m.prepare(ctx, d.LastPath, false, 0, old.PublicOffset)
+	if err != nil {
+		return nil, err
+	}
+	return m.cluster.diskRecord(device, d.Name), nil
+}
+
 func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest) (*v1.ReplaceDiskResponse, error) {
 	defer s.Lock(&s.admin)()
 	g, err := s.group(q.Group)
@@ -244,19 +271,15 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 	if err != nil {
 		return nil, err
 	}
-	members, err := s.newDiskRecords(ctx, q.Group, nil, []string{q.Path}, q.Init)
+	members, err := s.newDiskRecords(ctx, g.Config(), nil, []string{q.Path}, q.Init)
 	if err == nil {
 		err = checkNewDisks(g.Config(), q.Disk, members)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if members[0].PublicOffset > old.PublicOffset { // a larger device keeps more for records
-		device, err := s.prepare(ctx, members[0].LastPath, false, 0, old.PublicOffset)
-		if err != nil {
-			return nil, err
-		}
-		members[0] = s.cluster.diskRecord(device, members[0].Name)
+	if members[0], err = s.fitToReplace(ctx, members[0], old); err != nil {
+		return nil, err
 	}
 	if g.Shared() {
 		if err := s.cluster.shareOwnDisks(ctx, members); err != nil {

@@ -104,6 +104,9 @@ func (m *Manager) commands() []command {
 
 // Do a request of the services in api/holdfast/v1/volumes.proto, in the calling fiber.
 func (m *Manager) Do(ctx context.Context, from Caller, q proto.Message) (answer proto.Message, err error) {
+	if q, ok := q.(*v1.RehearseCommandRequest); ok {
+		return m.rehearse(ctx, from, q)
+	}
 	all := slices.Concat(m.commands(), snapshotCommands(m), replicaCommands(m))
 	i := slices.IndexFunc(all, func(c command) bool { return c.takes(q) })
 	if i < 0 {

@@ -101,6 +101,8 @@ type Tools interface {
 	// Init makes a disk of a device. If create is not 0 it first makes a file of that size. private is how many
 	// bytes the disk keeps for records; 0: what its size suggests.
 	Init(path string, force bool, create, private int64) (*session.Device, error)
+	// RehearseInit makes the checks of Init, and returns the disk that it would make. It writes nothing.
+	RehearseInit(path string, private int64) (*session.Device, error)
 	Clear(path string, force bool) error
 	Identify(path string) (*session.Device, error)
 	// Remember paths that scans do not find by themselves, or forget them.

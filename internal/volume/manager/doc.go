@@ -49,4 +49,6 @@
 //	     limit. A role is handed over only while no file system is mounted on its volumes.
 //	V20  Space is zeroed before a volume gets it, unless a person does without that, or all of it is written before
 //	     anybody reads it. vold remembers zeroed free space only in memory, and until a change or a discard takes it.
+//	V21  A rehearsal runs the command's own checks, and writes nothing to a disk, to iod or to another machine. It is a
+//	     request of its own type, so an older release refuses it.
 package manager

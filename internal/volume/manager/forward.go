@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // forwardTimeout is how long another node may take for a command.
@@ -44,11 +45,11 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.
 	if to == nil {
 		return c.run(ctx, q)
 	}
-	q, err := m.cluster.shareNamedDisks(ctx, q)
+	q, err := m.cluster.shareNamedDisks(ctx, g.Config, q)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := m.cluster.forward(ctx, to, q, limit)
+	answer, err := m.cluster.relay(ctx, to, q, limit)
 	if e, ok := errors.AsType[*Error](err); ok && e.Kind == Unavailable && ctx.Err() == nil {
 		return nil, unanswered(e, to.Node, g.Config.Name)
 	}
@@ -89,7 +90,7 @@ func (m *Manager) admit(ctx context.Context, q proto.Message) error {
 		return nil
 	}
 	// The asker takes the group on this answer, so it is given only when nothing here is about to serve it.
-	m.survey(ctx)
+	m.survey(forUpkeep(ctx))
 	if m.surveyed && m.awaits(name) == nil && m.lookup(name) == nil && !m.admin.Held() {
 		return notFound("node %s does not have shared disk group %q: holdfast dg import %[2]s", m.cluster.Node(), name)
 	}
@@ -139,9 +140,9 @@ func targetGroup(m proto.Message) string {
 
 // shareNamedDisks shares the disks of this node that a command names. It returns the command with their names as the
 // master knows them: NODE:PATH.
-func (c *cluster) shareNamedDisks(ctx context.Context, m proto.Message) (proto.Message, error) {
+func (c *cluster) shareNamedDisks(ctx context.Context, g *recordpb.Group, m proto.Message) (proto.Message, error) {
 	m = proto.Clone(m)
-	rename := func(arg string, init bool) (string, error) {
+	rename := func(arg string, init bool, replaced *recordpb.Disk) (string, error) {
 		name, path, named := strings.Cut(arg, "=")
 		if !named || strings.Contains(name, "/") {
 			name = ""
@@ -151,7 +152,10 @@ func (c *cluster) shareNamedDisks(ctx context.Context, m proto.Message) (proto.M
 			return arg, nil
 		}
 		defer c.m.Lock(&c.m.admin)()
-		members, err := c.m.newDiskRecords(ctx, "disk", nil, []string{path}, init)
+		members, err := c.m.newDiskRecords(ctx, g, nil, []string{path}, init)
+		if err == nil {
+			members[0], err = c.m.fitToReplace(ctx, members[0], replaced)
+		}
 		if err == nil {
 			err = c.shareOwnDisks(ctx, members)
 		}
@@ -159,6 +163,10 @@ func (c *cluster) shareNamedDisks(ctx context.Context, m proto.Message) (proto.M
 			return "", err
 		}
 		path = c.view.Node + ":" + members[0].LastPath
+		if r := rehearsalOf(ctx); r != nil {
+			members[0].LastPath = path
+			r.disks = append(r.disks, members[0])
+		}
 		if name != "" {
 			path = name + "=" + path
 		}
@@ -168,13 +176,14 @@ func (c *cluster) shareNamedDisks(ctx context.Context, m proto.Message) (proto.M
 	switch m := m.(type) {
 	case *v1.AddDiskRequest:
 		for i := range m.Disks {
-			if m.Disks[i], err = rename(m.Disks[i], m.Init); err != nil {
+			if m.Disks[i], err = rename(m.Disks[i], m.Init, nil); err != nil {
 				return nil, err
 			}
 		}
 		m.Init = false
 	case *v1.ReplaceDiskRequest:
-		m.Path, err = rename(m.Path, m.Init)
+		old, _ := diskNamed(g, m.Disk) // the master refuses one that is not there
+		m.Path, err = rename(m.Path, m.Init, old)
 		m.Init = false
 	}
 	return m, err

@@ -17,23 +17,23 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-func onDisks(disks ...string) *v1.VolumeRules {
+func rulesOnDisks(disks ...string) *v1.VolumeRules {
 	return &v1.VolumeRules{Disks: disks, Mirrors: uint32(len(disks))}
 }
 
 // withOwnDisks has db, which is "ba", and its snapshot s, which is "aa" and has disks of its own.
 func withOwnDisks(t *testing.T, kind string) *rigSite {
 	s := newCountry(t).site("east", false, 4)
-	volume := &v1.CreateVolumeRequest{Group: "data", Name: "db", Size: 2 * mib, Rules: onDisks("data01", "data02")}
+	volume := &v1.CreateVolumeRequest{Group: "data", Name: "db", Size: 2 * mib, Rules: rulesOnDisks("data01", "data02")}
 	snapshot := &v1.CreateSnapshotsRequest{
 		Group: "data", Sources: &v1.SnapshotSources{Volumes: []string{"db"}}, Names: map[string]string{"db": "s"},
 		Kind: kind, Force: true,
 	}
 	if kind == "full" {
-		volume.Rules, snapshot.Rules = onDisks("data01"), onDisks("data02", "data03")
+		volume.Rules, snapshot.Rules = rulesOnDisks("data01"), rulesOnDisks("data02", "data03")
 	}
 	s.do(volume)
-	s.do(&v1.CreateCacheRequest{Group: "data", Name: "cache", Size: 16 * mib, Rules: onDisks("data03", "data04")})
+	s.do(&v1.CreateCacheRequest{Group: "data", Name: "cache", Size: 16 * mib, Rules: rulesOnDisks("data03", "data04")})
 	s.put("db", 0, 2, 'a')
 	s.idles()
 	s.do(snapshot)

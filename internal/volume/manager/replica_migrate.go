@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -59,7 +60,27 @@ func (r replica) migrate(ctx context.Context, site string, ifUnused bool) (int64
 				r.site(), shortList(uses))
 		}
 	}
+	if rehearses(ctx) {
+		return 0, r.rehearseHandOver(ctx, to)
+	}
 	return r.handOver(ctx, to, false)
+}
+
+func (r replica) rehearseHandOver(ctx context.Context, to *replicapb.Member) error {
+	if _, err := r.handOver(forUpkeep(ctx), to, true); err != nil {
+		return err
+	}
+	foresee := &replicapb.Order_ForeseeMigration{ForeseeMigration: to.Name}
+	if _, err := r.order(ctx, &replicapb.Order{Kind: foresee}); err != nil {
+		return err
+	}
+	return foreseenHandOver(ctx, r.site(), to.Name)
+}
+
+func foreseenHandOver(ctx context.Context, from, to string) error {
+	rehearsalOf(ctx).say("Site %s would become the Primary, with all writes.", to)
+	rehearsalOf(ctx).say("Site %s would follow it, and refuse writes.", from)
+	return errRehearsed
 }
 
 // handOver is the only way by which a Primary gives its role away. It returns for how many nanoseconds writes were
@@ -122,8 +143,14 @@ func (r replica) askToMigrate(ctx context.Context, live *replicapb.State, to str
 	if primary == nil {
 		return 0, refused("replica %s has not heard of its Primary yet: see holdfast replica show %[1]s", r)
 	}
-	answer, err := askMember[*sitepb.MigrateResponse](ctx, r, primary,
-		&sitepb.MigrateRequest{Replica: r.config().GetId(), To: to, IfUnused: ifUnused})
+	var q proto.Message = &sitepb.MigrateRequest{Replica: r.config().GetId(), To: to, IfUnused: ifUnused}
+	if rehearses(ctx) {
+		q = &sitepb.RehearseMigrateRequest{Migrate: q.(*sitepb.MigrateRequest)}
+	}
+	answer, err := askMember[*sitepb.MigrateResponse](ctx, r, primary, q)
+	if err == nil && rehearses(ctx) {
+		return 0, foreseenHandOver(ctx, primary.Name, to)
+	}
 	if errors.Is(err, errUnreachable) {
 		return 0, fmt.Errorf("%w. If it is lost, holdfast replica takeover %s goes on without it", err, r)
 	}
@@ -140,4 +167,14 @@ func (v siteCall) Migrate(ctx context.Context, q *sitepb.MigrateRequest) (*sitep
 	}
 	held, err := r.migrate(ctx, q.To, q.IfUnused)
 	return &sitepb.MigrateResponse{Held: held}, err
+}
+
+func (v siteCall) RehearseMigrate(
+	ctx context.Context, q *sitepb.RehearseMigrateRequest,
+) (*sitepb.MigrateResponse, error) {
+	_, err := v.Migrate(withRehearsal(ctx, &rehearsal{}), cmp.Or(q.Migrate, &sitepb.MigrateRequest{}))
+	if errors.Is(err, errRehearsed) {
+		err = nil
+	}
+	return &sitepb.MigrateResponse{}, err
 }

@@ -261,7 +261,7 @@ func (g *group) replaceDisk(ctx context.Context, why cause, disk *recordpb.Disk,
 		defer g.m.Lock(&g.replicas.busy)()
 	}
 	err := g.edit(ctx, why, false, func(next *recordpb.Group) error {
-		if err := exchange(next); err != nil {
+		if err := exchange(next); err != nil || rehearses(ctx) {
 			return err
 		}
 		for _, r := range affected {

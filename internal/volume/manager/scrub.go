@@ -88,7 +88,7 @@ func (s volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1
 			layout.CacheOf(c, v).GetName())
 	}
 	// One that has just ended is recorded first: its end is no answer to this request.
-	if err := g.tendScrubs(ctx); err != nil {
+	if err := g.tendScrubs(forUpkeep(ctx)); err != nil {
 		return nil, err
 	}
 	unlock := s.Lock(&g.scrubbing)
@@ -104,8 +104,12 @@ func (s volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1
 		case t.Paused:
 			t.Paused = false
 			return nil
+		case rehearses(ctx):
+			rehearsalOf(ctx).say("%s is being scrubbed already.", title(c, v))
+			return nil
 		}
-		err := tell(ctx, s.iod, &iodpb.ScrubRequest{Volume: v.Id}) // iod says whether there is anything to compare
+		// iod says whether there is anything to compare. It also does when it is to stop a scrub, and none runs.
+		err := tell(ctx, s.iod, &iodpb.ScrubRequest{Volume: v.Id, Stop: rehearses(ctx)})
 		if err != nil && KindOf(err) == NotFound {
 			return refused("volume %s is not served, so it can't be scrubbed: holdfast volume show %s/%s says why",
 				v.Name, c.Name, v.Name)

@@ -176,8 +176,15 @@ func (c *cluster) shareOwnDisks(ctx context.Context, members []*recordpb.Disk) e
 	if c.ID().IsZero() {
 		return errNoCluster
 	}
-	if err := c.m.set.MayShare(c.m.set.Scan(ctx), members); err != nil {
+	scan := c.m.set.Scan(ctx)
+	if r := rehearsalOf(ctx); r != nil {
+		scan.Devices = append(scan.Devices, r.devices...)
+	}
+	if err := c.m.set.MayShare(scan, members); err != nil {
 		return refused("%v", err)
+	}
+	if rehearses(ctx) {
+		return nil
 	}
 	var own []string
 	for _, d := range members {

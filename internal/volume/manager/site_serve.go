@@ -41,7 +41,7 @@ func (m *Manager) DoForSite(
 	ctx = context.WithValue(ctx, requestKey{}, request{Caller{Name: who}, m.Now() + defaultTimeout})
 	for _, c := range []command{
 		once(v.Pair), once(v.Unpair), once(v.Greet), once(v.Enlist), once(v.Membership), once(v.Review), once(v.Fit),
-		once(v.Migrate), once(v.Mounts), once(v.Promoted), once(v.Resume), once(v.Digest),
+		once(v.Migrate), once(v.RehearseMigrate), once(v.Mounts), once(v.Promoted), once(v.Resume), once(v.Digest),
 	} {
 		if c.takes(q) {
 			answer, err := c.run(ctx, q)

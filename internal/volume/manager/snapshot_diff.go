@@ -85,7 +85,7 @@ func (s snapshotService) differingBytes(ctx context.Context, group string, v *re
 // trackGrowth by zeroed space, so that diffs leave out what nobody writes there. If iod can't, they name all of it.
 func (g *group) trackGrowth(ctx context.Context, old, grown *recordpb.Volume) {
 	t := grown.Tracking
-	if t == nil || grown.Length <= old.Length {
+	if t == nil || grown.Length <= old.Length || rehearses(ctx) {
 		return
 	}
 	if err := tell(ctx, g.m.iod, &iodpb.TrackRequest{Volume: grown.Id, Length: grown.Length}); err != nil {

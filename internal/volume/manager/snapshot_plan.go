@@ -38,9 +38,10 @@ func (s snapshotService) exclusively(ctx context.Context, name string, f func(g 
 		return err
 	}
 	defer s.Lock(&g.snapshots.busy)()
-	_ = g.tidySnapshots(ctx) // a fill that has just ended must not refuse the command; keepSnapshots reports errors
+	// A fill that has just ended must not refuse the command. keepSnapshots reports errors.
+	_ = g.tidySnapshots(forUpkeep(ctx))
 	err = f(g)
-	_ = g.tidySnapshots(ctx)
+	_ = g.tidySnapshots(forUpkeep(ctx))
 	return err
 }
 
@@ -84,6 +85,12 @@ func (g *group) executePlan(ctx context.Context, p snapshotPlan) error {
 	uses, cutOff := g.openUses(ctx, p.evicted), false
 	if len(uses) > 0 && !p.force {
 		return refused("%s; unmount and detach first", strings.Join(uses, "; "))
+	}
+	if r := rehearsalOf(ctx); r != nil {
+		if err := g.checkMomentsReady(ctx, rehearsed); err != nil {
+			return err
+		}
+		return r.end(rehearsed)
 	}
 	if p.prepare != nil {
 		if err := g.edit(ctx, cause{p.why.actor, progress}, false, p.prepare); err != nil {
@@ -143,8 +150,12 @@ func (g *group) checkMomentsReady(ctx context.Context, change *draft) error {
 		}
 		live := volumeState(state, source.Id)
 		why := cmp.Or(g.unavailable(source, state), g.brokenBy(source, state))
-		if why == "" && layout.Saved(s) {
-			why = g.unavailable(volumeByID(g.Config(), source.Tracking.GetCache()), state)
+		cache := volumeByID(g.Config(), source.Tracking.GetCache())
+		if rehearses(ctx) { // only the draft says which cache it is, and a new one is not there
+			cache = volumeByID(g.Config(), layout.SourceOf(change.next, s).Tracking.GetCache())
+		}
+		if why == "" && layout.Saved(s) && cache != nil {
+			why = g.unavailable(cache, state)
 		}
 		recovers := func(m *iodpb.MirrorState) bool { return m.Recovering > 0 }
 		if why == "" && s.Snapshot.Kind == layout.BrokenOff && slices.ContainsFunc(live.Mirrors, recovers) {

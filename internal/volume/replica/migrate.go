@@ -42,12 +42,14 @@ func IsSlowLink(refusal error) bool {
 }
 
 // migrate hands the role to a member: L10.
-func (r *replica) migrate(to string) (*replicapb.Answer, error) {
+func (r *replica) migrate(to string, dryRun bool) (*replicapb.Answer, error) {
 	defer r.Lock(&r.changing)()
 	l := r.link(to)
 	switch {
 	case l == nil:
 		return nil, fmt.Errorf("%s is not another member of this replica", to)
+	case r.header.Offer.GetTo() == to && dryRun:
+		return &replicapb.Answer{}, nil
 	case r.header.Offer.GetTo() == to:
 		return &replicapb.Answer{}, r.awaitAnswer(l)
 	case l.isBunker():
@@ -57,6 +59,9 @@ func (r *replica) migrate(to string) (*replicapb.Answer, error) {
 	}
 	if why := r.awaitSuccessor(l); why != "" {
 		return nil, fmt.Errorf("%s can't take the role: %s", to, why)
+	}
+	if dryRun {
+		return &replicapb.Answer{}, nil
 	}
 	began := r.Loop.Now()
 	if err := r.handOver(l); err != nil {

@@ -42,7 +42,9 @@ func (v *Volume) Order(o *replicapb.Order, done func(*replicapb.Answer, error)) 
 func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
 	switch kind := o.GetKind().(type) {
 	case *replicapb.Order_Migrate:
-		return r.migrate(kind.Migrate)
+		return r.migrate(kind.Migrate, false)
+	case *replicapb.Order_ForeseeMigration:
+		return r.migrate(kind.ForeseeMigration, true)
 	case *replicapb.Order_Takeover:
 		return r.takeOver(kind.Takeover)
 	case *replicapb.Order_Foresee:

@@ -169,6 +169,7 @@ type Order struct {
 	//	*Order_Rescue
 	//	*Order_Accept
 	//	*Order_Pledge
+	//	*Order_ForeseeMigration
 	Kind          isOrder_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -364,6 +365,15 @@ func (x *Order) GetPledge() *PledgeOrder {
 	return nil
 }
 
+func (x *Order) GetForeseeMigration() string {
+	if x != nil {
+		if x, ok := x.Kind.(*Order_ForeseeMigration); ok {
+			return x.ForeseeMigration
+		}
+	}
+	return ""
+}
+
 type isOrder_Kind interface {
 	isOrder_Kind()
 }
@@ -447,6 +457,11 @@ type Order_Pledge struct {
 	Pledge *PledgeOrder `protobuf:"bytes,13,opt,name=pledge,proto3,oneof"`
 }
 
+type Order_ForeseeMigration struct {
+	// The checks of migrate: it changes nothing.
+	ForeseeMigration string `protobuf:"bytes,14,opt,name=foresee_migration,json=foreseeMigration,proto3,oneof"`
+}
+
 func (*Order_Migrate) isOrder_Kind() {}
 
 func (*Order_Takeover) isOrder_Kind() {}
@@ -480,6 +495,8 @@ func (*Order_Rescue) isOrder_Kind() {}
 func (*Order_Accept) isOrder_Kind() {}
 
 func (*Order_Pledge) isOrder_Kind() {}
+
+func (*Order_ForeseeMigration) isOrder_Kind() {}
 
 type PledgeOrder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2160,7 +2177,7 @@ var File_internal_volume_replicapb_control_proto protoreflect.FileDescriptor
 
 const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\n" +
-	"'internal/volume/replicapb/control.proto\x12\x13holdfast.replica.v1\x1a&internal/volume/replicapb/config.proto\x1a'internal/volume/replicapb/fitness.proto\x1a#internal/volume/replicapb/log.proto\"\xd7\x05\n" +
+	"'internal/volume/replicapb/control.proto\x12\x13holdfast.replica.v1\x1a&internal/volume/replicapb/config.proto\x1a'internal/volume/replicapb/fitness.proto\x1a#internal/volume/replicapb/log.proto\"\x86\x06\n" +
 	"\x05Order\x12\x1a\n" +
 	"\amigrate\x18\x01 \x01(\tH\x00R\amigrate\x12;\n" +
 	"\btakeover\x18\x02 \x01(\v2\x1d.holdfast.replica.v1.TakeoverH\x00R\btakeover\x12\x1a\n" +
@@ -2181,7 +2198,8 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\x05waive\x18= \x01(\tH\x00R\x05waive\x12\x18\n" +
 	"\x06rescue\x18> \x01(\bH\x00R\x06rescue\x12\x18\n" +
 	"\x06accept\x18? \x01(\aH\x00R\x06accept\x12:\n" +
-	"\x06pledge\x18\r \x01(\v2 .holdfast.replica.v1.PledgeOrderH\x00R\x06pledgeB\x06\n" +
+	"\x06pledge\x18\r \x01(\v2 .holdfast.replica.v1.PledgeOrderH\x00R\x06pledge\x12-\n" +
+	"\x11foresee_migration\x18\x0e \x01(\tH\x00R\x10foreseeMigrationB\x06\n" +
 	"\x04kind\"[\n" +
 	"\vPledgeOrder\x12\x16\n" +
 	"\x06wanted\x18\x01 \x01(\bR\x06wanted\x12\x1c\n" +
@@ -2480,6 +2498,7 @@ func file_internal_volume_replicapb_control_proto_init() {
 		(*Order_Rescue)(nil),
 		(*Order_Accept)(nil),
 		(*Order_Pledge)(nil),
+		(*Order_ForeseeMigration)(nil),
 	}
 	file_internal_volume_replicapb_control_proto_msgTypes[9].OneofWrappers = []any{
 		(*Need_Config)(nil),

@@ -49,6 +49,9 @@ const (
 	SiteServiceFitProcedure = "/holdfast.site.v1.SiteService/Fit"
 	// SiteServiceMigrateProcedure is the fully-qualified name of the SiteService's Migrate RPC.
 	SiteServiceMigrateProcedure = "/holdfast.site.v1.SiteService/Migrate"
+	// SiteServiceRehearseMigrateProcedure is the fully-qualified name of the SiteService's
+	// RehearseMigrate RPC.
+	SiteServiceRehearseMigrateProcedure = "/holdfast.site.v1.SiteService/RehearseMigrate"
 	// SiteServiceMountsProcedure is the fully-qualified name of the SiteService's Mounts RPC.
 	SiteServiceMountsProcedure = "/holdfast.site.v1.SiteService/Mounts"
 	// SiteServicePromotedProcedure is the fully-qualified name of the SiteService's Promoted RPC.
@@ -75,6 +78,8 @@ type SiteServiceClient interface {
 	Fit(context.Context, *connect.Request[FitRequest]) (*connect.Response[FitResponse], error)
 	// Migrate asks the Primary to hand over its role.
 	Migrate(context.Context, *connect.Request[MigrateRequest]) (*connect.Response[MigrateResponse], error)
+	// RehearseMigrate makes only the checks of Migrate.
+	RehearseMigrate(context.Context, *connect.Request[RehearseMigrateRequest]) (*connect.Response[MigrateResponse], error)
 	// Mounts says what has the replica's volumes in memory at the site, before a role moves.
 	Mounts(context.Context, *connect.Request[MountsRequest]) (*connect.Response[MountsResponse], error)
 	// Promoted returns when the block devices of the site that has just got the role can be written.
@@ -144,6 +149,12 @@ func NewSiteServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(siteServiceMethods.ByName("Migrate")),
 			connect.WithClientOptions(opts...),
 		),
+		rehearseMigrate: connect.NewClient[RehearseMigrateRequest, MigrateResponse](
+			httpClient,
+			baseURL+SiteServiceRehearseMigrateProcedure,
+			connect.WithSchema(siteServiceMethods.ByName("RehearseMigrate")),
+			connect.WithClientOptions(opts...),
+		),
 		mounts: connect.NewClient[MountsRequest, MountsResponse](
 			httpClient,
 			baseURL+SiteServiceMountsProcedure,
@@ -173,18 +184,19 @@ func NewSiteServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 
 // siteServiceClient implements SiteServiceClient.
 type siteServiceClient struct {
-	pair       *connect.Client[PairRequest, PairResponse]
-	unpair     *connect.Client[UnpairRequest, UnpairResponse]
-	greet      *connect.Client[GreetRequest, GreetResponse]
-	enlist     *connect.Client[EnlistRequest, EnlistResponse]
-	membership *connect.Client[MembershipRequest, MembershipResponse]
-	review     *connect.Client[ReviewRequest, ReviewResponse]
-	fit        *connect.Client[FitRequest, FitResponse]
-	migrate    *connect.Client[MigrateRequest, MigrateResponse]
-	mounts     *connect.Client[MountsRequest, MountsResponse]
-	promoted   *connect.Client[PromotedRequest, PromotedResponse]
-	resume     *connect.Client[ResumeRequest, ResumeResponse]
-	digest     *connect.Client[DigestRequest, DigestResponse]
+	pair            *connect.Client[PairRequest, PairResponse]
+	unpair          *connect.Client[UnpairRequest, UnpairResponse]
+	greet           *connect.Client[GreetRequest, GreetResponse]
+	enlist          *connect.Client[EnlistRequest, EnlistResponse]
+	membership      *connect.Client[MembershipRequest, MembershipResponse]
+	review          *connect.Client[ReviewRequest, ReviewResponse]
+	fit             *connect.Client[FitRequest, FitResponse]
+	migrate         *connect.Client[MigrateRequest, MigrateResponse]
+	rehearseMigrate *connect.Client[RehearseMigrateRequest, MigrateResponse]
+	mounts          *connect.Client[MountsRequest, MountsResponse]
+	promoted        *connect.Client[PromotedRequest, PromotedResponse]
+	resume          *connect.Client[ResumeRequest, ResumeResponse]
+	digest          *connect.Client[DigestRequest, DigestResponse]
 }
 
 // Pair calls holdfast.site.v1.SiteService.Pair.
@@ -227,6 +239,11 @@ func (c *siteServiceClient) Migrate(ctx context.Context, req *connect.Request[Mi
 	return c.migrate.CallUnary(ctx, req)
 }
 
+// RehearseMigrate calls holdfast.site.v1.SiteService.RehearseMigrate.
+func (c *siteServiceClient) RehearseMigrate(ctx context.Context, req *connect.Request[RehearseMigrateRequest]) (*connect.Response[MigrateResponse], error) {
+	return c.rehearseMigrate.CallUnary(ctx, req)
+}
+
 // Mounts calls holdfast.site.v1.SiteService.Mounts.
 func (c *siteServiceClient) Mounts(ctx context.Context, req *connect.Request[MountsRequest]) (*connect.Response[MountsResponse], error) {
 	return c.mounts.CallUnary(ctx, req)
@@ -263,6 +280,8 @@ type SiteServiceHandler interface {
 	Fit(context.Context, *connect.Request[FitRequest]) (*connect.Response[FitResponse], error)
 	// Migrate asks the Primary to hand over its role.
 	Migrate(context.Context, *connect.Request[MigrateRequest]) (*connect.Response[MigrateResponse], error)
+	// RehearseMigrate makes only the checks of Migrate.
+	RehearseMigrate(context.Context, *connect.Request[RehearseMigrateRequest]) (*connect.Response[MigrateResponse], error)
 	// Mounts says what has the replica's volumes in memory at the site, before a role moves.
 	Mounts(context.Context, *connect.Request[MountsRequest]) (*connect.Response[MountsResponse], error)
 	// Promoted returns when the block devices of the site that has just got the role can be written.
@@ -328,6 +347,12 @@ func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(siteServiceMethods.ByName("Migrate")),
 		connect.WithHandlerOptions(opts...),
 	)
+	siteServiceRehearseMigrateHandler := connect.NewUnaryHandler(
+		SiteServiceRehearseMigrateProcedure,
+		svc.RehearseMigrate,
+		connect.WithSchema(siteServiceMethods.ByName("RehearseMigrate")),
+		connect.WithHandlerOptions(opts...),
+	)
 	siteServiceMountsHandler := connect.NewUnaryHandler(
 		SiteServiceMountsProcedure,
 		svc.Mounts,
@@ -370,6 +395,8 @@ func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption
 			siteServiceFitHandler.ServeHTTP(w, r)
 		case SiteServiceMigrateProcedure:
 			siteServiceMigrateHandler.ServeHTTP(w, r)
+		case SiteServiceRehearseMigrateProcedure:
+			siteServiceRehearseMigrateHandler.ServeHTTP(w, r)
 		case SiteServiceMountsProcedure:
 			siteServiceMountsHandler.ServeHTTP(w, r)
 		case SiteServicePromotedProcedure:
@@ -417,6 +444,10 @@ func (UnimplementedSiteServiceHandler) Fit(context.Context, *connect.Request[Fit
 
 func (UnimplementedSiteServiceHandler) Migrate(context.Context, *connect.Request[MigrateRequest]) (*connect.Response[MigrateResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.site.v1.SiteService.Migrate is not implemented"))
+}
+
+func (UnimplementedSiteServiceHandler) RehearseMigrate(context.Context, *connect.Request[RehearseMigrateRequest]) (*connect.Response[MigrateResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.site.v1.SiteService.RehearseMigrate is not implemented"))
 }
 
 func (UnimplementedSiteServiceHandler) Mounts(context.Context, *connect.Request[MountsRequest]) (*connect.Response[MountsResponse], error) {

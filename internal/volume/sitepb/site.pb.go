@@ -1009,6 +1009,50 @@ func (x *MigrateRequest) GetIfUnused() bool {
 	return false
 }
 
+type RehearseMigrateRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Migrate       *MigrateRequest        `protobuf:"bytes,1,opt,name=migrate,proto3" json:"migrate,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RehearseMigrateRequest) Reset() {
+	*x = RehearseMigrateRequest{}
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RehearseMigrateRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RehearseMigrateRequest) ProtoMessage() {}
+
+func (x *RehearseMigrateRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RehearseMigrateRequest.ProtoReflect.Descriptor instead.
+func (*RehearseMigrateRequest) Descriptor() ([]byte, []int) {
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *RehearseMigrateRequest) GetMigrate() *MigrateRequest {
+	if x != nil {
+		return x.Migrate
+	}
+	return nil
+}
+
 type MigrateResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Nanoseconds for which writes were held.
@@ -1019,7 +1063,7 @@ type MigrateResponse struct {
 
 func (x *MigrateResponse) Reset() {
 	*x = MigrateResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[17]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1031,7 +1075,7 @@ func (x *MigrateResponse) String() string {
 func (*MigrateResponse) ProtoMessage() {}
 
 func (x *MigrateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[17]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1044,7 +1088,7 @@ func (x *MigrateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateResponse.ProtoReflect.Descriptor instead.
 func (*MigrateResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MigrateResponse) GetHeld() int64 {
@@ -1063,7 +1107,7 @@ type ResumeRequest struct {
 
 func (x *ResumeRequest) Reset() {
 	*x = ResumeRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1119,7 @@ func (x *ResumeRequest) String() string {
 func (*ResumeRequest) ProtoMessage() {}
 
 func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[18]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1132,7 @@ func (x *ResumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeRequest.ProtoReflect.Descriptor instead.
 func (*ResumeRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResumeRequest) GetReplica() []byte {
@@ -1106,7 +1150,7 @@ type ResumeResponse struct {
 
 func (x *ResumeResponse) Reset() {
 	*x = ResumeResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1162,7 @@ func (x *ResumeResponse) String() string {
 func (*ResumeResponse) ProtoMessage() {}
 
 func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[19]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1175,7 @@ func (x *ResumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumeResponse.ProtoReflect.Descriptor instead.
 func (*ResumeResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{20}
 }
 
 type DigestRequest struct {
@@ -1155,7 +1199,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1167,7 +1211,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[20]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1180,7 +1224,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DigestRequest) GetReplica() []byte {
@@ -1253,7 +1297,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1309,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[21]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1322,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DigestResponse) GetSums() [][]byte {
@@ -1318,7 +1362,7 @@ type MountsRequest struct {
 
 func (x *MountsRequest) Reset() {
 	*x = MountsRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[22]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1374,7 @@ func (x *MountsRequest) String() string {
 func (*MountsRequest) ProtoMessage() {}
 
 func (x *MountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[22]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1387,7 @@ func (x *MountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountsRequest.ProtoReflect.Descriptor instead.
 func (*MountsRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *MountsRequest) GetReplica() []byte {
@@ -1363,7 +1407,7 @@ type MountsResponse struct {
 
 func (x *MountsResponse) Reset() {
 	*x = MountsResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[23]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1419,7 @@ func (x *MountsResponse) String() string {
 func (*MountsResponse) ProtoMessage() {}
 
 func (x *MountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[23]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1432,7 @@ func (x *MountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MountsResponse.ProtoReflect.Descriptor instead.
 func (*MountsResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *MountsResponse) GetUsers() string {
@@ -1407,7 +1451,7 @@ type PromotedRequest struct {
 
 func (x *PromotedRequest) Reset() {
 	*x = PromotedRequest{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[24]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1419,7 +1463,7 @@ func (x *PromotedRequest) String() string {
 func (*PromotedRequest) ProtoMessage() {}
 
 func (x *PromotedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[24]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1432,7 +1476,7 @@ func (x *PromotedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotedRequest.ProtoReflect.Descriptor instead.
 func (*PromotedRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *PromotedRequest) GetReplica() []byte {
@@ -1450,7 +1494,7 @@ type PromotedResponse struct {
 
 func (x *PromotedResponse) Reset() {
 	*x = PromotedResponse{}
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[25]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1462,7 +1506,7 @@ func (x *PromotedResponse) String() string {
 func (*PromotedResponse) ProtoMessage() {}
 
 func (x *PromotedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_sitepb_site_proto_msgTypes[25]
+	mi := &file_internal_volume_sitepb_site_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1475,7 +1519,7 @@ func (x *PromotedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PromotedResponse.ProtoReflect.Descriptor instead.
 func (*PromotedResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_sitepb_site_proto_rawDescGZIP(), []int{26}
 }
 
 var File_internal_volume_sitepb_site_proto protoreflect.FileDescriptor
@@ -1545,7 +1589,9 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\x0eMigrateRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1b\n" +
-	"\tif_unused\x18\x03 \x01(\bR\bifUnused\"%\n" +
+	"\tif_unused\x18\x03 \x01(\bR\bifUnused\"T\n" +
+	"\x16RehearseMigrateRequest\x12:\n" +
+	"\amigrate\x18\x01 \x01(\v2 .holdfast.site.v1.MigrateRequestR\amigrate\"%\n" +
 	"\x0fMigrateResponse\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\x03R\x04held\")\n" +
 	"\rResumeRequest\x12\x18\n" +
@@ -1576,7 +1622,7 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\bStanding\x12\x18\n" +
 	"\x14STANDING_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fSTANDING_MEMBER\x10\x01\x12\x15\n" +
-	"\x11STANDING_STRANGER\x10\x022\xac\a\n" +
+	"\x11STANDING_STRANGER\x10\x022\x8c\b\n" +
 	"\vSiteService\x12E\n" +
 	"\x04Pair\x12\x1d.holdfast.site.v1.PairRequest\x1a\x1e.holdfast.site.v1.PairResponse\x12K\n" +
 	"\x06Unpair\x12\x1f.holdfast.site.v1.UnpairRequest\x1a .holdfast.site.v1.UnpairResponse\x12H\n" +
@@ -1586,7 +1632,8 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"Membership\x12#.holdfast.site.v1.MembershipRequest\x1a$.holdfast.site.v1.MembershipResponse\x12K\n" +
 	"\x06Review\x12\x1f.holdfast.site.v1.ReviewRequest\x1a .holdfast.site.v1.ReviewResponse\x12B\n" +
 	"\x03Fit\x12\x1c.holdfast.site.v1.FitRequest\x1a\x1d.holdfast.site.v1.FitResponse\x12N\n" +
-	"\aMigrate\x12 .holdfast.site.v1.MigrateRequest\x1a!.holdfast.site.v1.MigrateResponse\x12K\n" +
+	"\aMigrate\x12 .holdfast.site.v1.MigrateRequest\x1a!.holdfast.site.v1.MigrateResponse\x12^\n" +
+	"\x0fRehearseMigrate\x12(.holdfast.site.v1.RehearseMigrateRequest\x1a!.holdfast.site.v1.MigrateResponse\x12K\n" +
 	"\x06Mounts\x12\x1f.holdfast.site.v1.MountsRequest\x1a .holdfast.site.v1.MountsResponse\x12Q\n" +
 	"\bPromoted\x12!.holdfast.site.v1.PromotedRequest\x1a\".holdfast.site.v1.PromotedResponse\x12K\n" +
 	"\x06Resume\x12\x1f.holdfast.site.v1.ResumeRequest\x1a .holdfast.site.v1.ResumeResponse\x12K\n" +
@@ -1605,38 +1652,39 @@ func file_internal_volume_sitepb_site_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_sitepb_site_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_volume_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_internal_volume_sitepb_site_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_internal_volume_sitepb_site_proto_goTypes = []any{
-	(Standing)(0),              // 0: holdfast.site.v1.Standing
-	(*Card)(nil),               // 1: holdfast.site.v1.Card
-	(*Token)(nil),              // 2: holdfast.site.v1.Token
-	(*PairRequest)(nil),        // 3: holdfast.site.v1.PairRequest
-	(*PairResponse)(nil),       // 4: holdfast.site.v1.PairResponse
-	(*UnpairRequest)(nil),      // 5: holdfast.site.v1.UnpairRequest
-	(*UnpairResponse)(nil),     // 6: holdfast.site.v1.UnpairResponse
-	(*GreetRequest)(nil),       // 7: holdfast.site.v1.GreetRequest
-	(*GreetResponse)(nil),      // 8: holdfast.site.v1.GreetResponse
-	(*EnlistRequest)(nil),      // 9: holdfast.site.v1.EnlistRequest
-	(*EnlistResponse)(nil),     // 10: holdfast.site.v1.EnlistResponse
-	(*MembershipRequest)(nil),  // 11: holdfast.site.v1.MembershipRequest
-	(*MembershipResponse)(nil), // 12: holdfast.site.v1.MembershipResponse
-	(*ReviewRequest)(nil),      // 13: holdfast.site.v1.ReviewRequest
-	(*ReviewResponse)(nil),     // 14: holdfast.site.v1.ReviewResponse
-	(*FitRequest)(nil),         // 15: holdfast.site.v1.FitRequest
-	(*FitResponse)(nil),        // 16: holdfast.site.v1.FitResponse
-	(*MigrateRequest)(nil),     // 17: holdfast.site.v1.MigrateRequest
-	(*MigrateResponse)(nil),    // 18: holdfast.site.v1.MigrateResponse
-	(*ResumeRequest)(nil),      // 19: holdfast.site.v1.ResumeRequest
-	(*ResumeResponse)(nil),     // 20: holdfast.site.v1.ResumeResponse
-	(*DigestRequest)(nil),      // 21: holdfast.site.v1.DigestRequest
-	(*DigestResponse)(nil),     // 22: holdfast.site.v1.DigestResponse
-	(*MountsRequest)(nil),      // 23: holdfast.site.v1.MountsRequest
-	(*MountsResponse)(nil),     // 24: holdfast.site.v1.MountsResponse
-	(*PromotedRequest)(nil),    // 25: holdfast.site.v1.PromotedRequest
-	(*PromotedResponse)(nil),   // 26: holdfast.site.v1.PromotedResponse
-	(*replicapb.Config)(nil),   // 27: holdfast.replica.v1.Config
-	(*v1.VolumeRules)(nil),     // 28: holdfast.v1.VolumeRules
-	(*replicapb.Member)(nil),   // 29: holdfast.replica.v1.Member
+	(Standing)(0),                  // 0: holdfast.site.v1.Standing
+	(*Card)(nil),                   // 1: holdfast.site.v1.Card
+	(*Token)(nil),                  // 2: holdfast.site.v1.Token
+	(*PairRequest)(nil),            // 3: holdfast.site.v1.PairRequest
+	(*PairResponse)(nil),           // 4: holdfast.site.v1.PairResponse
+	(*UnpairRequest)(nil),          // 5: holdfast.site.v1.UnpairRequest
+	(*UnpairResponse)(nil),         // 6: holdfast.site.v1.UnpairResponse
+	(*GreetRequest)(nil),           // 7: holdfast.site.v1.GreetRequest
+	(*GreetResponse)(nil),          // 8: holdfast.site.v1.GreetResponse
+	(*EnlistRequest)(nil),          // 9: holdfast.site.v1.EnlistRequest
+	(*EnlistResponse)(nil),         // 10: holdfast.site.v1.EnlistResponse
+	(*MembershipRequest)(nil),      // 11: holdfast.site.v1.MembershipRequest
+	(*MembershipResponse)(nil),     // 12: holdfast.site.v1.MembershipResponse
+	(*ReviewRequest)(nil),          // 13: holdfast.site.v1.ReviewRequest
+	(*ReviewResponse)(nil),         // 14: holdfast.site.v1.ReviewResponse
+	(*FitRequest)(nil),             // 15: holdfast.site.v1.FitRequest
+	(*FitResponse)(nil),            // 16: holdfast.site.v1.FitResponse
+	(*MigrateRequest)(nil),         // 17: holdfast.site.v1.MigrateRequest
+	(*RehearseMigrateRequest)(nil), // 18: holdfast.site.v1.RehearseMigrateRequest
+	(*MigrateResponse)(nil),        // 19: holdfast.site.v1.MigrateResponse
+	(*ResumeRequest)(nil),          // 20: holdfast.site.v1.ResumeRequest
+	(*ResumeResponse)(nil),         // 21: holdfast.site.v1.ResumeResponse
+	(*DigestRequest)(nil),          // 22: holdfast.site.v1.DigestRequest
+	(*DigestResponse)(nil),         // 23: holdfast.site.v1.DigestResponse
+	(*MountsRequest)(nil),          // 24: holdfast.site.v1.MountsRequest
+	(*MountsResponse)(nil),         // 25: holdfast.site.v1.MountsResponse
+	(*PromotedRequest)(nil),        // 26: holdfast.site.v1.PromotedRequest
+	(*PromotedResponse)(nil),       // 27: holdfast.site.v1.PromotedResponse
+	(*replicapb.Config)(nil),       // 28: holdfast.replica.v1.Config
+	(*v1.VolumeRules)(nil),         // 29: holdfast.v1.VolumeRules
+	(*replicapb.Member)(nil),       // 30: holdfast.replica.v1.Member
 }
 var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 0: holdfast.site.v1.Token.site:type_name -> holdfast.site.v1.Card
@@ -1644,42 +1692,45 @@ var file_internal_volume_sitepb_site_proto_depIdxs = []int32{
 	1,  // 2: holdfast.site.v1.PairResponse.site:type_name -> holdfast.site.v1.Card
 	1,  // 3: holdfast.site.v1.GreetRequest.site:type_name -> holdfast.site.v1.Card
 	1,  // 4: holdfast.site.v1.GreetResponse.site:type_name -> holdfast.site.v1.Card
-	27, // 5: holdfast.site.v1.EnlistRequest.config:type_name -> holdfast.replica.v1.Config
-	28, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
-	28, // 7: holdfast.site.v1.EnlistRequest.log_rules:type_name -> holdfast.v1.VolumeRules
+	28, // 5: holdfast.site.v1.EnlistRequest.config:type_name -> holdfast.replica.v1.Config
+	29, // 6: holdfast.site.v1.EnlistRequest.rules:type_name -> holdfast.v1.VolumeRules
+	29, // 7: holdfast.site.v1.EnlistRequest.log_rules:type_name -> holdfast.v1.VolumeRules
 	0,  // 8: holdfast.site.v1.MembershipResponse.standing:type_name -> holdfast.site.v1.Standing
-	29, // 9: holdfast.site.v1.MembershipResponse.members:type_name -> holdfast.replica.v1.Member
+	30, // 9: holdfast.site.v1.MembershipResponse.members:type_name -> holdfast.replica.v1.Member
 	12, // 10: holdfast.site.v1.ReviewRequest.membership:type_name -> holdfast.site.v1.MembershipResponse
-	27, // 11: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
-	3,  // 12: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
-	5,  // 13: holdfast.site.v1.SiteService.Unpair:input_type -> holdfast.site.v1.UnpairRequest
-	7,  // 14: holdfast.site.v1.SiteService.Greet:input_type -> holdfast.site.v1.GreetRequest
-	9,  // 15: holdfast.site.v1.SiteService.Enlist:input_type -> holdfast.site.v1.EnlistRequest
-	11, // 16: holdfast.site.v1.SiteService.Membership:input_type -> holdfast.site.v1.MembershipRequest
-	13, // 17: holdfast.site.v1.SiteService.Review:input_type -> holdfast.site.v1.ReviewRequest
-	15, // 18: holdfast.site.v1.SiteService.Fit:input_type -> holdfast.site.v1.FitRequest
-	17, // 19: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
-	23, // 20: holdfast.site.v1.SiteService.Mounts:input_type -> holdfast.site.v1.MountsRequest
-	25, // 21: holdfast.site.v1.SiteService.Promoted:input_type -> holdfast.site.v1.PromotedRequest
-	19, // 22: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
-	21, // 23: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
-	4,  // 24: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
-	6,  // 25: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
-	8,  // 26: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
-	10, // 27: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
-	12, // 28: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
-	14, // 29: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
-	16, // 30: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
-	18, // 31: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
-	24, // 32: holdfast.site.v1.SiteService.Mounts:output_type -> holdfast.site.v1.MountsResponse
-	26, // 33: holdfast.site.v1.SiteService.Promoted:output_type -> holdfast.site.v1.PromotedResponse
-	20, // 34: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
-	22, // 35: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
-	24, // [24:36] is the sub-list for method output_type
-	12, // [12:24] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	28, // 11: holdfast.site.v1.FitRequest.config:type_name -> holdfast.replica.v1.Config
+	17, // 12: holdfast.site.v1.RehearseMigrateRequest.migrate:type_name -> holdfast.site.v1.MigrateRequest
+	3,  // 13: holdfast.site.v1.SiteService.Pair:input_type -> holdfast.site.v1.PairRequest
+	5,  // 14: holdfast.site.v1.SiteService.Unpair:input_type -> holdfast.site.v1.UnpairRequest
+	7,  // 15: holdfast.site.v1.SiteService.Greet:input_type -> holdfast.site.v1.GreetRequest
+	9,  // 16: holdfast.site.v1.SiteService.Enlist:input_type -> holdfast.site.v1.EnlistRequest
+	11, // 17: holdfast.site.v1.SiteService.Membership:input_type -> holdfast.site.v1.MembershipRequest
+	13, // 18: holdfast.site.v1.SiteService.Review:input_type -> holdfast.site.v1.ReviewRequest
+	15, // 19: holdfast.site.v1.SiteService.Fit:input_type -> holdfast.site.v1.FitRequest
+	17, // 20: holdfast.site.v1.SiteService.Migrate:input_type -> holdfast.site.v1.MigrateRequest
+	18, // 21: holdfast.site.v1.SiteService.RehearseMigrate:input_type -> holdfast.site.v1.RehearseMigrateRequest
+	24, // 22: holdfast.site.v1.SiteService.Mounts:input_type -> holdfast.site.v1.MountsRequest
+	26, // 23: holdfast.site.v1.SiteService.Promoted:input_type -> holdfast.site.v1.PromotedRequest
+	20, // 24: holdfast.site.v1.SiteService.Resume:input_type -> holdfast.site.v1.ResumeRequest
+	22, // 25: holdfast.site.v1.SiteService.Digest:input_type -> holdfast.site.v1.DigestRequest
+	4,  // 26: holdfast.site.v1.SiteService.Pair:output_type -> holdfast.site.v1.PairResponse
+	6,  // 27: holdfast.site.v1.SiteService.Unpair:output_type -> holdfast.site.v1.UnpairResponse
+	8,  // 28: holdfast.site.v1.SiteService.Greet:output_type -> holdfast.site.v1.GreetResponse
+	10, // 29: holdfast.site.v1.SiteService.Enlist:output_type -> holdfast.site.v1.EnlistResponse
+	12, // 30: holdfast.site.v1.SiteService.Membership:output_type -> holdfast.site.v1.MembershipResponse
+	14, // 31: holdfast.site.v1.SiteService.Review:output_type -> holdfast.site.v1.ReviewResponse
+	16, // 32: holdfast.site.v1.SiteService.Fit:output_type -> holdfast.site.v1.FitResponse
+	19, // 33: holdfast.site.v1.SiteService.Migrate:output_type -> holdfast.site.v1.MigrateResponse
+	19, // 34: holdfast.site.v1.SiteService.RehearseMigrate:output_type -> holdfast.site.v1.MigrateResponse
+	25, // 35: holdfast.site.v1.SiteService.Mounts:output_type -> holdfast.site.v1.MountsResponse
+	27, // 36: holdfast.site.v1.SiteService.Promoted:output_type -> holdfast.site.v1.PromotedResponse
+	21, // 37: holdfast.site.v1.SiteService.Resume:output_type -> holdfast.site.v1.ResumeResponse
+	23, // 38: holdfast.site.v1.SiteService.Digest:output_type -> holdfast.site.v1.DigestResponse
+	26, // [26:39] is the sub-list for method output_type
+	13, // [13:26] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_sitepb_site_proto_init() }
@@ -1693,7 +1744,7 @@ func file_internal_volume_sitepb_site_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_sitepb_site_proto_rawDesc), len(file_internal_volume_sitepb_site_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/linux/disksig"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -22,7 +23,9 @@ type InitOptions struct {
 	Private int64
 	// Force: whatever is on it goes.
 	Force bool
-	Time  *timestamppb.Timestamp
+	// DryRun only checks, and returns the disk that would be made.
+	DryRun bool
+	Time   *timestamppb.Timestamp
 }
 
 // ErrHasData: there is something on the device. InitOptions.Force overwrites it.
@@ -49,6 +52,10 @@ func Init(path string, o InitOptions) (*session.Device, error) {
 		Sequence: 1, Made: o.Time, Size: d.size, BlockSize: uint32(d.block), Regions: l.Regions(), Fingerprint: fingerprint(path),
 		InitialTier: deviceTier(path),
 	}}
+	if o.DryRun {
+		found := diskgroup.Found{Path: path, View: &ondisk.View{Header: h}}
+		return &session.Device{Found: found, Size: d.size, BlockSize: d.block}, nil
+	}
 	if err := format(d, h); err != nil {
 		return nil, err
 	}
