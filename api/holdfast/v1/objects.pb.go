@@ -3655,7 +3655,9 @@ type Operation struct {
 	// For SITE_SWITCH: the node at the other site. Empty: that site chooses.
 	SiteNode string `protobuf:"bytes,82,opt,name=site_node,json=siteNode,proto3" json:"site_node,omitempty"`
 	// For an online that no administrator of this cluster has asked for: why it has begun.
-	Cause         string `protobuf:"bytes,83,opt,name=cause,proto3" json:"cause,omitempty"`
+	Cause string `protobuf:"bytes,83,opt,name=cause,proto3" json:"cause,omitempty"`
+	// An administrator has cancelled this switch or evacuation.
+	Cancelled     bool `protobuf:"varint,84,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3821,6 +3823,13 @@ func (x *Operation) GetCause() string {
 		return x.Cause
 	}
 	return ""
+}
+
+func (x *Operation) GetCancelled() bool {
+	if x != nil {
+		return x.Cancelled
+	}
+	return false
 }
 
 // FenceOperation is one attempt to switch a lost node off. The log keeps the last 256.
@@ -4259,7 +4268,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	" \x03(\tR\vwouldChange\"7\n" +
 	"\tRejection\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9b\x04\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb9\x04\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.holdfast.v1.OperationKindR\x04kind\x12\x14\n" +
@@ -4281,7 +4290,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\tbandwidth\x18P \x01(\x04R\tbandwidth\x12\x12\n" +
 	"\x04site\x18Q \x01(\tR\x04site\x12\x1b\n" +
 	"\tsite_node\x18R \x01(\tR\bsiteNode\x12\x14\n" +
-	"\x05cause\x18S \x01(\tR\x05cause\"\x9f\x02\n" +
+	"\x05cause\x18S \x01(\tR\x05cause\x12\x1c\n" +
+	"\tcancelled\x18T \x01(\bR\tcancelled\"\x9f\x02\n" +
 	"\x0eFenceOperation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +

@@ -228,6 +228,8 @@ const (
 	OperationServiceGetProcedure = "/holdfast.v1.OperationService/Get"
 	// OperationServiceWatchProcedure is the fully-qualified name of the OperationService's Watch RPC.
 	OperationServiceWatchProcedure = "/holdfast.v1.OperationService/Watch"
+	// OperationServiceCancelProcedure is the fully-qualified name of the OperationService's Cancel RPC.
+	OperationServiceCancelProcedure = "/holdfast.v1.OperationService/Cancel"
 	// OperationServiceRehearseProcedure is the fully-qualified name of the OperationService's Rehearse
 	// RPC.
 	OperationServiceRehearseProcedure = "/holdfast.v1.OperationService/Rehearse"
@@ -2919,6 +2921,8 @@ type OperationServiceClient interface {
 	Get(context.Context, *connect.Request[GetOperationRequest]) (*connect.Response[GetOperationResponse], error)
 	// Watch sends the operation whenever it or its progress changes; the last message has it done or failed.
 	Watch(context.Context, *connect.Request[WatchOperationRequest]) (*connect.ServerStreamForClient[WatchOperationResponse], error)
+	// Cancel a switch, a migration or an evacuation. It then ends as failed, unless it is too far.
+	Cancel(context.Context, *connect.Request[CancelOperationRequest]) (*connect.Response[CancelOperationResponse], error)
 	// Rehearse says which of some operations the cluster would refuse, one after the other. It changes nothing.
 	Rehearse(context.Context, *connect.Request[RehearseOperationsRequest]) (*connect.Response[RehearseOperationsResponse], error)
 }
@@ -2954,6 +2958,12 @@ func NewOperationServiceClient(httpClient connect.HTTPClient, baseURL string, op
 			connect.WithSchema(operationServiceMethods.ByName("Watch")),
 			connect.WithClientOptions(opts...),
 		),
+		cancel: connect.NewClient[CancelOperationRequest, CancelOperationResponse](
+			httpClient,
+			baseURL+OperationServiceCancelProcedure,
+			connect.WithSchema(operationServiceMethods.ByName("Cancel")),
+			connect.WithClientOptions(opts...),
+		),
 		rehearse: connect.NewClient[RehearseOperationsRequest, RehearseOperationsResponse](
 			httpClient,
 			baseURL+OperationServiceRehearseProcedure,
@@ -2969,6 +2979,7 @@ type operationServiceClient struct {
 	list     *connect.Client[ListOperationsRequest, ListOperationsResponse]
 	get      *connect.Client[GetOperationRequest, GetOperationResponse]
 	watch    *connect.Client[WatchOperationRequest, WatchOperationResponse]
+	cancel   *connect.Client[CancelOperationRequest, CancelOperationResponse]
 	rehearse *connect.Client[RehearseOperationsRequest, RehearseOperationsResponse]
 }
 
@@ -2987,6 +2998,11 @@ func (c *operationServiceClient) Watch(ctx context.Context, req *connect.Request
 	return c.watch.CallServerStream(ctx, req)
 }
 
+// Cancel calls holdfast.v1.OperationService.Cancel.
+func (c *operationServiceClient) Cancel(ctx context.Context, req *connect.Request[CancelOperationRequest]) (*connect.Response[CancelOperationResponse], error) {
+	return c.cancel.CallUnary(ctx, req)
+}
+
 // Rehearse calls holdfast.v1.OperationService.Rehearse.
 func (c *operationServiceClient) Rehearse(ctx context.Context, req *connect.Request[RehearseOperationsRequest]) (*connect.Response[RehearseOperationsResponse], error) {
 	return c.rehearse.CallUnary(ctx, req)
@@ -2998,6 +3014,8 @@ type OperationServiceHandler interface {
 	Get(context.Context, *connect.Request[GetOperationRequest]) (*connect.Response[GetOperationResponse], error)
 	// Watch sends the operation whenever it or its progress changes; the last message has it done or failed.
 	Watch(context.Context, *connect.Request[WatchOperationRequest], *connect.ServerStream[WatchOperationResponse]) error
+	// Cancel a switch, a migration or an evacuation. It then ends as failed, unless it is too far.
+	Cancel(context.Context, *connect.Request[CancelOperationRequest]) (*connect.Response[CancelOperationResponse], error)
 	// Rehearse says which of some operations the cluster would refuse, one after the other. It changes nothing.
 	Rehearse(context.Context, *connect.Request[RehearseOperationsRequest]) (*connect.Response[RehearseOperationsResponse], error)
 }
@@ -3029,6 +3047,12 @@ func NewOperationServiceHandler(svc OperationServiceHandler, opts ...connect.Han
 		connect.WithSchema(operationServiceMethods.ByName("Watch")),
 		connect.WithHandlerOptions(opts...),
 	)
+	operationServiceCancelHandler := connect.NewUnaryHandler(
+		OperationServiceCancelProcedure,
+		svc.Cancel,
+		connect.WithSchema(operationServiceMethods.ByName("Cancel")),
+		connect.WithHandlerOptions(opts...),
+	)
 	operationServiceRehearseHandler := connect.NewUnaryHandler(
 		OperationServiceRehearseProcedure,
 		svc.Rehearse,
@@ -3044,6 +3068,8 @@ func NewOperationServiceHandler(svc OperationServiceHandler, opts ...connect.Han
 			operationServiceGetHandler.ServeHTTP(w, r)
 		case OperationServiceWatchProcedure:
 			operationServiceWatchHandler.ServeHTTP(w, r)
+		case OperationServiceCancelProcedure:
+			operationServiceCancelHandler.ServeHTTP(w, r)
 		case OperationServiceRehearseProcedure:
 			operationServiceRehearseHandler.ServeHTTP(w, r)
 		default:
@@ -3065,6 +3091,10 @@ func (UnimplementedOperationServiceHandler) Get(context.Context, *connect.Reques
 
 func (UnimplementedOperationServiceHandler) Watch(context.Context, *connect.Request[WatchOperationRequest], *connect.ServerStream[WatchOperationResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.OperationService.Watch is not implemented"))
+}
+
+func (UnimplementedOperationServiceHandler) Cancel(context.Context, *connect.Request[CancelOperationRequest]) (*connect.Response[CancelOperationResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.OperationService.Cancel is not implemented"))
 }
 
 func (UnimplementedOperationServiceHandler) Rehearse(context.Context, *connect.Request[RehearseOperationsRequest]) (*connect.Response[RehearseOperationsResponse], error) {

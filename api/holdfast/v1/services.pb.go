@@ -707,6 +707,95 @@ func (Rotatable) EnumDescriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{9}
 }
 
+type CancelOperationRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The operation's group. An operator of only that group must name it.
+	Group         string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelOperationRequest) Reset() {
+	*x = CancelOperationRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelOperationRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelOperationRequest) ProtoMessage() {}
+
+func (x *CancelOperationRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelOperationRequest.ProtoReflect.Descriptor instead.
+func (*CancelOperationRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *CancelOperationRequest) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *CancelOperationRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type CancelOperationResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelOperationResponse) Reset() {
+	*x = CancelOperationResponse{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelOperationResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelOperationResponse) ProtoMessage() {}
+
+func (x *CancelOperationResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelOperationResponse.ProtoReflect.Descriptor instead.
+func (*CancelOperationResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{1}
+}
+
 type RehearseOperationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Each takes a group or a resource offline on one node.
@@ -717,7 +806,7 @@ type RehearseOperationsRequest struct {
 
 func (x *RehearseOperationsRequest) Reset() {
 	*x = RehearseOperationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -729,7 +818,7 @@ func (x *RehearseOperationsRequest) String() string {
 func (*RehearseOperationsRequest) ProtoMessage() {}
 
 func (x *RehearseOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -742,7 +831,7 @@ func (x *RehearseOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RehearseOperationsRequest.ProtoReflect.Descriptor instead.
 func (*RehearseOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{0}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RehearseOperationsRequest) GetOperations() []*Operation {
@@ -762,7 +851,7 @@ type RehearseOperationsResponse struct {
 
 func (x *RehearseOperationsResponse) Reset() {
 	*x = RehearseOperationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +863,7 @@ func (x *RehearseOperationsResponse) String() string {
 func (*RehearseOperationsResponse) ProtoMessage() {}
 
 func (x *RehearseOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +876,7 @@ func (x *RehearseOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RehearseOperationsResponse.ProtoReflect.Descriptor instead.
 func (*RehearseOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RehearseOperationsResponse) GetRefusals() []string {
@@ -812,7 +901,7 @@ type ErrorDetail struct {
 
 func (x *ErrorDetail) Reset() {
 	*x = ErrorDetail{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -824,7 +913,7 @@ func (x *ErrorDetail) String() string {
 func (*ErrorDetail) ProtoMessage() {}
 
 func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -837,7 +926,7 @@ func (x *ErrorDetail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ErrorDetail.ProtoReflect.Descriptor instead.
 func (*ErrorDetail) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ErrorDetail) GetCode() string {
@@ -877,7 +966,7 @@ type Fault struct {
 
 func (x *Fault) Reset() {
 	*x = Fault{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -889,7 +978,7 @@ func (x *Fault) String() string {
 func (*Fault) ProtoMessage() {}
 
 func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -902,7 +991,7 @@ func (x *Fault) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fault.ProtoReflect.Descriptor instead.
 func (*Fault) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Fault) GetPath() string {
@@ -953,7 +1042,7 @@ type Source struct {
 
 func (x *Source) Reset() {
 	*x = Source{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -965,7 +1054,7 @@ func (x *Source) String() string {
 func (*Source) ProtoMessage() {}
 
 func (x *Source) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -978,7 +1067,7 @@ func (x *Source) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Source.ProtoReflect.Descriptor instead.
 func (*Source) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Source) GetNode() string {
@@ -1047,7 +1136,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1059,7 +1148,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1072,7 +1161,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Hold) GetKind() HoldKind {
@@ -1161,7 +1250,7 @@ type LoadInfo struct {
 
 func (x *LoadInfo) Reset() {
 	*x = LoadInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1262,7 @@ func (x *LoadInfo) String() string {
 func (*LoadInfo) ProtoMessage() {}
 
 func (x *LoadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1275,7 @@ func (x *LoadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadInfo.ProtoReflect.Descriptor instead.
 func (*LoadInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *LoadInfo) GetDimension() string {
@@ -1284,7 +1373,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1296,7 +1385,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1309,7 +1398,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *NodeInfo) GetName() string {
@@ -1486,7 +1575,7 @@ type LinkInfo struct {
 
 func (x *LinkInfo) Reset() {
 	*x = LinkInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1498,7 +1587,7 @@ func (x *LinkInfo) String() string {
 func (*LinkInfo) ProtoMessage() {}
 
 func (x *LinkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1511,7 +1600,7 @@ func (x *LinkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkInfo.ProtoReflect.Descriptor instead.
 func (*LinkInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *LinkInfo) GetNode() string {
@@ -1676,7 +1765,7 @@ type ResourceOnNode struct {
 
 func (x *ResourceOnNode) Reset() {
 	*x = ResourceOnNode{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1688,7 +1777,7 @@ func (x *ResourceOnNode) String() string {
 func (*ResourceOnNode) ProtoMessage() {}
 
 func (x *ResourceOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1701,7 +1790,7 @@ func (x *ResourceOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceOnNode.ProtoReflect.Descriptor instead.
 func (*ResourceOnNode) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ResourceOnNode) GetNode() string {
@@ -1745,7 +1834,7 @@ type ResourceInfo struct {
 
 func (x *ResourceInfo) Reset() {
 	*x = ResourceInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +1846,7 @@ func (x *ResourceInfo) String() string {
 func (*ResourceInfo) ProtoMessage() {}
 
 func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +1859,7 @@ func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceInfo.ProtoReflect.Descriptor instead.
 func (*ResourceInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ResourceInfo) GetGroup() string {
@@ -1829,7 +1918,7 @@ type GroupOnNodeInfo struct {
 
 func (x *GroupOnNodeInfo) Reset() {
 	*x = GroupOnNodeInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1841,7 +1930,7 @@ func (x *GroupOnNodeInfo) String() string {
 func (*GroupOnNodeInfo) ProtoMessage() {}
 
 func (x *GroupOnNodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1854,7 +1943,7 @@ func (x *GroupOnNodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNodeInfo.ProtoReflect.Descriptor instead.
 func (*GroupOnNodeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *GroupOnNodeInfo) GetNode() string {
@@ -1978,7 +2067,7 @@ type InstanceInfo struct {
 
 func (x *InstanceInfo) Reset() {
 	*x = InstanceInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1990,7 +2079,7 @@ func (x *InstanceInfo) String() string {
 func (*InstanceInfo) ProtoMessage() {}
 
 func (x *InstanceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2003,7 +2092,7 @@ func (x *InstanceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InstanceInfo.ProtoReflect.Descriptor instead.
 func (*InstanceInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *InstanceInfo) GetInstance() string {
@@ -2123,7 +2212,7 @@ type GroupInfo struct {
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2224,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2237,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *GroupInfo) GetName() string {
@@ -2290,7 +2379,7 @@ type Leadership struct {
 
 func (x *Leadership) Reset() {
 	*x = Leadership{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2302,7 +2391,7 @@ func (x *Leadership) String() string {
 func (*Leadership) ProtoMessage() {}
 
 func (x *Leadership) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2315,7 +2404,7 @@ func (x *Leadership) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leadership.ProtoReflect.Descriptor instead.
 func (*Leadership) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Leadership) GetReplication() Replication {
@@ -2402,7 +2491,7 @@ type FailedResource struct {
 
 func (x *FailedResource) Reset() {
 	*x = FailedResource{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2414,7 +2503,7 @@ func (x *FailedResource) String() string {
 func (*FailedResource) ProtoMessage() {}
 
 func (x *FailedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2427,7 +2516,7 @@ func (x *FailedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailedResource.ProtoReflect.Descriptor instead.
 func (*FailedResource) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FailedResource) GetGroup() string {
@@ -2479,7 +2568,7 @@ type Condition struct {
 
 func (x *Condition) Reset() {
 	*x = Condition{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2580,7 @@ func (x *Condition) String() string {
 func (*Condition) ProtoMessage() {}
 
 func (x *Condition) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2593,7 @@ func (x *Condition) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Condition.ProtoReflect.Descriptor instead.
 func (*Condition) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Condition) GetCode() string {
@@ -2543,7 +2632,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2555,7 +2644,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2568,7 +2657,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{19}
 }
 
 type StatusResponse struct {
@@ -2594,7 +2683,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2606,7 +2695,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2619,7 +2708,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StatusResponse) GetSource() *Source {
@@ -2721,7 +2810,7 @@ type ShowClusterRequest struct {
 
 func (x *ShowClusterRequest) Reset() {
 	*x = ShowClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2733,7 +2822,7 @@ func (x *ShowClusterRequest) String() string {
 func (*ShowClusterRequest) ProtoMessage() {}
 
 func (x *ShowClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2746,7 +2835,7 @@ func (x *ShowClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowClusterRequest.ProtoReflect.Descriptor instead.
 func (*ShowClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{21}
 }
 
 type ShowClusterResponse struct {
@@ -2774,7 +2863,7 @@ type ShowClusterResponse struct {
 
 func (x *ShowClusterResponse) Reset() {
 	*x = ShowClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2786,7 +2875,7 @@ func (x *ShowClusterResponse) String() string {
 func (*ShowClusterResponse) ProtoMessage() {}
 
 func (x *ShowClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2799,7 +2888,7 @@ func (x *ShowClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowClusterResponse.ProtoReflect.Descriptor instead.
 func (*ShowClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ShowClusterResponse) GetSource() *Source {
@@ -2905,7 +2994,7 @@ type PaceInfo struct {
 
 func (x *PaceInfo) Reset() {
 	*x = PaceInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2917,7 +3006,7 @@ func (x *PaceInfo) String() string {
 func (*PaceInfo) ProtoMessage() {}
 
 func (x *PaceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2930,7 +3019,7 @@ func (x *PaceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PaceInfo.ProtoReflect.Descriptor instead.
 func (*PaceInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PaceInfo) GetNode() string {
@@ -2978,7 +3067,7 @@ type SetClusterRequest struct {
 
 func (x *SetClusterRequest) Reset() {
 	*x = SetClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3079,7 @@ func (x *SetClusterRequest) String() string {
 func (*SetClusterRequest) ProtoMessage() {}
 
 func (x *SetClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[22]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3092,7 @@ func (x *SetClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{22}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetClusterRequest) GetHeartbeat() *durationpb.Duration {
@@ -3087,7 +3176,7 @@ type SetClusterResponse struct {
 
 func (x *SetClusterResponse) Reset() {
 	*x = SetClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3099,7 +3188,7 @@ func (x *SetClusterResponse) String() string {
 func (*SetClusterResponse) ProtoMessage() {}
 
 func (x *SetClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3112,7 +3201,7 @@ func (x *SetClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterResponse.ProtoReflect.Descriptor instead.
 func (*SetClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetClusterResponse) GetConfigRevision() uint64 {
@@ -3144,7 +3233,7 @@ type ListNodesRequest struct {
 
 func (x *ListNodesRequest) Reset() {
 	*x = ListNodesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3156,7 +3245,7 @@ func (x *ListNodesRequest) String() string {
 func (*ListNodesRequest) ProtoMessage() {}
 
 func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3169,7 +3258,7 @@ func (x *ListNodesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesRequest.ProtoReflect.Descriptor instead.
 func (*ListNodesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{24}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{26}
 }
 
 type ListNodesResponse struct {
@@ -3182,7 +3271,7 @@ type ListNodesResponse struct {
 
 func (x *ListNodesResponse) Reset() {
 	*x = ListNodesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3194,7 +3283,7 @@ func (x *ListNodesResponse) String() string {
 func (*ListNodesResponse) ProtoMessage() {}
 
 func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3207,7 +3296,7 @@ func (x *ListNodesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListNodesResponse.ProtoReflect.Descriptor instead.
 func (*ListNodesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{25}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ListNodesResponse) GetSource() *Source {
@@ -3233,7 +3322,7 @@ type ShowNodeRequest struct {
 
 func (x *ShowNodeRequest) Reset() {
 	*x = ShowNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3245,7 +3334,7 @@ func (x *ShowNodeRequest) String() string {
 func (*ShowNodeRequest) ProtoMessage() {}
 
 func (x *ShowNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3258,7 +3347,7 @@ func (x *ShowNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowNodeRequest.ProtoReflect.Descriptor instead.
 func (*ShowNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{26}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ShowNodeRequest) GetNode() string {
@@ -3280,7 +3369,7 @@ type ShowNodeResponse struct {
 
 func (x *ShowNodeResponse) Reset() {
 	*x = ShowNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3292,7 +3381,7 @@ func (x *ShowNodeResponse) String() string {
 func (*ShowNodeResponse) ProtoMessage() {}
 
 func (x *ShowNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3305,7 +3394,7 @@ func (x *ShowNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowNodeResponse.ProtoReflect.Descriptor instead.
 func (*ShowNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{27}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ShowNodeResponse) GetSource() *Source {
@@ -3346,7 +3435,7 @@ type GroupOnNodeEntry struct {
 
 func (x *GroupOnNodeEntry) Reset() {
 	*x = GroupOnNodeEntry{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3358,7 +3447,7 @@ func (x *GroupOnNodeEntry) String() string {
 func (*GroupOnNodeEntry) ProtoMessage() {}
 
 func (x *GroupOnNodeEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3371,7 +3460,7 @@ func (x *GroupOnNodeEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNodeEntry.ProtoReflect.Descriptor instead.
 func (*GroupOnNodeEntry) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{28}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GroupOnNodeEntry) GetGroup() string {
@@ -3404,7 +3493,7 @@ type FreezeNodeRequest struct {
 
 func (x *FreezeNodeRequest) Reset() {
 	*x = FreezeNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3416,7 +3505,7 @@ func (x *FreezeNodeRequest) String() string {
 func (*FreezeNodeRequest) ProtoMessage() {}
 
 func (x *FreezeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3429,7 +3518,7 @@ func (x *FreezeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeNodeRequest.ProtoReflect.Descriptor instead.
 func (*FreezeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{29}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FreezeNodeRequest) GetNode() string {
@@ -3477,7 +3566,7 @@ type FreezeNodeResponse struct {
 
 func (x *FreezeNodeResponse) Reset() {
 	*x = FreezeNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3489,7 +3578,7 @@ func (x *FreezeNodeResponse) String() string {
 func (*FreezeNodeResponse) ProtoMessage() {}
 
 func (x *FreezeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3502,7 +3591,7 @@ func (x *FreezeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeNodeResponse.ProtoReflect.Descriptor instead.
 func (*FreezeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{30}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FreezeNodeResponse) GetOperation() *Operation {
@@ -3521,7 +3610,7 @@ type UnfreezeNodeRequest struct {
 
 func (x *UnfreezeNodeRequest) Reset() {
 	*x = UnfreezeNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3533,7 +3622,7 @@ func (x *UnfreezeNodeRequest) String() string {
 func (*UnfreezeNodeRequest) ProtoMessage() {}
 
 func (x *UnfreezeNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3546,7 +3635,7 @@ func (x *UnfreezeNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeNodeRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{31}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *UnfreezeNodeRequest) GetNode() string {
@@ -3564,7 +3653,7 @@ type UnfreezeNodeResponse struct {
 
 func (x *UnfreezeNodeResponse) Reset() {
 	*x = UnfreezeNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3576,7 +3665,7 @@ func (x *UnfreezeNodeResponse) String() string {
 func (*UnfreezeNodeResponse) ProtoMessage() {}
 
 func (x *UnfreezeNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3589,7 +3678,7 @@ func (x *UnfreezeNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeNodeResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{32}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{34}
 }
 
 type StopNodeRequest struct {
@@ -3605,7 +3694,7 @@ type StopNodeRequest struct {
 
 func (x *StopNodeRequest) Reset() {
 	*x = StopNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3617,7 +3706,7 @@ func (x *StopNodeRequest) String() string {
 func (*StopNodeRequest) ProtoMessage() {}
 
 func (x *StopNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[33]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3630,7 +3719,7 @@ func (x *StopNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNodeRequest.ProtoReflect.Descriptor instead.
 func (*StopNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{33}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *StopNodeRequest) GetNode() string {
@@ -3663,7 +3752,7 @@ type StopNodeResponse struct {
 
 func (x *StopNodeResponse) Reset() {
 	*x = StopNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3675,7 +3764,7 @@ func (x *StopNodeResponse) String() string {
 func (*StopNodeResponse) ProtoMessage() {}
 
 func (x *StopNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[34]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3688,7 +3777,7 @@ func (x *StopNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNodeResponse.ProtoReflect.Descriptor instead.
 func (*StopNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{34}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StopNodeResponse) GetOperation() *Operation {
@@ -3707,7 +3796,7 @@ type EvacuateNodeRequest struct {
 
 func (x *EvacuateNodeRequest) Reset() {
 	*x = EvacuateNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3719,7 +3808,7 @@ func (x *EvacuateNodeRequest) String() string {
 func (*EvacuateNodeRequest) ProtoMessage() {}
 
 func (x *EvacuateNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[35]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3732,7 +3821,7 @@ func (x *EvacuateNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuateNodeRequest.ProtoReflect.Descriptor instead.
 func (*EvacuateNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{35}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *EvacuateNodeRequest) GetNode() string {
@@ -3751,7 +3840,7 @@ type EvacuateNodeResponse struct {
 
 func (x *EvacuateNodeResponse) Reset() {
 	*x = EvacuateNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3763,7 +3852,7 @@ func (x *EvacuateNodeResponse) String() string {
 func (*EvacuateNodeResponse) ProtoMessage() {}
 
 func (x *EvacuateNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[36]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3776,7 +3865,7 @@ func (x *EvacuateNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvacuateNodeResponse.ProtoReflect.Descriptor instead.
 func (*EvacuateNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{36}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *EvacuateNodeResponse) GetOperation() *Operation {
@@ -3799,7 +3888,7 @@ type SetNodeLoadRequest struct {
 
 func (x *SetNodeLoadRequest) Reset() {
 	*x = SetNodeLoadRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3811,7 +3900,7 @@ func (x *SetNodeLoadRequest) String() string {
 func (*SetNodeLoadRequest) ProtoMessage() {}
 
 func (x *SetNodeLoadRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[37]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3824,7 +3913,7 @@ func (x *SetNodeLoadRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeLoadRequest.ProtoReflect.Descriptor instead.
 func (*SetNodeLoadRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{37}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetNodeLoadRequest) GetNode() string {
@@ -3856,7 +3945,7 @@ type SetNodeLoadResponse struct {
 
 func (x *SetNodeLoadResponse) Reset() {
 	*x = SetNodeLoadResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3868,7 +3957,7 @@ func (x *SetNodeLoadResponse) String() string {
 func (*SetNodeLoadResponse) ProtoMessage() {}
 
 func (x *SetNodeLoadResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[38]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3881,7 +3970,7 @@ func (x *SetNodeLoadResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeLoadResponse.ProtoReflect.Descriptor instead.
 func (*SetNodeLoadResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{38}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{40}
 }
 
 type SilenceNodeRequest struct {
@@ -3895,7 +3984,7 @@ type SilenceNodeRequest struct {
 
 func (x *SilenceNodeRequest) Reset() {
 	*x = SilenceNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3907,7 +3996,7 @@ func (x *SilenceNodeRequest) String() string {
 func (*SilenceNodeRequest) ProtoMessage() {}
 
 func (x *SilenceNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[39]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3920,7 +4009,7 @@ func (x *SilenceNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceNodeRequest.ProtoReflect.Descriptor instead.
 func (*SilenceNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{39}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SilenceNodeRequest) GetNode() string {
@@ -3945,7 +4034,7 @@ type SilenceNodeResponse struct {
 
 func (x *SilenceNodeResponse) Reset() {
 	*x = SilenceNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3957,7 +4046,7 @@ func (x *SilenceNodeResponse) String() string {
 func (*SilenceNodeResponse) ProtoMessage() {}
 
 func (x *SilenceNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[40]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3970,7 +4059,7 @@ func (x *SilenceNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceNodeResponse.ProtoReflect.Descriptor instead.
 func (*SilenceNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{40}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{42}
 }
 
 type ListLinksRequest struct {
@@ -3981,7 +4070,7 @@ type ListLinksRequest struct {
 
 func (x *ListLinksRequest) Reset() {
 	*x = ListLinksRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3993,7 +4082,7 @@ func (x *ListLinksRequest) String() string {
 func (*ListLinksRequest) ProtoMessage() {}
 
 func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[41]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4006,7 +4095,7 @@ func (x *ListLinksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksRequest.ProtoReflect.Descriptor instead.
 func (*ListLinksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{41}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{43}
 }
 
 type ListLinksResponse struct {
@@ -4023,7 +4112,7 @@ type ListLinksResponse struct {
 
 func (x *ListLinksResponse) Reset() {
 	*x = ListLinksResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +4124,7 @@ func (x *ListLinksResponse) String() string {
 func (*ListLinksResponse) ProtoMessage() {}
 
 func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[42]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4048,7 +4137,7 @@ func (x *ListLinksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLinksResponse.ProtoReflect.Descriptor instead.
 func (*ListLinksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{42}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ListLinksResponse) GetSource() *Source {
@@ -4090,7 +4179,7 @@ type LinkOutlook struct {
 
 func (x *LinkOutlook) Reset() {
 	*x = LinkOutlook{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4102,7 +4191,7 @@ func (x *LinkOutlook) String() string {
 func (*LinkOutlook) ProtoMessage() {}
 
 func (x *LinkOutlook) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[43]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4115,7 +4204,7 @@ func (x *LinkOutlook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LinkOutlook.ProtoReflect.Descriptor instead.
 func (*LinkOutlook) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{43}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *LinkOutlook) GetNode() string {
@@ -4164,7 +4253,7 @@ type PointInfo struct {
 
 func (x *PointInfo) Reset() {
 	*x = PointInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4265,7 @@ func (x *PointInfo) String() string {
 func (*PointInfo) ProtoMessage() {}
 
 func (x *PointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[44]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4278,7 @@ func (x *PointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointInfo.ProtoReflect.Descriptor instead.
 func (*PointInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{44}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PointInfo) GetPoint() *CoordinationPoint {
@@ -4263,7 +4352,7 @@ type ShowQuorumRequest struct {
 
 func (x *ShowQuorumRequest) Reset() {
 	*x = ShowQuorumRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4364,7 @@ func (x *ShowQuorumRequest) String() string {
 func (*ShowQuorumRequest) ProtoMessage() {}
 
 func (x *ShowQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[45]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4377,7 @@ func (x *ShowQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowQuorumRequest.ProtoReflect.Descriptor instead.
 func (*ShowQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{45}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{47}
 }
 
 type ShowQuorumResponse struct {
@@ -4320,7 +4409,7 @@ type ShowQuorumResponse struct {
 
 func (x *ShowQuorumResponse) Reset() {
 	*x = ShowQuorumResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4332,7 +4421,7 @@ func (x *ShowQuorumResponse) String() string {
 func (*ShowQuorumResponse) ProtoMessage() {}
 
 func (x *ShowQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[46]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4345,7 +4434,7 @@ func (x *ShowQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowQuorumResponse.ProtoReflect.Descriptor instead.
 func (*ShowQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{46}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ShowQuorumResponse) GetSource() *Source {
@@ -4461,7 +4550,7 @@ type PointSpec struct {
 
 func (x *PointSpec) Reset() {
 	*x = PointSpec{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4473,7 +4562,7 @@ func (x *PointSpec) String() string {
 func (*PointSpec) ProtoMessage() {}
 
 func (x *PointSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[47]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4486,7 +4575,7 @@ func (x *PointSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointSpec.ProtoReflect.Descriptor instead.
 func (*PointSpec) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{47}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PointSpec) GetName() string {
@@ -4551,7 +4640,7 @@ type LockDiskSpec struct {
 
 func (x *LockDiskSpec) Reset() {
 	*x = LockDiskSpec{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4563,7 +4652,7 @@ func (x *LockDiskSpec) String() string {
 func (*LockDiskSpec) ProtoMessage() {}
 
 func (x *LockDiskSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[48]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4576,7 +4665,7 @@ func (x *LockDiskSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockDiskSpec.ProtoReflect.Descriptor instead.
 func (*LockDiskSpec) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{48}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LockDiskSpec) GetPath() string {
@@ -4605,7 +4694,7 @@ type ChangeQuorumRequest struct {
 
 func (x *ChangeQuorumRequest) Reset() {
 	*x = ChangeQuorumRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4617,7 +4706,7 @@ func (x *ChangeQuorumRequest) String() string {
 func (*ChangeQuorumRequest) ProtoMessage() {}
 
 func (x *ChangeQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[49]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4630,7 +4719,7 @@ func (x *ChangeQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuorumRequest.ProtoReflect.Descriptor instead.
 func (*ChangeQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{49}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ChangeQuorumRequest) GetAdd() []*PointSpec {
@@ -4670,7 +4759,7 @@ type ChangeQuorumResponse struct {
 
 func (x *ChangeQuorumResponse) Reset() {
 	*x = ChangeQuorumResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4682,7 +4771,7 @@ func (x *ChangeQuorumResponse) String() string {
 func (*ChangeQuorumResponse) ProtoMessage() {}
 
 func (x *ChangeQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4695,7 +4784,7 @@ func (x *ChangeQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeQuorumResponse.ProtoReflect.Descriptor instead.
 func (*ChangeQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{50}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ChangeQuorumResponse) GetPoints() []*CoordinationPoint {
@@ -4741,7 +4830,7 @@ type SetPointPathsRequest struct {
 
 func (x *SetPointPathsRequest) Reset() {
 	*x = SetPointPathsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4753,7 +4842,7 @@ func (x *SetPointPathsRequest) String() string {
 func (*SetPointPathsRequest) ProtoMessage() {}
 
 func (x *SetPointPathsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4766,7 +4855,7 @@ func (x *SetPointPathsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPathsRequest.ProtoReflect.Descriptor instead.
 func (*SetPointPathsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{51}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SetPointPathsRequest) GetPoint() string {
@@ -4809,7 +4898,7 @@ type SetPointPathsResponse struct {
 
 func (x *SetPointPathsResponse) Reset() {
 	*x = SetPointPathsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4821,7 +4910,7 @@ func (x *SetPointPathsResponse) String() string {
 func (*SetPointPathsResponse) ProtoMessage() {}
 
 func (x *SetPointPathsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4834,7 +4923,7 @@ func (x *SetPointPathsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPathsResponse.ProtoReflect.Descriptor instead.
 func (*SetPointPathsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{52}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetPointPathsResponse) GetPoint() *CoordinationPoint {
@@ -4867,7 +4956,7 @@ type WatchQuorumRequest struct {
 
 func (x *WatchQuorumRequest) Reset() {
 	*x = WatchQuorumRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4879,7 +4968,7 @@ func (x *WatchQuorumRequest) String() string {
 func (*WatchQuorumRequest) ProtoMessage() {}
 
 func (x *WatchQuorumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4892,7 +4981,7 @@ func (x *WatchQuorumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQuorumRequest.ProtoReflect.Descriptor instead.
 func (*WatchQuorumRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{53}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *WatchQuorumRequest) GetBaseRegister() uint64 {
@@ -4914,7 +5003,7 @@ type WatchQuorumResponse struct {
 
 func (x *WatchQuorumResponse) Reset() {
 	*x = WatchQuorumResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4926,7 +5015,7 @@ func (x *WatchQuorumResponse) String() string {
 func (*WatchQuorumResponse) ProtoMessage() {}
 
 func (x *WatchQuorumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4939,7 +5028,7 @@ func (x *WatchQuorumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchQuorumResponse.ProtoReflect.Descriptor instead.
 func (*WatchQuorumResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{54}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *WatchQuorumResponse) GetProgress() string {
@@ -4987,7 +5076,7 @@ type TryPointRequest struct {
 
 func (x *TryPointRequest) Reset() {
 	*x = TryPointRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4999,7 +5088,7 @@ func (x *TryPointRequest) String() string {
 func (*TryPointRequest) ProtoMessage() {}
 
 func (x *TryPointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5012,7 +5101,7 @@ func (x *TryPointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPointRequest.ProtoReflect.Descriptor instead.
 func (*TryPointRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{55}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TryPointRequest) GetPoint() *CoordinationPoint {
@@ -5063,7 +5152,7 @@ type TryPointResponse struct {
 
 func (x *TryPointResponse) Reset() {
 	*x = TryPointResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5164,7 @@ func (x *TryPointResponse) String() string {
 func (*TryPointResponse) ProtoMessage() {}
 
 func (x *TryPointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5177,7 @@ func (x *TryPointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TryPointResponse.ProtoReflect.Descriptor instead.
 func (*TryPointResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{56}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *TryPointResponse) GetProblem() string {
@@ -5120,7 +5209,7 @@ type ListGroupsRequest struct {
 
 func (x *ListGroupsRequest) Reset() {
 	*x = ListGroupsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5132,7 +5221,7 @@ func (x *ListGroupsRequest) String() string {
 func (*ListGroupsRequest) ProtoMessage() {}
 
 func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5145,7 +5234,7 @@ func (x *ListGroupsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsRequest.ProtoReflect.Descriptor instead.
 func (*ListGroupsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{59}
 }
 
 type ListGroupsResponse struct {
@@ -5158,7 +5247,7 @@ type ListGroupsResponse struct {
 
 func (x *ListGroupsResponse) Reset() {
 	*x = ListGroupsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5170,7 +5259,7 @@ func (x *ListGroupsResponse) String() string {
 func (*ListGroupsResponse) ProtoMessage() {}
 
 func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5183,7 +5272,7 @@ func (x *ListGroupsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGroupsResponse.ProtoReflect.Descriptor instead.
 func (*ListGroupsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListGroupsResponse) GetSource() *Source {
@@ -5209,7 +5298,7 @@ type ShowGroupRequest struct {
 
 func (x *ShowGroupRequest) Reset() {
 	*x = ShowGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5221,7 +5310,7 @@ func (x *ShowGroupRequest) String() string {
 func (*ShowGroupRequest) ProtoMessage() {}
 
 func (x *ShowGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5234,7 +5323,7 @@ func (x *ShowGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowGroupRequest.ProtoReflect.Descriptor instead.
 func (*ShowGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ShowGroupRequest) GetGroup() string {
@@ -5256,7 +5345,7 @@ type ShowGroupResponse struct {
 
 func (x *ShowGroupResponse) Reset() {
 	*x = ShowGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5268,7 +5357,7 @@ func (x *ShowGroupResponse) String() string {
 func (*ShowGroupResponse) ProtoMessage() {}
 
 func (x *ShowGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5281,7 +5370,7 @@ func (x *ShowGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowGroupResponse.ProtoReflect.Descriptor instead.
 func (*ShowGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ShowGroupResponse) GetSource() *Source {
@@ -5327,7 +5416,7 @@ type OnlineGroupRequest struct {
 
 func (x *OnlineGroupRequest) Reset() {
 	*x = OnlineGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5339,7 +5428,7 @@ func (x *OnlineGroupRequest) String() string {
 func (*OnlineGroupRequest) ProtoMessage() {}
 
 func (x *OnlineGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5352,7 +5441,7 @@ func (x *OnlineGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineGroupRequest.ProtoReflect.Descriptor instead.
 func (*OnlineGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *OnlineGroupRequest) GetGroup() string {
@@ -5392,7 +5481,7 @@ type OnlineGroupResponse struct {
 
 func (x *OnlineGroupResponse) Reset() {
 	*x = OnlineGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5404,7 +5493,7 @@ func (x *OnlineGroupResponse) String() string {
 func (*OnlineGroupResponse) ProtoMessage() {}
 
 func (x *OnlineGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5417,7 +5506,7 @@ func (x *OnlineGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineGroupResponse.ProtoReflect.Descriptor instead.
 func (*OnlineGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OnlineGroupResponse) GetOperation() *Operation {
@@ -5442,7 +5531,7 @@ type OfflineGroupRequest struct {
 
 func (x *OfflineGroupRequest) Reset() {
 	*x = OfflineGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5454,7 +5543,7 @@ func (x *OfflineGroupRequest) String() string {
 func (*OfflineGroupRequest) ProtoMessage() {}
 
 func (x *OfflineGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5467,7 +5556,7 @@ func (x *OfflineGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineGroupRequest.ProtoReflect.Descriptor instead.
 func (*OfflineGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OfflineGroupRequest) GetGroup() string {
@@ -5507,7 +5596,7 @@ type OfflineGroupResponse struct {
 
 func (x *OfflineGroupResponse) Reset() {
 	*x = OfflineGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5519,7 +5608,7 @@ func (x *OfflineGroupResponse) String() string {
 func (*OfflineGroupResponse) ProtoMessage() {}
 
 func (x *OfflineGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5532,7 +5621,7 @@ func (x *OfflineGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineGroupResponse.ProtoReflect.Descriptor instead.
 func (*OfflineGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *OfflineGroupResponse) GetOperation() *Operation {
@@ -5555,7 +5644,7 @@ type SwitchGroupRequest struct {
 
 func (x *SwitchGroupRequest) Reset() {
 	*x = SwitchGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5567,7 +5656,7 @@ func (x *SwitchGroupRequest) String() string {
 func (*SwitchGroupRequest) ProtoMessage() {}
 
 func (x *SwitchGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5580,7 +5669,7 @@ func (x *SwitchGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchGroupRequest.ProtoReflect.Descriptor instead.
 func (*SwitchGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SwitchGroupRequest) GetGroup() string {
@@ -5613,7 +5702,7 @@ type SwitchGroupResponse struct {
 
 func (x *SwitchGroupResponse) Reset() {
 	*x = SwitchGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5625,7 +5714,7 @@ func (x *SwitchGroupResponse) String() string {
 func (*SwitchGroupResponse) ProtoMessage() {}
 
 func (x *SwitchGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5638,7 +5727,7 @@ func (x *SwitchGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchGroupResponse.ProtoReflect.Descriptor instead.
 func (*SwitchGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SwitchGroupResponse) GetOperation() *Operation {
@@ -5660,7 +5749,7 @@ type MigrateGroupRequest struct {
 
 func (x *MigrateGroupRequest) Reset() {
 	*x = MigrateGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5672,7 +5761,7 @@ func (x *MigrateGroupRequest) String() string {
 func (*MigrateGroupRequest) ProtoMessage() {}
 
 func (x *MigrateGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5685,7 +5774,7 @@ func (x *MigrateGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateGroupRequest.ProtoReflect.Descriptor instead.
 func (*MigrateGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *MigrateGroupRequest) GetGroup() string {
@@ -5718,7 +5807,7 @@ type MigrateGroupResponse struct {
 
 func (x *MigrateGroupResponse) Reset() {
 	*x = MigrateGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5730,7 +5819,7 @@ func (x *MigrateGroupResponse) String() string {
 func (*MigrateGroupResponse) ProtoMessage() {}
 
 func (x *MigrateGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5743,7 +5832,7 @@ func (x *MigrateGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateGroupResponse.ProtoReflect.Descriptor instead.
 func (*MigrateGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *MigrateGroupResponse) GetOperation() *Operation {
@@ -5762,7 +5851,7 @@ type CancelMigrationRequest struct {
 
 func (x *CancelMigrationRequest) Reset() {
 	*x = CancelMigrationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5774,7 +5863,7 @@ func (x *CancelMigrationRequest) String() string {
 func (*CancelMigrationRequest) ProtoMessage() {}
 
 func (x *CancelMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5787,7 +5876,7 @@ func (x *CancelMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelMigrationRequest.ProtoReflect.Descriptor instead.
 func (*CancelMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *CancelMigrationRequest) GetGroup() string {
@@ -5809,7 +5898,7 @@ type CancelMigrationResponse struct {
 
 func (x *CancelMigrationResponse) Reset() {
 	*x = CancelMigrationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +5910,7 @@ func (x *CancelMigrationResponse) String() string {
 func (*CancelMigrationResponse) ProtoMessage() {}
 
 func (x *CancelMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +5923,7 @@ func (x *CancelMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelMigrationResponse.ProtoReflect.Descriptor instead.
 func (*CancelMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *CancelMigrationResponse) GetNode() string {
@@ -5865,7 +5954,7 @@ type FreezeGroupRequest struct {
 
 func (x *FreezeGroupRequest) Reset() {
 	*x = FreezeGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5877,7 +5966,7 @@ func (x *FreezeGroupRequest) String() string {
 func (*FreezeGroupRequest) ProtoMessage() {}
 
 func (x *FreezeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5890,7 +5979,7 @@ func (x *FreezeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeGroupRequest.ProtoReflect.Descriptor instead.
 func (*FreezeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *FreezeGroupRequest) GetGroup() string {
@@ -5929,7 +6018,7 @@ type FreezeGroupResponse struct {
 
 func (x *FreezeGroupResponse) Reset() {
 	*x = FreezeGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5941,7 +6030,7 @@ func (x *FreezeGroupResponse) String() string {
 func (*FreezeGroupResponse) ProtoMessage() {}
 
 func (x *FreezeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5954,7 +6043,7 @@ func (x *FreezeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeGroupResponse.ProtoReflect.Descriptor instead.
 func (*FreezeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{74}
 }
 
 type UnfreezeGroupRequest struct {
@@ -5966,7 +6055,7 @@ type UnfreezeGroupRequest struct {
 
 func (x *UnfreezeGroupRequest) Reset() {
 	*x = UnfreezeGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5978,7 +6067,7 @@ func (x *UnfreezeGroupRequest) String() string {
 func (*UnfreezeGroupRequest) ProtoMessage() {}
 
 func (x *UnfreezeGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5991,7 +6080,7 @@ func (x *UnfreezeGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeGroupRequest.ProtoReflect.Descriptor instead.
 func (*UnfreezeGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *UnfreezeGroupRequest) GetGroup() string {
@@ -6009,7 +6098,7 @@ type UnfreezeGroupResponse struct {
 
 func (x *UnfreezeGroupResponse) Reset() {
 	*x = UnfreezeGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6021,7 +6110,7 @@ func (x *UnfreezeGroupResponse) String() string {
 func (*UnfreezeGroupResponse) ProtoMessage() {}
 
 func (x *UnfreezeGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6034,7 +6123,7 @@ func (x *UnfreezeGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnfreezeGroupResponse.ProtoReflect.Descriptor instead.
 func (*UnfreezeGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{76}
 }
 
 type ClearGroupRequest struct {
@@ -6048,7 +6137,7 @@ type ClearGroupRequest struct {
 
 func (x *ClearGroupRequest) Reset() {
 	*x = ClearGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6060,7 +6149,7 @@ func (x *ClearGroupRequest) String() string {
 func (*ClearGroupRequest) ProtoMessage() {}
 
 func (x *ClearGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6073,7 +6162,7 @@ func (x *ClearGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearGroupRequest.ProtoReflect.Descriptor instead.
 func (*ClearGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ClearGroupRequest) GetGroup() string {
@@ -6098,7 +6187,7 @@ type ClearGroupResponse struct {
 
 func (x *ClearGroupResponse) Reset() {
 	*x = ClearGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6110,7 +6199,7 @@ func (x *ClearGroupResponse) String() string {
 func (*ClearGroupResponse) ProtoMessage() {}
 
 func (x *ClearGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6123,7 +6212,7 @@ func (x *ClearGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearGroupResponse.ProtoReflect.Descriptor instead.
 func (*ClearGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{78}
 }
 
 type FlushGroupRequest struct {
@@ -6139,7 +6228,7 @@ type FlushGroupRequest struct {
 
 func (x *FlushGroupRequest) Reset() {
 	*x = FlushGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6151,7 +6240,7 @@ func (x *FlushGroupRequest) String() string {
 func (*FlushGroupRequest) ProtoMessage() {}
 
 func (x *FlushGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6164,7 +6253,7 @@ func (x *FlushGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushGroupRequest.ProtoReflect.Descriptor instead.
 func (*FlushGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *FlushGroupRequest) GetGroup() string {
@@ -6196,7 +6285,7 @@ type FlushGroupResponse struct {
 
 func (x *FlushGroupResponse) Reset() {
 	*x = FlushGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6208,7 +6297,7 @@ func (x *FlushGroupResponse) String() string {
 func (*FlushGroupResponse) ProtoMessage() {}
 
 func (x *FlushGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6221,7 +6310,7 @@ func (x *FlushGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FlushGroupResponse.ProtoReflect.Descriptor instead.
 func (*FlushGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{80}
 }
 
 type EnableGroupRequest struct {
@@ -6235,7 +6324,7 @@ type EnableGroupRequest struct {
 
 func (x *EnableGroupRequest) Reset() {
 	*x = EnableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6247,7 +6336,7 @@ func (x *EnableGroupRequest) String() string {
 func (*EnableGroupRequest) ProtoMessage() {}
 
 func (x *EnableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6260,7 +6349,7 @@ func (x *EnableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableGroupRequest.ProtoReflect.Descriptor instead.
 func (*EnableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *EnableGroupRequest) GetGroup() string {
@@ -6285,7 +6374,7 @@ type EnableGroupResponse struct {
 
 func (x *EnableGroupResponse) Reset() {
 	*x = EnableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6297,7 +6386,7 @@ func (x *EnableGroupResponse) String() string {
 func (*EnableGroupResponse) ProtoMessage() {}
 
 func (x *EnableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6310,7 +6399,7 @@ func (x *EnableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableGroupResponse.ProtoReflect.Descriptor instead.
 func (*EnableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{82}
 }
 
 type DisableGroupRequest struct {
@@ -6325,7 +6414,7 @@ type DisableGroupRequest struct {
 
 func (x *DisableGroupRequest) Reset() {
 	*x = DisableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6337,7 +6426,7 @@ func (x *DisableGroupRequest) String() string {
 func (*DisableGroupRequest) ProtoMessage() {}
 
 func (x *DisableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6350,7 +6439,7 @@ func (x *DisableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableGroupRequest.ProtoReflect.Descriptor instead.
 func (*DisableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DisableGroupRequest) GetGroup() string {
@@ -6382,7 +6471,7 @@ type DisableGroupResponse struct {
 
 func (x *DisableGroupResponse) Reset() {
 	*x = DisableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6394,7 +6483,7 @@ func (x *DisableGroupResponse) String() string {
 func (*DisableGroupResponse) ProtoMessage() {}
 
 func (x *DisableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6407,7 +6496,7 @@ func (x *DisableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableGroupResponse.ProtoReflect.Descriptor instead.
 func (*DisableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{84}
 }
 
 type AutoEnableGroupRequest struct {
@@ -6420,7 +6509,7 @@ type AutoEnableGroupRequest struct {
 
 func (x *AutoEnableGroupRequest) Reset() {
 	*x = AutoEnableGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6432,7 +6521,7 @@ func (x *AutoEnableGroupRequest) String() string {
 func (*AutoEnableGroupRequest) ProtoMessage() {}
 
 func (x *AutoEnableGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6445,7 +6534,7 @@ func (x *AutoEnableGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoEnableGroupRequest.ProtoReflect.Descriptor instead.
 func (*AutoEnableGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AutoEnableGroupRequest) GetGroup() string {
@@ -6470,7 +6559,7 @@ type AutoEnableGroupResponse struct {
 
 func (x *AutoEnableGroupResponse) Reset() {
 	*x = AutoEnableGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6482,7 +6571,7 @@ func (x *AutoEnableGroupResponse) String() string {
 func (*AutoEnableGroupResponse) ProtoMessage() {}
 
 func (x *AutoEnableGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6495,7 +6584,7 @@ func (x *AutoEnableGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AutoEnableGroupResponse.ProtoReflect.Descriptor instead.
 func (*AutoEnableGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{86}
 }
 
 type SetGroupSwitchingRequest struct {
@@ -6510,7 +6599,7 @@ type SetGroupSwitchingRequest struct {
 
 func (x *SetGroupSwitchingRequest) Reset() {
 	*x = SetGroupSwitchingRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6522,7 +6611,7 @@ func (x *SetGroupSwitchingRequest) String() string {
 func (*SetGroupSwitchingRequest) ProtoMessage() {}
 
 func (x *SetGroupSwitchingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6535,7 +6624,7 @@ func (x *SetGroupSwitchingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupSwitchingRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupSwitchingRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *SetGroupSwitchingRequest) GetGroup() string {
@@ -6567,7 +6656,7 @@ type SetGroupSwitchingResponse struct {
 
 func (x *SetGroupSwitchingResponse) Reset() {
 	*x = SetGroupSwitchingResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6579,7 +6668,7 @@ func (x *SetGroupSwitchingResponse) String() string {
 func (*SetGroupSwitchingResponse) ProtoMessage() {}
 
 func (x *SetGroupSwitchingResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6592,7 +6681,7 @@ func (x *SetGroupSwitchingResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupSwitchingResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupSwitchingResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{88}
 }
 
 type SetGroupMaintenanceRequest struct {
@@ -6607,7 +6696,7 @@ type SetGroupMaintenanceRequest struct {
 
 func (x *SetGroupMaintenanceRequest) Reset() {
 	*x = SetGroupMaintenanceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6619,7 +6708,7 @@ func (x *SetGroupMaintenanceRequest) String() string {
 func (*SetGroupMaintenanceRequest) ProtoMessage() {}
 
 func (x *SetGroupMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6632,7 +6721,7 @@ func (x *SetGroupMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*SetGroupMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SetGroupMaintenanceRequest) GetGroup() string {
@@ -6664,7 +6753,7 @@ type SetGroupMaintenanceResponse struct {
 
 func (x *SetGroupMaintenanceResponse) Reset() {
 	*x = SetGroupMaintenanceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6676,7 +6765,7 @@ func (x *SetGroupMaintenanceResponse) String() string {
 func (*SetGroupMaintenanceResponse) ProtoMessage() {}
 
 func (x *SetGroupMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6689,7 +6778,7 @@ func (x *SetGroupMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGroupMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*SetGroupMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{90}
 }
 
 type ForecastGroupRequest struct {
@@ -6701,7 +6790,7 @@ type ForecastGroupRequest struct {
 
 func (x *ForecastGroupRequest) Reset() {
 	*x = ForecastGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6713,7 +6802,7 @@ func (x *ForecastGroupRequest) String() string {
 func (*ForecastGroupRequest) ProtoMessage() {}
 
 func (x *ForecastGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6726,7 +6815,7 @@ func (x *ForecastGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForecastGroupRequest.ProtoReflect.Descriptor instead.
 func (*ForecastGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *ForecastGroupRequest) GetGroup() string {
@@ -6750,7 +6839,7 @@ type ForecastGroupResponse struct {
 
 func (x *ForecastGroupResponse) Reset() {
 	*x = ForecastGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6762,7 +6851,7 @@ func (x *ForecastGroupResponse) String() string {
 func (*ForecastGroupResponse) ProtoMessage() {}
 
 func (x *ForecastGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6775,7 +6864,7 @@ func (x *ForecastGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForecastGroupResponse.ProtoReflect.Descriptor instead.
 func (*ForecastGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *ForecastGroupResponse) GetSource() *Source {
@@ -6830,7 +6919,7 @@ type RankedNode struct {
 
 func (x *RankedNode) Reset() {
 	*x = RankedNode{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6842,7 +6931,7 @@ func (x *RankedNode) String() string {
 func (*RankedNode) ProtoMessage() {}
 
 func (x *RankedNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6855,7 +6944,7 @@ func (x *RankedNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RankedNode.ProtoReflect.Descriptor instead.
 func (*RankedNode) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *RankedNode) GetNode() string {
@@ -6931,7 +7020,7 @@ type GroupDependenciesRequest struct {
 
 func (x *GroupDependenciesRequest) Reset() {
 	*x = GroupDependenciesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6943,7 +7032,7 @@ func (x *GroupDependenciesRequest) String() string {
 func (*GroupDependenciesRequest) ProtoMessage() {}
 
 func (x *GroupDependenciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6956,7 +7045,7 @@ func (x *GroupDependenciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDependenciesRequest.ProtoReflect.Descriptor instead.
 func (*GroupDependenciesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *GroupDependenciesRequest) GetGroup() string {
@@ -6978,7 +7067,7 @@ type GroupDependenciesResponse struct {
 
 func (x *GroupDependenciesResponse) Reset() {
 	*x = GroupDependenciesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6990,7 +7079,7 @@ func (x *GroupDependenciesResponse) String() string {
 func (*GroupDependenciesResponse) ProtoMessage() {}
 
 func (x *GroupDependenciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7003,7 +7092,7 @@ func (x *GroupDependenciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDependenciesResponse.ProtoReflect.Descriptor instead.
 func (*GroupDependenciesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *GroupDependenciesResponse) GetSource() *Source {
@@ -7043,7 +7132,7 @@ type DependencyInfo struct {
 
 func (x *DependencyInfo) Reset() {
 	*x = DependencyInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7055,7 +7144,7 @@ func (x *DependencyInfo) String() string {
 func (*DependencyInfo) ProtoMessage() {}
 
 func (x *DependencyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7068,7 +7157,7 @@ func (x *DependencyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DependencyInfo.ProtoReflect.Descriptor instead.
 func (*DependencyInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *DependencyInfo) GetParent() string {
@@ -7111,7 +7200,7 @@ type DrillGroupRequest struct {
 
 func (x *DrillGroupRequest) Reset() {
 	*x = DrillGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7123,7 +7212,7 @@ func (x *DrillGroupRequest) String() string {
 func (*DrillGroupRequest) ProtoMessage() {}
 
 func (x *DrillGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7136,7 +7225,7 @@ func (x *DrillGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillGroupRequest.ProtoReflect.Descriptor instead.
 func (*DrillGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *DrillGroupRequest) GetGroup() string {
@@ -7176,7 +7265,7 @@ type DrillGroupResponse struct {
 
 func (x *DrillGroupResponse) Reset() {
 	*x = DrillGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7188,7 +7277,7 @@ func (x *DrillGroupResponse) String() string {
 func (*DrillGroupResponse) ProtoMessage() {}
 
 func (x *DrillGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7201,7 +7290,7 @@ func (x *DrillGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillGroupResponse.ProtoReflect.Descriptor instead.
 func (*DrillGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *DrillGroupResponse) GetSource() *Source {
@@ -7263,7 +7352,7 @@ type DrillCheck struct {
 
 func (x *DrillCheck) Reset() {
 	*x = DrillCheck{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7275,7 +7364,7 @@ func (x *DrillCheck) String() string {
 func (*DrillCheck) ProtoMessage() {}
 
 func (x *DrillCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7288,7 +7377,7 @@ func (x *DrillCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrillCheck.ProtoReflect.Descriptor instead.
 func (*DrillCheck) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *DrillCheck) GetResource() string {
@@ -7336,7 +7425,7 @@ type ListResourcesRequest struct {
 
 func (x *ListResourcesRequest) Reset() {
 	*x = ListResourcesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7348,7 +7437,7 @@ func (x *ListResourcesRequest) String() string {
 func (*ListResourcesRequest) ProtoMessage() {}
 
 func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7361,7 +7450,7 @@ func (x *ListResourcesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesRequest.ProtoReflect.Descriptor instead.
 func (*ListResourcesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ListResourcesRequest) GetGroup() string {
@@ -7381,7 +7470,7 @@ type ListResourcesResponse struct {
 
 func (x *ListResourcesResponse) Reset() {
 	*x = ListResourcesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7393,7 +7482,7 @@ func (x *ListResourcesResponse) String() string {
 func (*ListResourcesResponse) ProtoMessage() {}
 
 func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7406,7 +7495,7 @@ func (x *ListResourcesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResourcesResponse.ProtoReflect.Descriptor instead.
 func (*ListResourcesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ListResourcesResponse) GetSource() *Source {
@@ -7434,7 +7523,7 @@ type ShowResourceRequest struct {
 
 func (x *ShowResourceRequest) Reset() {
 	*x = ShowResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7446,7 +7535,7 @@ func (x *ShowResourceRequest) String() string {
 func (*ShowResourceRequest) ProtoMessage() {}
 
 func (x *ShowResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7459,7 +7548,7 @@ func (x *ShowResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResourceRequest.ProtoReflect.Descriptor instead.
 func (*ShowResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ShowResourceRequest) GetGroup() string {
@@ -7488,7 +7577,7 @@ type ShowResourceResponse struct {
 
 func (x *ShowResourceResponse) Reset() {
 	*x = ShowResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7500,7 +7589,7 @@ func (x *ShowResourceResponse) String() string {
 func (*ShowResourceResponse) ProtoMessage() {}
 
 func (x *ShowResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7513,7 +7602,7 @@ func (x *ShowResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowResourceResponse.ProtoReflect.Descriptor instead.
 func (*ShowResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ShowResourceResponse) GetSource() *Source {
@@ -7548,7 +7637,7 @@ type OnlineResourceRequest struct {
 
 func (x *OnlineResourceRequest) Reset() {
 	*x = OnlineResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7560,7 +7649,7 @@ func (x *OnlineResourceRequest) String() string {
 func (*OnlineResourceRequest) ProtoMessage() {}
 
 func (x *OnlineResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7573,7 +7662,7 @@ func (x *OnlineResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineResourceRequest.ProtoReflect.Descriptor instead.
 func (*OnlineResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{102}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *OnlineResourceRequest) GetGroup() string {
@@ -7606,7 +7695,7 @@ type OnlineResourceResponse struct {
 
 func (x *OnlineResourceResponse) Reset() {
 	*x = OnlineResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7618,7 +7707,7 @@ func (x *OnlineResourceResponse) String() string {
 func (*OnlineResourceResponse) ProtoMessage() {}
 
 func (x *OnlineResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7631,7 +7720,7 @@ func (x *OnlineResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OnlineResourceResponse.ProtoReflect.Descriptor instead.
 func (*OnlineResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{103}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *OnlineResourceResponse) GetOperation() *Operation {
@@ -7652,7 +7741,7 @@ type OfflineResourceRequest struct {
 
 func (x *OfflineResourceRequest) Reset() {
 	*x = OfflineResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7664,7 +7753,7 @@ func (x *OfflineResourceRequest) String() string {
 func (*OfflineResourceRequest) ProtoMessage() {}
 
 func (x *OfflineResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7677,7 +7766,7 @@ func (x *OfflineResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineResourceRequest.ProtoReflect.Descriptor instead.
 func (*OfflineResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{104}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *OfflineResourceRequest) GetGroup() string {
@@ -7710,7 +7799,7 @@ type OfflineResourceResponse struct {
 
 func (x *OfflineResourceResponse) Reset() {
 	*x = OfflineResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7722,7 +7811,7 @@ func (x *OfflineResourceResponse) String() string {
 func (*OfflineResourceResponse) ProtoMessage() {}
 
 func (x *OfflineResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7735,7 +7824,7 @@ func (x *OfflineResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OfflineResourceResponse.ProtoReflect.Descriptor instead.
 func (*OfflineResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{105}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *OfflineResourceResponse) GetOperation() *Operation {
@@ -7756,7 +7845,7 @@ type ProbeResourceRequest struct {
 
 func (x *ProbeResourceRequest) Reset() {
 	*x = ProbeResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7768,7 +7857,7 @@ func (x *ProbeResourceRequest) String() string {
 func (*ProbeResourceRequest) ProtoMessage() {}
 
 func (x *ProbeResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7781,7 +7870,7 @@ func (x *ProbeResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResourceRequest.ProtoReflect.Descriptor instead.
 func (*ProbeResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{106}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ProbeResourceRequest) GetGroup() string {
@@ -7813,7 +7902,7 @@ type ProbeResourceResponse struct {
 
 func (x *ProbeResourceResponse) Reset() {
 	*x = ProbeResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7825,7 +7914,7 @@ func (x *ProbeResourceResponse) String() string {
 func (*ProbeResourceResponse) ProtoMessage() {}
 
 func (x *ProbeResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7838,7 +7927,7 @@ func (x *ProbeResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeResourceResponse.ProtoReflect.Descriptor instead.
 func (*ProbeResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{107}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{109}
 }
 
 type ClearResourceRequest struct {
@@ -7852,7 +7941,7 @@ type ClearResourceRequest struct {
 
 func (x *ClearResourceRequest) Reset() {
 	*x = ClearResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7864,7 +7953,7 @@ func (x *ClearResourceRequest) String() string {
 func (*ClearResourceRequest) ProtoMessage() {}
 
 func (x *ClearResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7877,7 +7966,7 @@ func (x *ClearResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResourceRequest.ProtoReflect.Descriptor instead.
 func (*ClearResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{108}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ClearResourceRequest) GetGroup() string {
@@ -7909,7 +7998,7 @@ type ClearResourceResponse struct {
 
 func (x *ClearResourceResponse) Reset() {
 	*x = ClearResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7921,7 +8010,7 @@ func (x *ClearResourceResponse) String() string {
 func (*ClearResourceResponse) ProtoMessage() {}
 
 func (x *ClearResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7934,7 +8023,7 @@ func (x *ClearResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearResourceResponse.ProtoReflect.Descriptor instead.
 func (*ClearResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{109}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{111}
 }
 
 type ResourceActionRequest struct {
@@ -7951,7 +8040,7 @@ type ResourceActionRequest struct {
 
 func (x *ResourceActionRequest) Reset() {
 	*x = ResourceActionRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7963,7 +8052,7 @@ func (x *ResourceActionRequest) String() string {
 func (*ResourceActionRequest) ProtoMessage() {}
 
 func (x *ResourceActionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7976,7 +8065,7 @@ func (x *ResourceActionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceActionRequest.ProtoReflect.Descriptor instead.
 func (*ResourceActionRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{110}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ResourceActionRequest) GetGroup() string {
@@ -8023,7 +8112,7 @@ type ResourceActionResponse struct {
 
 func (x *ResourceActionResponse) Reset() {
 	*x = ResourceActionResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8035,7 +8124,7 @@ func (x *ResourceActionResponse) String() string {
 func (*ResourceActionResponse) ProtoMessage() {}
 
 func (x *ResourceActionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8048,7 +8137,7 @@ func (x *ResourceActionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceActionResponse.ProtoReflect.Descriptor instead.
 func (*ResourceActionResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{111}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ResourceActionResponse) GetOperation() *Operation {
@@ -8073,7 +8162,7 @@ type ClearAdminWaitRequest struct {
 
 func (x *ClearAdminWaitRequest) Reset() {
 	*x = ClearAdminWaitRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8085,7 +8174,7 @@ func (x *ClearAdminWaitRequest) String() string {
 func (*ClearAdminWaitRequest) ProtoMessage() {}
 
 func (x *ClearAdminWaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8098,7 +8187,7 @@ func (x *ClearAdminWaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWaitRequest.ProtoReflect.Descriptor instead.
 func (*ClearAdminWaitRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{112}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ClearAdminWaitRequest) GetGroup() string {
@@ -8137,7 +8226,7 @@ type ClearAdminWaitResponse struct {
 
 func (x *ClearAdminWaitResponse) Reset() {
 	*x = ClearAdminWaitResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8149,7 +8238,7 @@ func (x *ClearAdminWaitResponse) String() string {
 func (*ClearAdminWaitResponse) ProtoMessage() {}
 
 func (x *ClearAdminWaitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8162,7 +8251,7 @@ func (x *ClearAdminWaitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWaitResponse.ProtoReflect.Descriptor instead.
 func (*ClearAdminWaitResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{113}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{115}
 }
 
 type ListSignalsRequest struct {
@@ -8173,7 +8262,7 @@ type ListSignalsRequest struct {
 
 func (x *ListSignalsRequest) Reset() {
 	*x = ListSignalsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8185,7 +8274,7 @@ func (x *ListSignalsRequest) String() string {
 func (*ListSignalsRequest) ProtoMessage() {}
 
 func (x *ListSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8198,7 +8287,7 @@ func (x *ListSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{114}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{116}
 }
 
 type ListSignalsResponse struct {
@@ -8211,7 +8300,7 @@ type ListSignalsResponse struct {
 
 func (x *ListSignalsResponse) Reset() {
 	*x = ListSignalsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8223,7 +8312,7 @@ func (x *ListSignalsResponse) String() string {
 func (*ListSignalsResponse) ProtoMessage() {}
 
 func (x *ListSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8236,7 +8325,7 @@ func (x *ListSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{115}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ListSignalsResponse) GetSource() *Source {
@@ -8266,7 +8355,7 @@ type SignalInfo struct {
 
 func (x *SignalInfo) Reset() {
 	*x = SignalInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8278,7 +8367,7 @@ func (x *SignalInfo) String() string {
 func (*SignalInfo) ProtoMessage() {}
 
 func (x *SignalInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8291,7 +8380,7 @@ func (x *SignalInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalInfo.ProtoReflect.Descriptor instead.
 func (*SignalInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{116}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SignalInfo) GetName() string {
@@ -8336,7 +8425,7 @@ type SignalOnNode struct {
 
 func (x *SignalOnNode) Reset() {
 	*x = SignalOnNode{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8348,7 +8437,7 @@ func (x *SignalOnNode) String() string {
 func (*SignalOnNode) ProtoMessage() {}
 
 func (x *SignalOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8361,7 +8450,7 @@ func (x *SignalOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalOnNode.ProtoReflect.Descriptor instead.
 func (*SignalOnNode) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{117}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *SignalOnNode) GetNode() string {
@@ -8429,7 +8518,7 @@ type SetSignalRequest struct {
 
 func (x *SetSignalRequest) Reset() {
 	*x = SetSignalRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8441,7 +8530,7 @@ func (x *SetSignalRequest) String() string {
 func (*SetSignalRequest) ProtoMessage() {}
 
 func (x *SetSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[118]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8454,7 +8543,7 @@ func (x *SetSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignalRequest.ProtoReflect.Descriptor instead.
 func (*SetSignalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{118}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *SetSignalRequest) GetName() string {
@@ -8501,7 +8590,7 @@ type SetSignalResponse struct {
 
 func (x *SetSignalResponse) Reset() {
 	*x = SetSignalResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8513,7 +8602,7 @@ func (x *SetSignalResponse) String() string {
 func (*SetSignalResponse) ProtoMessage() {}
 
 func (x *SetSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[119]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8526,7 +8615,7 @@ func (x *SetSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignalResponse.ProtoReflect.Descriptor instead.
 func (*SetSignalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{119}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *SetSignalResponse) GetNode() string {
@@ -8547,7 +8636,7 @@ type ClearSignalRequest struct {
 
 func (x *ClearSignalRequest) Reset() {
 	*x = ClearSignalRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8559,7 +8648,7 @@ func (x *ClearSignalRequest) String() string {
 func (*ClearSignalRequest) ProtoMessage() {}
 
 func (x *ClearSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[120]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8572,7 +8661,7 @@ func (x *ClearSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearSignalRequest.ProtoReflect.Descriptor instead.
 func (*ClearSignalRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{120}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *ClearSignalRequest) GetName() string {
@@ -8597,7 +8686,7 @@ type ClearSignalResponse struct {
 
 func (x *ClearSignalResponse) Reset() {
 	*x = ClearSignalResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8609,7 +8698,7 @@ func (x *ClearSignalResponse) String() string {
 func (*ClearSignalResponse) ProtoMessage() {}
 
 func (x *ClearSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[121]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8622,7 +8711,7 @@ func (x *ClearSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearSignalResponse.ProtoReflect.Descriptor instead.
 func (*ClearSignalResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{121}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{123}
 }
 
 type ListTypesRequest struct {
@@ -8633,7 +8722,7 @@ type ListTypesRequest struct {
 
 func (x *ListTypesRequest) Reset() {
 	*x = ListTypesRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8645,7 +8734,7 @@ func (x *ListTypesRequest) String() string {
 func (*ListTypesRequest) ProtoMessage() {}
 
 func (x *ListTypesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[122]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8658,7 +8747,7 @@ func (x *ListTypesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTypesRequest.ProtoReflect.Descriptor instead.
 func (*ListTypesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{122}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{124}
 }
 
 type ListTypesResponse struct {
@@ -8671,7 +8760,7 @@ type ListTypesResponse struct {
 
 func (x *ListTypesResponse) Reset() {
 	*x = ListTypesResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8683,7 +8772,7 @@ func (x *ListTypesResponse) String() string {
 func (*ListTypesResponse) ProtoMessage() {}
 
 func (x *ListTypesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[123]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8696,7 +8785,7 @@ func (x *ListTypesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTypesResponse.ProtoReflect.Descriptor instead.
 func (*ListTypesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{123}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *ListTypesResponse) GetSource() *Source {
@@ -8722,7 +8811,7 @@ type ShowTypeRequest struct {
 
 func (x *ShowTypeRequest) Reset() {
 	*x = ShowTypeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8734,7 +8823,7 @@ func (x *ShowTypeRequest) String() string {
 func (*ShowTypeRequest) ProtoMessage() {}
 
 func (x *ShowTypeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[124]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8747,7 +8836,7 @@ func (x *ShowTypeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTypeRequest.ProtoReflect.Descriptor instead.
 func (*ShowTypeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{124}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *ShowTypeRequest) GetType() string {
@@ -8769,7 +8858,7 @@ type ShowTypeResponse struct {
 
 func (x *ShowTypeResponse) Reset() {
 	*x = ShowTypeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8781,7 +8870,7 @@ func (x *ShowTypeResponse) String() string {
 func (*ShowTypeResponse) ProtoMessage() {}
 
 func (x *ShowTypeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[125]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8794,7 +8883,7 @@ func (x *ShowTypeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowTypeResponse.ProtoReflect.Descriptor instead.
 func (*ShowTypeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{125}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *ShowTypeResponse) GetSource() *Source {
@@ -8832,7 +8921,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8844,7 +8933,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[126]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8857,7 +8946,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{126}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Change) GetKind() ChangeKind {
@@ -8904,7 +8993,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8916,7 +9005,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[127]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8929,7 +9018,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{127}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *ApplyRequest) GetDocuments() *Configuration {
@@ -8972,7 +9061,7 @@ type ApplyResponse struct {
 
 func (x *ApplyResponse) Reset() {
 	*x = ApplyResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8984,7 +9073,7 @@ func (x *ApplyResponse) String() string {
 func (*ApplyResponse) ProtoMessage() {}
 
 func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[128]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8997,7 +9086,7 @@ func (x *ApplyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyResponse.ProtoReflect.Descriptor instead.
 func (*ApplyResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{128}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *ApplyResponse) GetChanges() []*Change {
@@ -9031,7 +9120,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9043,7 +9132,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[129]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9056,7 +9145,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{129}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *ExportRequest) GetHideSecrets() bool {
@@ -9076,7 +9165,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9088,7 +9177,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[130]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9101,7 +9190,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{130}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *ExportResponse) GetSource() *Source {
@@ -9128,7 +9217,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9140,7 +9229,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[131]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9153,7 +9242,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{131}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *DiffRequest) GetDocuments() *Configuration {
@@ -9182,7 +9271,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9194,7 +9283,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[132]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9207,7 +9296,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{132}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *DiffResponse) GetSource() *Source {
@@ -9263,7 +9352,7 @@ type ListEventsRequest struct {
 
 func (x *ListEventsRequest) Reset() {
 	*x = ListEventsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9275,7 +9364,7 @@ func (x *ListEventsRequest) String() string {
 func (*ListEventsRequest) ProtoMessage() {}
 
 func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9288,7 +9377,7 @@ func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListEventsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{133}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ListEventsRequest) GetAfter() uint64 {
@@ -9376,7 +9465,7 @@ type ListEventsResponse struct {
 
 func (x *ListEventsResponse) Reset() {
 	*x = ListEventsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9388,7 +9477,7 @@ func (x *ListEventsResponse) String() string {
 func (*ListEventsResponse) ProtoMessage() {}
 
 func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9401,7 +9490,7 @@ func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListEventsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{134}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ListEventsResponse) GetSource() *Source {
@@ -9444,7 +9533,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9456,7 +9545,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9469,7 +9558,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{135}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *EventGap) GetFirst() uint64 {
@@ -9495,7 +9584,7 @@ type FollowEventsRequest struct {
 
 func (x *FollowEventsRequest) Reset() {
 	*x = FollowEventsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9507,7 +9596,7 @@ func (x *FollowEventsRequest) String() string {
 func (*FollowEventsRequest) ProtoMessage() {}
 
 func (x *FollowEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9520,7 +9609,7 @@ func (x *FollowEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowEventsRequest.ProtoReflect.Descriptor instead.
 func (*FollowEventsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{136}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *FollowEventsRequest) GetFilter() *ListEventsRequest {
@@ -9543,7 +9632,7 @@ type FollowEventsResponse struct {
 
 func (x *FollowEventsResponse) Reset() {
 	*x = FollowEventsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9555,7 +9644,7 @@ func (x *FollowEventsResponse) String() string {
 func (*FollowEventsResponse) ProtoMessage() {}
 
 func (x *FollowEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9568,7 +9657,7 @@ func (x *FollowEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowEventsResponse.ProtoReflect.Descriptor instead.
 func (*FollowEventsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{137}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *FollowEventsResponse) GetEvents() []*Event {
@@ -9601,7 +9690,7 @@ type ExplainGroupRequest struct {
 
 func (x *ExplainGroupRequest) Reset() {
 	*x = ExplainGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9613,7 +9702,7 @@ func (x *ExplainGroupRequest) String() string {
 func (*ExplainGroupRequest) ProtoMessage() {}
 
 func (x *ExplainGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9626,7 +9715,7 @@ func (x *ExplainGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainGroupRequest.ProtoReflect.Descriptor instead.
 func (*ExplainGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{138}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ExplainGroupRequest) GetGroup() string {
@@ -9658,7 +9747,7 @@ type ExplainGroupResponse struct {
 
 func (x *ExplainGroupResponse) Reset() {
 	*x = ExplainGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9670,7 +9759,7 @@ func (x *ExplainGroupResponse) String() string {
 func (*ExplainGroupResponse) ProtoMessage() {}
 
 func (x *ExplainGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9683,7 +9772,7 @@ func (x *ExplainGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainGroupResponse.ProtoReflect.Descriptor instead.
 func (*ExplainGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{139}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ExplainGroupResponse) GetSource() *Source {
@@ -9754,7 +9843,7 @@ type ExplainResourceRequest struct {
 
 func (x *ExplainResourceRequest) Reset() {
 	*x = ExplainResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9766,7 +9855,7 @@ func (x *ExplainResourceRequest) String() string {
 func (*ExplainResourceRequest) ProtoMessage() {}
 
 func (x *ExplainResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9779,7 +9868,7 @@ func (x *ExplainResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResourceRequest.ProtoReflect.Descriptor instead.
 func (*ExplainResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{140}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *ExplainResourceRequest) GetGroup() string {
@@ -9819,7 +9908,7 @@ type ExplainResourceResponse struct {
 
 func (x *ExplainResourceResponse) Reset() {
 	*x = ExplainResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9831,7 +9920,7 @@ func (x *ExplainResourceResponse) String() string {
 func (*ExplainResourceResponse) ProtoMessage() {}
 
 func (x *ExplainResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9844,7 +9933,7 @@ func (x *ExplainResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResourceResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{141}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *ExplainResourceResponse) GetSource() *Source {
@@ -9913,7 +10002,7 @@ type ExplainedResource struct {
 
 func (x *ExplainedResource) Reset() {
 	*x = ExplainedResource{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9925,7 +10014,7 @@ func (x *ExplainedResource) String() string {
 func (*ExplainedResource) ProtoMessage() {}
 
 func (x *ExplainedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9938,7 +10027,7 @@ func (x *ExplainedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedResource.ProtoReflect.Descriptor instead.
 func (*ExplainedResource) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{142}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ExplainedResource) GetNode() string {
@@ -9992,7 +10081,7 @@ type ExplainNodeRequest struct {
 
 func (x *ExplainNodeRequest) Reset() {
 	*x = ExplainNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10004,7 +10093,7 @@ func (x *ExplainNodeRequest) String() string {
 func (*ExplainNodeRequest) ProtoMessage() {}
 
 func (x *ExplainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10017,7 +10106,7 @@ func (x *ExplainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNodeRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{143}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ExplainNodeRequest) GetNode() string {
@@ -10050,7 +10139,7 @@ type ExplainNodeResponse struct {
 
 func (x *ExplainNodeResponse) Reset() {
 	*x = ExplainNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10062,7 +10151,7 @@ func (x *ExplainNodeResponse) String() string {
 func (*ExplainNodeResponse) ProtoMessage() {}
 
 func (x *ExplainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10075,7 +10164,7 @@ func (x *ExplainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNodeResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{144}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ExplainNodeResponse) GetSource() *Source {
@@ -10166,7 +10255,7 @@ type GroupReason struct {
 
 func (x *GroupReason) Reset() {
 	*x = GroupReason{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10178,7 +10267,7 @@ func (x *GroupReason) String() string {
 func (*GroupReason) ProtoMessage() {}
 
 func (x *GroupReason) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10191,7 +10280,7 @@ func (x *GroupReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReason.ProtoReflect.Descriptor instead.
 func (*GroupReason) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{145}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *GroupReason) GetGroup() string {
@@ -10217,7 +10306,7 @@ type ExplainEventRequest struct {
 
 func (x *ExplainEventRequest) Reset() {
 	*x = ExplainEventRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10229,7 +10318,7 @@ func (x *ExplainEventRequest) String() string {
 func (*ExplainEventRequest) ProtoMessage() {}
 
 func (x *ExplainEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10242,7 +10331,7 @@ func (x *ExplainEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainEventRequest.ProtoReflect.Descriptor instead.
 func (*ExplainEventRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{146}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ExplainEventRequest) GetNumber() uint64 {
@@ -10274,7 +10363,7 @@ type ExplainEventResponse struct {
 
 func (x *ExplainEventResponse) Reset() {
 	*x = ExplainEventResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10286,7 +10375,7 @@ func (x *ExplainEventResponse) String() string {
 func (*ExplainEventResponse) ProtoMessage() {}
 
 func (x *ExplainEventResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10299,7 +10388,7 @@ func (x *ExplainEventResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainEventResponse.ProtoReflect.Descriptor instead.
 func (*ExplainEventResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{147}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ExplainEventResponse) GetSource() *Source {
@@ -10368,7 +10457,7 @@ type SimulateRequest struct {
 
 func (x *SimulateRequest) Reset() {
 	*x = SimulateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10380,7 +10469,7 @@ func (x *SimulateRequest) String() string {
 func (*SimulateRequest) ProtoMessage() {}
 
 func (x *SimulateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10393,7 +10482,7 @@ func (x *SimulateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateRequest.ProtoReflect.Descriptor instead.
 func (*SimulateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{148}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *SimulateRequest) GetSteps() []*SimulateStep {
@@ -10432,7 +10521,7 @@ type SimulateStep struct {
 
 func (x *SimulateStep) Reset() {
 	*x = SimulateStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10444,7 +10533,7 @@ func (x *SimulateStep) String() string {
 func (*SimulateStep) ProtoMessage() {}
 
 func (x *SimulateStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10457,7 +10546,7 @@ func (x *SimulateStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateStep.ProtoReflect.Descriptor instead.
 func (*SimulateStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{149}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *SimulateStep) GetStep() isSimulateStep_Step {
@@ -10758,7 +10847,7 @@ type EnableName struct {
 
 func (x *EnableName) Reset() {
 	*x = EnableName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10770,7 +10859,7 @@ func (x *EnableName) String() string {
 func (*EnableName) ProtoMessage() {}
 
 func (x *EnableName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10783,7 +10872,7 @@ func (x *EnableName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableName.ProtoReflect.Descriptor instead.
 func (*EnableName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{150}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *EnableName) GetGroup() string {
@@ -10817,7 +10906,7 @@ type SwitchingName struct {
 
 func (x *SwitchingName) Reset() {
 	*x = SwitchingName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10829,7 +10918,7 @@ func (x *SwitchingName) String() string {
 func (*SwitchingName) ProtoMessage() {}
 
 func (x *SwitchingName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10842,7 +10931,7 @@ func (x *SwitchingName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchingName.ProtoReflect.Descriptor instead.
 func (*SwitchingName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{151}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *SwitchingName) GetGroup() string {
@@ -10868,7 +10957,7 @@ type GroupName struct {
 
 func (x *GroupName) Reset() {
 	*x = GroupName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10880,7 +10969,7 @@ func (x *GroupName) String() string {
 func (*GroupName) ProtoMessage() {}
 
 func (x *GroupName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10893,7 +10982,7 @@ func (x *GroupName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupName.ProtoReflect.Descriptor instead.
 func (*GroupName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{152}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *GroupName) GetGroup() string {
@@ -10913,7 +11002,7 @@ type StopNodeName struct {
 
 func (x *StopNodeName) Reset() {
 	*x = StopNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10925,7 +11014,7 @@ func (x *StopNodeName) String() string {
 func (*StopNodeName) ProtoMessage() {}
 
 func (x *StopNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10938,7 +11027,7 @@ func (x *StopNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNodeName.ProtoReflect.Descriptor instead.
 func (*StopNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{153}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *StopNodeName) GetNode() string {
@@ -10967,7 +11056,7 @@ type FreezeName struct {
 
 func (x *FreezeName) Reset() {
 	*x = FreezeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10979,7 +11068,7 @@ func (x *FreezeName) String() string {
 func (*FreezeName) ProtoMessage() {}
 
 func (x *FreezeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10992,7 +11081,7 @@ func (x *FreezeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeName.ProtoReflect.Descriptor instead.
 func (*FreezeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{154}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *FreezeName) GetGroup() string {
@@ -11025,7 +11114,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11037,7 +11126,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11050,7 +11139,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{155}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *NodeNames) GetNodes() []string {
@@ -11074,7 +11163,7 @@ type GroupOnNodeName struct {
 
 func (x *GroupOnNodeName) Reset() {
 	*x = GroupOnNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11086,7 +11175,7 @@ func (x *GroupOnNodeName) String() string {
 func (*GroupOnNodeName) ProtoMessage() {}
 
 func (x *GroupOnNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11099,7 +11188,7 @@ func (x *GroupOnNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNodeName.ProtoReflect.Descriptor instead.
 func (*GroupOnNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{156}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *GroupOnNodeName) GetGroup() string {
@@ -11141,7 +11230,7 @@ type ResourceOnNodeName struct {
 
 func (x *ResourceOnNodeName) Reset() {
 	*x = ResourceOnNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11153,7 +11242,7 @@ func (x *ResourceOnNodeName) String() string {
 func (*ResourceOnNodeName) ProtoMessage() {}
 
 func (x *ResourceOnNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11166,7 +11255,7 @@ func (x *ResourceOnNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceOnNodeName.ProtoReflect.Descriptor instead.
 func (*ResourceOnNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{157}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *ResourceOnNodeName) GetGroup() string {
@@ -11206,7 +11295,7 @@ type SimulateResponse struct {
 
 func (x *SimulateResponse) Reset() {
 	*x = SimulateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11218,7 +11307,7 @@ func (x *SimulateResponse) String() string {
 func (*SimulateResponse) ProtoMessage() {}
 
 func (x *SimulateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11231,7 +11320,7 @@ func (x *SimulateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateResponse.ProtoReflect.Descriptor instead.
 func (*SimulateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{158}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *SimulateResponse) GetSource() *Source {
@@ -11290,7 +11379,7 @@ type SiteLoss struct {
 
 func (x *SiteLoss) Reset() {
 	*x = SiteLoss{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11302,7 +11391,7 @@ func (x *SiteLoss) String() string {
 func (*SiteLoss) ProtoMessage() {}
 
 func (x *SiteLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11315,7 +11404,7 @@ func (x *SiteLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteLoss.ProtoReflect.Descriptor instead.
 func (*SiteLoss) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *SiteLoss) GetSite() string {
@@ -11382,7 +11471,7 @@ type SimulatedStep struct {
 
 func (x *SimulatedStep) Reset() {
 	*x = SimulatedStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11394,7 +11483,7 @@ func (x *SimulatedStep) String() string {
 func (*SimulatedStep) ProtoMessage() {}
 
 func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11407,7 +11496,7 @@ func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedStep.ProtoReflect.Descriptor instead.
 func (*SimulatedStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *SimulatedStep) GetStep() string {
@@ -11454,7 +11543,7 @@ type SimulatedGroup struct {
 
 func (x *SimulatedGroup) Reset() {
 	*x = SimulatedGroup{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11466,7 +11555,7 @@ func (x *SimulatedGroup) String() string {
 func (*SimulatedGroup) ProtoMessage() {}
 
 func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11479,7 +11568,7 @@ func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedGroup.ProtoReflect.Descriptor instead.
 func (*SimulatedGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *SimulatedGroup) GetGroup() string {
@@ -11527,7 +11616,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11539,7 +11628,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11552,7 +11641,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ListOperationsRequest) GetAll() bool {
@@ -11573,7 +11662,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11585,7 +11674,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11598,7 +11687,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ListOperationsResponse) GetSource() *Source {
@@ -11624,7 +11713,7 @@ type GetOperationRequest struct {
 
 func (x *GetOperationRequest) Reset() {
 	*x = GetOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11636,7 +11725,7 @@ func (x *GetOperationRequest) String() string {
 func (*GetOperationRequest) ProtoMessage() {}
 
 func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11649,7 +11738,7 @@ func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationRequest.ProtoReflect.Descriptor instead.
 func (*GetOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *GetOperationRequest) GetId() uint64 {
@@ -11671,7 +11760,7 @@ type GetOperationResponse struct {
 
 func (x *GetOperationResponse) Reset() {
 	*x = GetOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11683,7 +11772,7 @@ func (x *GetOperationResponse) String() string {
 func (*GetOperationResponse) ProtoMessage() {}
 
 func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11696,7 +11785,7 @@ func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationResponse.ProtoReflect.Descriptor instead.
 func (*GetOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *GetOperationResponse) GetSource() *Source {
@@ -11729,7 +11818,7 @@ type WatchOperationRequest struct {
 
 func (x *WatchOperationRequest) Reset() {
 	*x = WatchOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11741,7 +11830,7 @@ func (x *WatchOperationRequest) String() string {
 func (*WatchOperationRequest) ProtoMessage() {}
 
 func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11754,7 +11843,7 @@ func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *WatchOperationRequest) GetId() uint64 {
@@ -11774,7 +11863,7 @@ type WatchOperationResponse struct {
 
 func (x *WatchOperationResponse) Reset() {
 	*x = WatchOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11786,7 +11875,7 @@ func (x *WatchOperationResponse) String() string {
 func (*WatchOperationResponse) ProtoMessage() {}
 
 func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11799,7 +11888,7 @@ func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationResponse.ProtoReflect.Descriptor instead.
 func (*WatchOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *WatchOperationResponse) GetOperation() *Operation {
@@ -11825,7 +11914,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11837,7 +11926,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11850,7 +11939,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *AddNodeRequest) GetNode() *Node {
@@ -11869,7 +11958,7 @@ type AddNodeResponse struct {
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11881,7 +11970,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11894,7 +11983,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *AddNodeResponse) GetConfigRevision() uint64 {
@@ -11916,7 +12005,7 @@ type InviteNodeRequest struct {
 
 func (x *InviteNodeRequest) Reset() {
 	*x = InviteNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11928,7 +12017,7 @@ func (x *InviteNodeRequest) String() string {
 func (*InviteNodeRequest) ProtoMessage() {}
 
 func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11941,7 +12030,7 @@ func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeRequest.ProtoReflect.Descriptor instead.
 func (*InviteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *InviteNodeRequest) GetNode() *Node {
@@ -11970,7 +12059,7 @@ type InviteNodeResponse struct {
 
 func (x *InviteNodeResponse) Reset() {
 	*x = InviteNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11982,7 +12071,7 @@ func (x *InviteNodeResponse) String() string {
 func (*InviteNodeResponse) ProtoMessage() {}
 
 func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11995,7 +12084,7 @@ func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeResponse.ProtoReflect.Descriptor instead.
 func (*InviteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *InviteNodeResponse) GetToken() string {
@@ -12027,7 +12116,7 @@ type ListInvitationsRequest struct {
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12039,7 +12128,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12052,7 +12141,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
 }
 
 type ListInvitationsResponse struct {
@@ -12065,7 +12154,7 @@ type ListInvitationsResponse struct {
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12077,7 +12166,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12090,7 +12179,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ListInvitationsResponse) GetSource() *Source {
@@ -12119,7 +12208,7 @@ type InvitationInfo struct {
 
 func (x *InvitationInfo) Reset() {
 	*x = InvitationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12131,7 +12220,7 @@ func (x *InvitationInfo) String() string {
 func (*InvitationInfo) ProtoMessage() {}
 
 func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12144,7 +12233,7 @@ func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitationInfo.ProtoReflect.Descriptor instead.
 func (*InvitationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *InvitationInfo) GetId() string {
@@ -12184,7 +12273,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12196,7 +12285,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12209,7 +12298,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *WithdrawInvitationRequest) GetId() string {
@@ -12227,7 +12316,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12239,7 +12328,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12252,7 +12341,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
 }
 
 type RemoveNodeRequest struct {
@@ -12266,7 +12355,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12278,7 +12367,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12291,7 +12380,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *RemoveNodeRequest) GetNode() string {
@@ -12316,7 +12405,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12328,7 +12417,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12341,7 +12430,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
 }
 
 type SecurityRequest struct {
@@ -12352,7 +12441,7 @@ type SecurityRequest struct {
 
 func (x *SecurityRequest) Reset() {
 	*x = SecurityRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12364,7 +12453,7 @@ func (x *SecurityRequest) String() string {
 func (*SecurityRequest) ProtoMessage() {}
 
 func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12377,7 +12466,7 @@ func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityRequest.ProtoReflect.Descriptor instead.
 func (*SecurityRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
 }
 
 type SecurityResponse struct {
@@ -12398,7 +12487,7 @@ type SecurityResponse struct {
 
 func (x *SecurityResponse) Reset() {
 	*x = SecurityResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12410,7 +12499,7 @@ func (x *SecurityResponse) String() string {
 func (*SecurityResponse) ProtoMessage() {}
 
 func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12423,7 +12512,7 @@ func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityResponse.ProtoReflect.Descriptor instead.
 func (*SecurityResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *SecurityResponse) GetSource() *Source {
@@ -12493,7 +12582,7 @@ type RotationInfo struct {
 
 func (x *RotationInfo) Reset() {
 	*x = RotationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12505,7 +12594,7 @@ func (x *RotationInfo) String() string {
 func (*RotationInfo) ProtoMessage() {}
 
 func (x *RotationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12518,7 +12607,7 @@ func (x *RotationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationInfo.ProtoReflect.Descriptor instead.
 func (*RotationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *RotationInfo) GetGeneration() uint64 {
@@ -12550,7 +12639,7 @@ type NodeSecurity struct {
 
 func (x *NodeSecurity) Reset() {
 	*x = NodeSecurity{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12562,7 +12651,7 @@ func (x *NodeSecurity) String() string {
 func (*NodeSecurity) ProtoMessage() {}
 
 func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12575,7 +12664,7 @@ func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSecurity.ProtoReflect.Descriptor instead.
 func (*NodeSecurity) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *NodeSecurity) GetNode() string {
@@ -12636,7 +12725,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12648,7 +12737,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12661,7 +12750,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *RotateRequest) GetWhat() Rotatable {
@@ -12679,7 +12768,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12691,7 +12780,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12704,7 +12793,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
 }
 
 type DestroyClusterRequest struct {
@@ -12717,7 +12806,7 @@ type DestroyClusterRequest struct {
 
 func (x *DestroyClusterRequest) Reset() {
 	*x = DestroyClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12729,7 +12818,7 @@ func (x *DestroyClusterRequest) String() string {
 func (*DestroyClusterRequest) ProtoMessage() {}
 
 func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12742,7 +12831,7 @@ func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterRequest.ProtoReflect.Descriptor instead.
 func (*DestroyClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *DestroyClusterRequest) GetName() string {
@@ -12760,7 +12849,7 @@ type DestroyClusterResponse struct {
 
 func (x *DestroyClusterResponse) Reset() {
 	*x = DestroyClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12772,7 +12861,7 @@ func (x *DestroyClusterResponse) String() string {
 func (*DestroyClusterResponse) ProtoMessage() {}
 
 func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12785,7 +12874,7 @@ func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterResponse.ProtoReflect.Descriptor instead.
 func (*DestroyClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
 }
 
 type SeedClusterRequest struct {
@@ -12796,7 +12885,7 @@ type SeedClusterRequest struct {
 
 func (x *SeedClusterRequest) Reset() {
 	*x = SeedClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12808,7 +12897,7 @@ func (x *SeedClusterRequest) String() string {
 func (*SeedClusterRequest) ProtoMessage() {}
 
 func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12821,7 +12910,7 @@ func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterRequest.ProtoReflect.Descriptor instead.
 func (*SeedClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
 }
 
 type SeedClusterResponse struct {
@@ -12832,7 +12921,7 @@ type SeedClusterResponse struct {
 
 func (x *SeedClusterResponse) Reset() {
 	*x = SeedClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12844,7 +12933,7 @@ func (x *SeedClusterResponse) String() string {
 func (*SeedClusterResponse) ProtoMessage() {}
 
 func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12857,7 +12946,7 @@ func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterResponse.ProtoReflect.Descriptor instead.
 func (*SeedClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
 }
 
 type BackupRequest struct {
@@ -12870,7 +12959,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12882,7 +12971,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12895,7 +12984,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *BackupRequest) GetAuthority() *Sealing {
@@ -12919,7 +13008,7 @@ type Sealing struct {
 
 func (x *Sealing) Reset() {
 	*x = Sealing{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12931,7 +13020,7 @@ func (x *Sealing) String() string {
 func (*Sealing) ProtoMessage() {}
 
 func (x *Sealing) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12944,7 +13033,7 @@ func (x *Sealing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealing.ProtoReflect.Descriptor instead.
 func (*Sealing) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *Sealing) GetKey() []byte {
@@ -12979,7 +13068,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12991,7 +13080,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13004,7 +13093,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *BackupResponse) GetSource() *Source {
@@ -13029,7 +13118,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13041,7 +13130,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13054,7 +13143,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
 }
 
 type SnapshotResponse struct {
@@ -13068,7 +13157,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13080,7 +13169,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13093,7 +13182,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *SnapshotResponse) GetSource() *Source {
@@ -13118,7 +13207,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13130,7 +13219,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13143,7 +13232,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
 }
 
 type ListUsersResponse struct {
@@ -13156,7 +13245,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13168,7 +13257,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13181,7 +13270,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *ListUsersResponse) GetSource() *Source {
@@ -13209,7 +13298,7 @@ type SetUserRequest struct {
 
 func (x *SetUserRequest) Reset() {
 	*x = SetUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13221,7 +13310,7 @@ func (x *SetUserRequest) String() string {
 func (*SetUserRequest) ProtoMessage() {}
 
 func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13234,7 +13323,7 @@ func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserRequest.ProtoReflect.Descriptor instead.
 func (*SetUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *SetUserRequest) GetUser() *User {
@@ -13262,7 +13351,7 @@ type SetUserResponse struct {
 
 func (x *SetUserResponse) Reset() {
 	*x = SetUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13274,7 +13363,7 @@ func (x *SetUserResponse) String() string {
 func (*SetUserResponse) ProtoMessage() {}
 
 func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13287,7 +13376,7 @@ func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserResponse.ProtoReflect.Descriptor instead.
 func (*SetUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *SetUserResponse) GetUser() *User {
@@ -13313,7 +13402,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13325,7 +13414,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13338,7 +13427,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -13356,7 +13445,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13368,7 +13457,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13381,7 +13470,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
 }
 
 type UserCertificateRequest struct {
@@ -13395,7 +13484,7 @@ type UserCertificateRequest struct {
 
 func (x *UserCertificateRequest) Reset() {
 	*x = UserCertificateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13407,7 +13496,7 @@ func (x *UserCertificateRequest) String() string {
 func (*UserCertificateRequest) ProtoMessage() {}
 
 func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13420,7 +13509,7 @@ func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateRequest.ProtoReflect.Descriptor instead.
 func (*UserCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *UserCertificateRequest) GetName() string {
@@ -13448,7 +13537,7 @@ type UserCertificateResponse struct {
 
 func (x *UserCertificateResponse) Reset() {
 	*x = UserCertificateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13460,7 +13549,7 @@ func (x *UserCertificateResponse) String() string {
 func (*UserCertificateResponse) ProtoMessage() {}
 
 func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13473,7 +13562,7 @@ func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateResponse.ProtoReflect.Descriptor instead.
 func (*UserCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *UserCertificateResponse) GetCertificate() []byte {
@@ -13498,7 +13587,7 @@ type WhoamiRequest struct {
 
 func (x *WhoamiRequest) Reset() {
 	*x = WhoamiRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13510,7 +13599,7 @@ func (x *WhoamiRequest) String() string {
 func (*WhoamiRequest) ProtoMessage() {}
 
 func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13523,7 +13612,7 @@ func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiRequest.ProtoReflect.Descriptor instead.
 func (*WhoamiRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{204}
 }
 
 type WhoamiResponse struct {
@@ -13538,7 +13627,7 @@ type WhoamiResponse struct {
 
 func (x *WhoamiResponse) Reset() {
 	*x = WhoamiResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13550,7 +13639,7 @@ func (x *WhoamiResponse) String() string {
 func (*WhoamiResponse) ProtoMessage() {}
 
 func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13563,7 +13652,7 @@ func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiResponse.ProtoReflect.Descriptor instead.
 func (*WhoamiResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{203}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *WhoamiResponse) GetSource() *Source {
@@ -13591,7 +13680,11 @@ var File_api_holdfast_v1_services_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapi/holdfast/v1/services.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/global.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\"S\n" +
+	"\x1eapi/holdfast/v1/services.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/global.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\">\n" +
+	"\x16CancelOperationRequest\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\"\x19\n" +
+	"\x17CancelOperationResponse\"S\n" +
 	"\x19RehearseOperationsRequest\x126\n" +
 	"\n" +
 	"operations\x18\x01 \x03(\v2\x16.holdfast.v1.OperationR\n" +
@@ -14691,11 +14784,12 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04Node\x12\x1f.holdfast.v1.ExplainNodeRequest\x1a .holdfast.v1.ExplainNodeResponse\"\x03\x90\x02\x01\x12Q\n" +
 	"\x05Event\x12 .holdfast.v1.ExplainEventRequest\x1a!.holdfast.v1.ExplainEventResponse\"\x03\x90\x02\x012_\n" +
 	"\x0fSimulateService\x12L\n" +
-	"\bSimulate\x12\x1c.holdfast.v1.SimulateRequest\x1a\x1d.holdfast.v1.SimulateResponse\"\x03\x90\x02\x012\xef\x02\n" +
+	"\bSimulate\x12\x1c.holdfast.v1.SimulateRequest\x1a\x1d.holdfast.v1.SimulateResponse\"\x03\x90\x02\x012\xc4\x03\n" +
 	"\x10OperationService\x12T\n" +
 	"\x04List\x12\".holdfast.v1.ListOperationsRequest\x1a#.holdfast.v1.ListOperationsResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\x03Get\x12 .holdfast.v1.GetOperationRequest\x1a!.holdfast.v1.GetOperationResponse\"\x03\x90\x02\x01\x12R\n" +
-	"\x05Watch\x12\".holdfast.v1.WatchOperationRequest\x1a#.holdfast.v1.WatchOperationResponse0\x01\x12`\n" +
+	"\x05Watch\x12\".holdfast.v1.WatchOperationRequest\x1a#.holdfast.v1.WatchOperationResponse0\x01\x12S\n" +
+	"\x06Cancel\x12#.holdfast.v1.CancelOperationRequest\x1a$.holdfast.v1.CancelOperationResponse\x12`\n" +
 	"\bRehearse\x12&.holdfast.v1.RehearseOperationsRequest\x1a'.holdfast.v1.RehearseOperationsResponse\"\x03\x90\x02\x01B<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
@@ -14711,7 +14805,7 @@ func file_api_holdfast_v1_services_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_services_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 208)
+var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 210)
 var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Health)(0),                         // 0: holdfast.v1.Health
 	(NodePhase)(0),                      // 1: holdfast.v1.NodePhase
@@ -14723,630 +14817,634 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(DrillResult)(0),                    // 7: holdfast.v1.DrillResult
 	(ChangeKind)(0),                     // 8: holdfast.v1.ChangeKind
 	(Rotatable)(0),                      // 9: holdfast.v1.Rotatable
-	(*RehearseOperationsRequest)(nil),   // 10: holdfast.v1.RehearseOperationsRequest
-	(*RehearseOperationsResponse)(nil),  // 11: holdfast.v1.RehearseOperationsResponse
-	(*ErrorDetail)(nil),                 // 12: holdfast.v1.ErrorDetail
-	(*Fault)(nil),                       // 13: holdfast.v1.Fault
-	(*Source)(nil),                      // 14: holdfast.v1.Source
-	(*Hold)(nil),                        // 15: holdfast.v1.Hold
-	(*LoadInfo)(nil),                    // 16: holdfast.v1.LoadInfo
-	(*NodeInfo)(nil),                    // 17: holdfast.v1.NodeInfo
-	(*LinkInfo)(nil),                    // 18: holdfast.v1.LinkInfo
-	(*ResourceOnNode)(nil),              // 19: holdfast.v1.ResourceOnNode
-	(*ResourceInfo)(nil),                // 20: holdfast.v1.ResourceInfo
-	(*GroupOnNodeInfo)(nil),             // 21: holdfast.v1.GroupOnNodeInfo
-	(*InstanceInfo)(nil),                // 22: holdfast.v1.InstanceInfo
-	(*GroupInfo)(nil),                   // 23: holdfast.v1.GroupInfo
-	(*Leadership)(nil),                  // 24: holdfast.v1.Leadership
-	(*FailedResource)(nil),              // 25: holdfast.v1.FailedResource
-	(*Condition)(nil),                   // 26: holdfast.v1.Condition
-	(*StatusRequest)(nil),               // 27: holdfast.v1.StatusRequest
-	(*StatusResponse)(nil),              // 28: holdfast.v1.StatusResponse
-	(*ShowClusterRequest)(nil),          // 29: holdfast.v1.ShowClusterRequest
-	(*ShowClusterResponse)(nil),         // 30: holdfast.v1.ShowClusterResponse
-	(*PaceInfo)(nil),                    // 31: holdfast.v1.PaceInfo
-	(*SetClusterRequest)(nil),           // 32: holdfast.v1.SetClusterRequest
-	(*SetClusterResponse)(nil),          // 33: holdfast.v1.SetClusterResponse
-	(*ListNodesRequest)(nil),            // 34: holdfast.v1.ListNodesRequest
-	(*ListNodesResponse)(nil),           // 35: holdfast.v1.ListNodesResponse
-	(*ShowNodeRequest)(nil),             // 36: holdfast.v1.ShowNodeRequest
-	(*ShowNodeResponse)(nil),            // 37: holdfast.v1.ShowNodeResponse
-	(*GroupOnNodeEntry)(nil),            // 38: holdfast.v1.GroupOnNodeEntry
-	(*FreezeNodeRequest)(nil),           // 39: holdfast.v1.FreezeNodeRequest
-	(*FreezeNodeResponse)(nil),          // 40: holdfast.v1.FreezeNodeResponse
-	(*UnfreezeNodeRequest)(nil),         // 41: holdfast.v1.UnfreezeNodeRequest
-	(*UnfreezeNodeResponse)(nil),        // 42: holdfast.v1.UnfreezeNodeResponse
-	(*StopNodeRequest)(nil),             // 43: holdfast.v1.StopNodeRequest
-	(*StopNodeResponse)(nil),            // 44: holdfast.v1.StopNodeResponse
-	(*EvacuateNodeRequest)(nil),         // 45: holdfast.v1.EvacuateNodeRequest
-	(*EvacuateNodeResponse)(nil),        // 46: holdfast.v1.EvacuateNodeResponse
-	(*SetNodeLoadRequest)(nil),          // 47: holdfast.v1.SetNodeLoadRequest
-	(*SetNodeLoadResponse)(nil),         // 48: holdfast.v1.SetNodeLoadResponse
-	(*SilenceNodeRequest)(nil),          // 49: holdfast.v1.SilenceNodeRequest
-	(*SilenceNodeResponse)(nil),         // 50: holdfast.v1.SilenceNodeResponse
-	(*ListLinksRequest)(nil),            // 51: holdfast.v1.ListLinksRequest
-	(*ListLinksResponse)(nil),           // 52: holdfast.v1.ListLinksResponse
-	(*LinkOutlook)(nil),                 // 53: holdfast.v1.LinkOutlook
-	(*PointInfo)(nil),                   // 54: holdfast.v1.PointInfo
-	(*ShowQuorumRequest)(nil),           // 55: holdfast.v1.ShowQuorumRequest
-	(*ShowQuorumResponse)(nil),          // 56: holdfast.v1.ShowQuorumResponse
-	(*PointSpec)(nil),                   // 57: holdfast.v1.PointSpec
-	(*LockDiskSpec)(nil),                // 58: holdfast.v1.LockDiskSpec
-	(*ChangeQuorumRequest)(nil),         // 59: holdfast.v1.ChangeQuorumRequest
-	(*ChangeQuorumResponse)(nil),        // 60: holdfast.v1.ChangeQuorumResponse
-	(*SetPointPathsRequest)(nil),        // 61: holdfast.v1.SetPointPathsRequest
-	(*SetPointPathsResponse)(nil),       // 62: holdfast.v1.SetPointPathsResponse
-	(*WatchQuorumRequest)(nil),          // 63: holdfast.v1.WatchQuorumRequest
-	(*WatchQuorumResponse)(nil),         // 64: holdfast.v1.WatchQuorumResponse
-	(*TryPointRequest)(nil),             // 65: holdfast.v1.TryPointRequest
-	(*TryPointResponse)(nil),            // 66: holdfast.v1.TryPointResponse
-	(*ListGroupsRequest)(nil),           // 67: holdfast.v1.ListGroupsRequest
-	(*ListGroupsResponse)(nil),          // 68: holdfast.v1.ListGroupsResponse
-	(*ShowGroupRequest)(nil),            // 69: holdfast.v1.ShowGroupRequest
-	(*ShowGroupResponse)(nil),           // 70: holdfast.v1.ShowGroupResponse
-	(*OnlineGroupRequest)(nil),          // 71: holdfast.v1.OnlineGroupRequest
-	(*OnlineGroupResponse)(nil),         // 72: holdfast.v1.OnlineGroupResponse
-	(*OfflineGroupRequest)(nil),         // 73: holdfast.v1.OfflineGroupRequest
-	(*OfflineGroupResponse)(nil),        // 74: holdfast.v1.OfflineGroupResponse
-	(*SwitchGroupRequest)(nil),          // 75: holdfast.v1.SwitchGroupRequest
-	(*SwitchGroupResponse)(nil),         // 76: holdfast.v1.SwitchGroupResponse
-	(*MigrateGroupRequest)(nil),         // 77: holdfast.v1.MigrateGroupRequest
-	(*MigrateGroupResponse)(nil),        // 78: holdfast.v1.MigrateGroupResponse
-	(*CancelMigrationRequest)(nil),      // 79: holdfast.v1.CancelMigrationRequest
-	(*CancelMigrationResponse)(nil),     // 80: holdfast.v1.CancelMigrationResponse
-	(*FreezeGroupRequest)(nil),          // 81: holdfast.v1.FreezeGroupRequest
-	(*FreezeGroupResponse)(nil),         // 82: holdfast.v1.FreezeGroupResponse
-	(*UnfreezeGroupRequest)(nil),        // 83: holdfast.v1.UnfreezeGroupRequest
-	(*UnfreezeGroupResponse)(nil),       // 84: holdfast.v1.UnfreezeGroupResponse
-	(*ClearGroupRequest)(nil),           // 85: holdfast.v1.ClearGroupRequest
-	(*ClearGroupResponse)(nil),          // 86: holdfast.v1.ClearGroupResponse
-	(*FlushGroupRequest)(nil),           // 87: holdfast.v1.FlushGroupRequest
-	(*FlushGroupResponse)(nil),          // 88: holdfast.v1.FlushGroupResponse
-	(*EnableGroupRequest)(nil),          // 89: holdfast.v1.EnableGroupRequest
-	(*EnableGroupResponse)(nil),         // 90: holdfast.v1.EnableGroupResponse
-	(*DisableGroupRequest)(nil),         // 91: holdfast.v1.DisableGroupRequest
-	(*DisableGroupResponse)(nil),        // 92: holdfast.v1.DisableGroupResponse
-	(*AutoEnableGroupRequest)(nil),      // 93: holdfast.v1.AutoEnableGroupRequest
-	(*AutoEnableGroupResponse)(nil),     // 94: holdfast.v1.AutoEnableGroupResponse
-	(*SetGroupSwitchingRequest)(nil),    // 95: holdfast.v1.SetGroupSwitchingRequest
-	(*SetGroupSwitchingResponse)(nil),   // 96: holdfast.v1.SetGroupSwitchingResponse
-	(*SetGroupMaintenanceRequest)(nil),  // 97: holdfast.v1.SetGroupMaintenanceRequest
-	(*SetGroupMaintenanceResponse)(nil), // 98: holdfast.v1.SetGroupMaintenanceResponse
-	(*ForecastGroupRequest)(nil),        // 99: holdfast.v1.ForecastGroupRequest
-	(*ForecastGroupResponse)(nil),       // 100: holdfast.v1.ForecastGroupResponse
-	(*RankedNode)(nil),                  // 101: holdfast.v1.RankedNode
-	(*GroupDependenciesRequest)(nil),    // 102: holdfast.v1.GroupDependenciesRequest
-	(*GroupDependenciesResponse)(nil),   // 103: holdfast.v1.GroupDependenciesResponse
-	(*DependencyInfo)(nil),              // 104: holdfast.v1.DependencyInfo
-	(*DrillGroupRequest)(nil),           // 105: holdfast.v1.DrillGroupRequest
-	(*DrillGroupResponse)(nil),          // 106: holdfast.v1.DrillGroupResponse
-	(*DrillCheck)(nil),                  // 107: holdfast.v1.DrillCheck
-	(*ListResourcesRequest)(nil),        // 108: holdfast.v1.ListResourcesRequest
-	(*ListResourcesResponse)(nil),       // 109: holdfast.v1.ListResourcesResponse
-	(*ShowResourceRequest)(nil),         // 110: holdfast.v1.ShowResourceRequest
-	(*ShowResourceResponse)(nil),        // 111: holdfast.v1.ShowResourceResponse
-	(*OnlineResourceRequest)(nil),       // 112: holdfast.v1.OnlineResourceRequest
-	(*OnlineResourceResponse)(nil),      // 113: holdfast.v1.OnlineResourceResponse
-	(*OfflineResourceRequest)(nil),      // 114: holdfast.v1.OfflineResourceRequest
-	(*OfflineResourceResponse)(nil),     // 115: holdfast.v1.OfflineResourceResponse
-	(*ProbeResourceRequest)(nil),        // 116: holdfast.v1.ProbeResourceRequest
-	(*ProbeResourceResponse)(nil),       // 117: holdfast.v1.ProbeResourceResponse
-	(*ClearResourceRequest)(nil),        // 118: holdfast.v1.ClearResourceRequest
-	(*ClearResourceResponse)(nil),       // 119: holdfast.v1.ClearResourceResponse
-	(*ResourceActionRequest)(nil),       // 120: holdfast.v1.ResourceActionRequest
-	(*ResourceActionResponse)(nil),      // 121: holdfast.v1.ResourceActionResponse
-	(*ClearAdminWaitRequest)(nil),       // 122: holdfast.v1.ClearAdminWaitRequest
-	(*ClearAdminWaitResponse)(nil),      // 123: holdfast.v1.ClearAdminWaitResponse
-	(*ListSignalsRequest)(nil),          // 124: holdfast.v1.ListSignalsRequest
-	(*ListSignalsResponse)(nil),         // 125: holdfast.v1.ListSignalsResponse
-	(*SignalInfo)(nil),                  // 126: holdfast.v1.SignalInfo
-	(*SignalOnNode)(nil),                // 127: holdfast.v1.SignalOnNode
-	(*SetSignalRequest)(nil),            // 128: holdfast.v1.SetSignalRequest
-	(*SetSignalResponse)(nil),           // 129: holdfast.v1.SetSignalResponse
-	(*ClearSignalRequest)(nil),          // 130: holdfast.v1.ClearSignalRequest
-	(*ClearSignalResponse)(nil),         // 131: holdfast.v1.ClearSignalResponse
-	(*ListTypesRequest)(nil),            // 132: holdfast.v1.ListTypesRequest
-	(*ListTypesResponse)(nil),           // 133: holdfast.v1.ListTypesResponse
-	(*ShowTypeRequest)(nil),             // 134: holdfast.v1.ShowTypeRequest
-	(*ShowTypeResponse)(nil),            // 135: holdfast.v1.ShowTypeResponse
-	(*Change)(nil),                      // 136: holdfast.v1.Change
-	(*ApplyRequest)(nil),                // 137: holdfast.v1.ApplyRequest
-	(*ApplyResponse)(nil),               // 138: holdfast.v1.ApplyResponse
-	(*ExportRequest)(nil),               // 139: holdfast.v1.ExportRequest
-	(*ExportResponse)(nil),              // 140: holdfast.v1.ExportResponse
-	(*DiffRequest)(nil),                 // 141: holdfast.v1.DiffRequest
-	(*DiffResponse)(nil),                // 142: holdfast.v1.DiffResponse
-	(*ListEventsRequest)(nil),           // 143: holdfast.v1.ListEventsRequest
-	(*ListEventsResponse)(nil),          // 144: holdfast.v1.ListEventsResponse
-	(*EventGap)(nil),                    // 145: holdfast.v1.EventGap
-	(*FollowEventsRequest)(nil),         // 146: holdfast.v1.FollowEventsRequest
-	(*FollowEventsResponse)(nil),        // 147: holdfast.v1.FollowEventsResponse
-	(*ExplainGroupRequest)(nil),         // 148: holdfast.v1.ExplainGroupRequest
-	(*ExplainGroupResponse)(nil),        // 149: holdfast.v1.ExplainGroupResponse
-	(*ExplainResourceRequest)(nil),      // 150: holdfast.v1.ExplainResourceRequest
-	(*ExplainResourceResponse)(nil),     // 151: holdfast.v1.ExplainResourceResponse
-	(*ExplainedResource)(nil),           // 152: holdfast.v1.ExplainedResource
-	(*ExplainNodeRequest)(nil),          // 153: holdfast.v1.ExplainNodeRequest
-	(*ExplainNodeResponse)(nil),         // 154: holdfast.v1.ExplainNodeResponse
-	(*GroupReason)(nil),                 // 155: holdfast.v1.GroupReason
-	(*ExplainEventRequest)(nil),         // 156: holdfast.v1.ExplainEventRequest
-	(*ExplainEventResponse)(nil),        // 157: holdfast.v1.ExplainEventResponse
-	(*SimulateRequest)(nil),             // 158: holdfast.v1.SimulateRequest
-	(*SimulateStep)(nil),                // 159: holdfast.v1.SimulateStep
-	(*EnableName)(nil),                  // 160: holdfast.v1.EnableName
-	(*SwitchingName)(nil),               // 161: holdfast.v1.SwitchingName
-	(*GroupName)(nil),                   // 162: holdfast.v1.GroupName
-	(*StopNodeName)(nil),                // 163: holdfast.v1.StopNodeName
-	(*FreezeName)(nil),                  // 164: holdfast.v1.FreezeName
-	(*NodeNames)(nil),                   // 165: holdfast.v1.NodeNames
-	(*GroupOnNodeName)(nil),             // 166: holdfast.v1.GroupOnNodeName
-	(*ResourceOnNodeName)(nil),          // 167: holdfast.v1.ResourceOnNodeName
-	(*SimulateResponse)(nil),            // 168: holdfast.v1.SimulateResponse
-	(*SiteLoss)(nil),                    // 169: holdfast.v1.SiteLoss
-	(*SimulatedStep)(nil),               // 170: holdfast.v1.SimulatedStep
-	(*SimulatedGroup)(nil),              // 171: holdfast.v1.SimulatedGroup
-	(*ListOperationsRequest)(nil),       // 172: holdfast.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),      // 173: holdfast.v1.ListOperationsResponse
-	(*GetOperationRequest)(nil),         // 174: holdfast.v1.GetOperationRequest
-	(*GetOperationResponse)(nil),        // 175: holdfast.v1.GetOperationResponse
-	(*WatchOperationRequest)(nil),       // 176: holdfast.v1.WatchOperationRequest
-	(*WatchOperationResponse)(nil),      // 177: holdfast.v1.WatchOperationResponse
-	(*AddNodeRequest)(nil),              // 178: holdfast.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),             // 179: holdfast.v1.AddNodeResponse
-	(*InviteNodeRequest)(nil),           // 180: holdfast.v1.InviteNodeRequest
-	(*InviteNodeResponse)(nil),          // 181: holdfast.v1.InviteNodeResponse
-	(*ListInvitationsRequest)(nil),      // 182: holdfast.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),     // 183: holdfast.v1.ListInvitationsResponse
-	(*InvitationInfo)(nil),              // 184: holdfast.v1.InvitationInfo
-	(*WithdrawInvitationRequest)(nil),   // 185: holdfast.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),  // 186: holdfast.v1.WithdrawInvitationResponse
-	(*RemoveNodeRequest)(nil),           // 187: holdfast.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),          // 188: holdfast.v1.RemoveNodeResponse
-	(*SecurityRequest)(nil),             // 189: holdfast.v1.SecurityRequest
-	(*SecurityResponse)(nil),            // 190: holdfast.v1.SecurityResponse
-	(*RotationInfo)(nil),                // 191: holdfast.v1.RotationInfo
-	(*NodeSecurity)(nil),                // 192: holdfast.v1.NodeSecurity
-	(*RotateRequest)(nil),               // 193: holdfast.v1.RotateRequest
-	(*RotateResponse)(nil),              // 194: holdfast.v1.RotateResponse
-	(*DestroyClusterRequest)(nil),       // 195: holdfast.v1.DestroyClusterRequest
-	(*DestroyClusterResponse)(nil),      // 196: holdfast.v1.DestroyClusterResponse
-	(*SeedClusterRequest)(nil),          // 197: holdfast.v1.SeedClusterRequest
-	(*SeedClusterResponse)(nil),         // 198: holdfast.v1.SeedClusterResponse
-	(*BackupRequest)(nil),               // 199: holdfast.v1.BackupRequest
-	(*Sealing)(nil),                     // 200: holdfast.v1.Sealing
-	(*BackupResponse)(nil),              // 201: holdfast.v1.BackupResponse
-	(*SnapshotRequest)(nil),             // 202: holdfast.v1.SnapshotRequest
-	(*SnapshotResponse)(nil),            // 203: holdfast.v1.SnapshotResponse
-	(*ListUsersRequest)(nil),            // 204: holdfast.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),           // 205: holdfast.v1.ListUsersResponse
-	(*SetUserRequest)(nil),              // 206: holdfast.v1.SetUserRequest
-	(*SetUserResponse)(nil),             // 207: holdfast.v1.SetUserResponse
-	(*DeleteUserRequest)(nil),           // 208: holdfast.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),          // 209: holdfast.v1.DeleteUserResponse
-	(*UserCertificateRequest)(nil),      // 210: holdfast.v1.UserCertificateRequest
-	(*UserCertificateResponse)(nil),     // 211: holdfast.v1.UserCertificateResponse
-	(*WhoamiRequest)(nil),               // 212: holdfast.v1.WhoamiRequest
-	(*WhoamiResponse)(nil),              // 213: holdfast.v1.WhoamiResponse
-	nil,                                 // 214: holdfast.v1.SetNodeLoadRequest.LoadEntry
-	nil,                                 // 215: holdfast.v1.PointInfo.ElsewhereEntry
-	nil,                                 // 216: holdfast.v1.LockDiskSpec.PathsEntry
-	nil,                                 // 217: holdfast.v1.SetPointPathsRequest.PathsEntry
-	(*Operation)(nil),                   // 218: holdfast.v1.Operation
-	(*Link)(nil),                        // 219: holdfast.v1.Link
-	(*durationpb.Duration)(nil),         // 220: google.protobuf.Duration
-	(*ResourceStatus)(nil),              // 221: holdfast.v1.ResourceStatus
-	(Want)(0),                           // 222: holdfast.v1.Want
-	(*Resource)(nil),                    // 223: holdfast.v1.Resource
-	(Operations)(0),                     // 224: holdfast.v1.Operations
-	(Replication)(0),                    // 225: holdfast.v1.Replication
-	(*Follower)(nil),                    // 226: holdfast.v1.Follower
-	(Severity)(0),                       // 227: holdfast.v1.Severity
-	(*GlobalSite)(nil),                  // 228: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 229: holdfast.v1.GlobalGroup
-	(*Cluster)(nil),                     // 230: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 231: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 232: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 233: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 234: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 235: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 236: holdfast.v1.Limits
-	(SignalState)(0),                    // 237: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 238: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 239: holdfast.v1.Configuration
-	(*Event)(nil),                       // 240: holdfast.v1.Event
-	(*Rejection)(nil),                   // 241: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 242: holdfast.v1.Decision
-	(*Node)(nil),                        // 243: holdfast.v1.Node
-	(*User)(nil),                        // 244: holdfast.v1.User
+	(*CancelOperationRequest)(nil),      // 10: holdfast.v1.CancelOperationRequest
+	(*CancelOperationResponse)(nil),     // 11: holdfast.v1.CancelOperationResponse
+	(*RehearseOperationsRequest)(nil),   // 12: holdfast.v1.RehearseOperationsRequest
+	(*RehearseOperationsResponse)(nil),  // 13: holdfast.v1.RehearseOperationsResponse
+	(*ErrorDetail)(nil),                 // 14: holdfast.v1.ErrorDetail
+	(*Fault)(nil),                       // 15: holdfast.v1.Fault
+	(*Source)(nil),                      // 16: holdfast.v1.Source
+	(*Hold)(nil),                        // 17: holdfast.v1.Hold
+	(*LoadInfo)(nil),                    // 18: holdfast.v1.LoadInfo
+	(*NodeInfo)(nil),                    // 19: holdfast.v1.NodeInfo
+	(*LinkInfo)(nil),                    // 20: holdfast.v1.LinkInfo
+	(*ResourceOnNode)(nil),              // 21: holdfast.v1.ResourceOnNode
+	(*ResourceInfo)(nil),                // 22: holdfast.v1.ResourceInfo
+	(*GroupOnNodeInfo)(nil),             // 23: holdfast.v1.GroupOnNodeInfo
+	(*InstanceInfo)(nil),                // 24: holdfast.v1.InstanceInfo
+	(*GroupInfo)(nil),                   // 25: holdfast.v1.GroupInfo
+	(*Leadership)(nil),                  // 26: holdfast.v1.Leadership
+	(*FailedResource)(nil),              // 27: holdfast.v1.FailedResource
+	(*Condition)(nil),                   // 28: holdfast.v1.Condition
+	(*StatusRequest)(nil),               // 29: holdfast.v1.StatusRequest
+	(*StatusResponse)(nil),              // 30: holdfast.v1.StatusResponse
+	(*ShowClusterRequest)(nil),          // 31: holdfast.v1.ShowClusterRequest
+	(*ShowClusterResponse)(nil),         // 32: holdfast.v1.ShowClusterResponse
+	(*PaceInfo)(nil),                    // 33: holdfast.v1.PaceInfo
+	(*SetClusterRequest)(nil),           // 34: holdfast.v1.SetClusterRequest
+	(*SetClusterResponse)(nil),          // 35: holdfast.v1.SetClusterResponse
+	(*ListNodesRequest)(nil),            // 36: holdfast.v1.ListNodesRequest
+	(*ListNodesResponse)(nil),           // 37: holdfast.v1.ListNodesResponse
+	(*ShowNodeRequest)(nil),             // 38: holdfast.v1.ShowNodeRequest
+	(*ShowNodeResponse)(nil),            // 39: holdfast.v1.ShowNodeResponse
+	(*GroupOnNodeEntry)(nil),            // 40: holdfast.v1.GroupOnNodeEntry
+	(*FreezeNodeRequest)(nil),           // 41: holdfast.v1.FreezeNodeRequest
+	(*FreezeNodeResponse)(nil),          // 42: holdfast.v1.FreezeNodeResponse
+	(*UnfreezeNodeRequest)(nil),         // 43: holdfast.v1.UnfreezeNodeRequest
+	(*UnfreezeNodeResponse)(nil),        // 44: holdfast.v1.UnfreezeNodeResponse
+	(*StopNodeRequest)(nil),             // 45: holdfast.v1.StopNodeRequest
+	(*StopNodeResponse)(nil),            // 46: holdfast.v1.StopNodeResponse
+	(*EvacuateNodeRequest)(nil),         // 47: holdfast.v1.EvacuateNodeRequest
+	(*EvacuateNodeResponse)(nil),        // 48: holdfast.v1.EvacuateNodeResponse
+	(*SetNodeLoadRequest)(nil),          // 49: holdfast.v1.SetNodeLoadRequest
+	(*SetNodeLoadResponse)(nil),         // 50: holdfast.v1.SetNodeLoadResponse
+	(*SilenceNodeRequest)(nil),          // 51: holdfast.v1.SilenceNodeRequest
+	(*SilenceNodeResponse)(nil),         // 52: holdfast.v1.SilenceNodeResponse
+	(*ListLinksRequest)(nil),            // 53: holdfast.v1.ListLinksRequest
+	(*ListLinksResponse)(nil),           // 54: holdfast.v1.ListLinksResponse
+	(*LinkOutlook)(nil),                 // 55: holdfast.v1.LinkOutlook
+	(*PointInfo)(nil),                   // 56: holdfast.v1.PointInfo
+	(*ShowQuorumRequest)(nil),           // 57: holdfast.v1.ShowQuorumRequest
+	(*ShowQuorumResponse)(nil),          // 58: holdfast.v1.ShowQuorumResponse
+	(*PointSpec)(nil),                   // 59: holdfast.v1.PointSpec
+	(*LockDiskSpec)(nil),                // 60: holdfast.v1.LockDiskSpec
+	(*ChangeQuorumRequest)(nil),         // 61: holdfast.v1.ChangeQuorumRequest
+	(*ChangeQuorumResponse)(nil),        // 62: holdfast.v1.ChangeQuorumResponse
+	(*SetPointPathsRequest)(nil),        // 63: holdfast.v1.SetPointPathsRequest
+	(*SetPointPathsResponse)(nil),       // 64: holdfast.v1.SetPointPathsResponse
+	(*WatchQuorumRequest)(nil),          // 65: holdfast.v1.WatchQuorumRequest
+	(*WatchQuorumResponse)(nil),         // 66: holdfast.v1.WatchQuorumResponse
+	(*TryPointRequest)(nil),             // 67: holdfast.v1.TryPointRequest
+	(*TryPointResponse)(nil),            // 68: holdfast.v1.TryPointResponse
+	(*ListGroupsRequest)(nil),           // 69: holdfast.v1.ListGroupsRequest
+	(*ListGroupsResponse)(nil),          // 70: holdfast.v1.ListGroupsResponse
+	(*ShowGroupRequest)(nil),            // 71: holdfast.v1.ShowGroupRequest
+	(*ShowGroupResponse)(nil),           // 72: holdfast.v1.ShowGroupResponse
+	(*OnlineGroupRequest)(nil),          // 73: holdfast.v1.OnlineGroupRequest
+	(*OnlineGroupResponse)(nil),         // 74: holdfast.v1.OnlineGroupResponse
+	(*OfflineGroupRequest)(nil),         // 75: holdfast.v1.OfflineGroupRequest
+	(*OfflineGroupResponse)(nil),        // 76: holdfast.v1.OfflineGroupResponse
+	(*SwitchGroupRequest)(nil),          // 77: holdfast.v1.SwitchGroupRequest
+	(*SwitchGroupResponse)(nil),         // 78: holdfast.v1.SwitchGroupResponse
+	(*MigrateGroupRequest)(nil),         // 79: holdfast.v1.MigrateGroupRequest
+	(*MigrateGroupResponse)(nil),        // 80: holdfast.v1.MigrateGroupResponse
+	(*CancelMigrationRequest)(nil),      // 81: holdfast.v1.CancelMigrationRequest
+	(*CancelMigrationResponse)(nil),     // 82: holdfast.v1.CancelMigrationResponse
+	(*FreezeGroupRequest)(nil),          // 83: holdfast.v1.FreezeGroupRequest
+	(*FreezeGroupResponse)(nil),         // 84: holdfast.v1.FreezeGroupResponse
+	(*UnfreezeGroupRequest)(nil),        // 85: holdfast.v1.UnfreezeGroupRequest
+	(*UnfreezeGroupResponse)(nil),       // 86: holdfast.v1.UnfreezeGroupResponse
+	(*ClearGroupRequest)(nil),           // 87: holdfast.v1.ClearGroupRequest
+	(*ClearGroupResponse)(nil),          // 88: holdfast.v1.ClearGroupResponse
+	(*FlushGroupRequest)(nil),           // 89: holdfast.v1.FlushGroupRequest
+	(*FlushGroupResponse)(nil),          // 90: holdfast.v1.FlushGroupResponse
+	(*EnableGroupRequest)(nil),          // 91: holdfast.v1.EnableGroupRequest
+	(*EnableGroupResponse)(nil),         // 92: holdfast.v1.EnableGroupResponse
+	(*DisableGroupRequest)(nil),         // 93: holdfast.v1.DisableGroupRequest
+	(*DisableGroupResponse)(nil),        // 94: holdfast.v1.DisableGroupResponse
+	(*AutoEnableGroupRequest)(nil),      // 95: holdfast.v1.AutoEnableGroupRequest
+	(*AutoEnableGroupResponse)(nil),     // 96: holdfast.v1.AutoEnableGroupResponse
+	(*SetGroupSwitchingRequest)(nil),    // 97: holdfast.v1.SetGroupSwitchingRequest
+	(*SetGroupSwitchingResponse)(nil),   // 98: holdfast.v1.SetGroupSwitchingResponse
+	(*SetGroupMaintenanceRequest)(nil),  // 99: holdfast.v1.SetGroupMaintenanceRequest
+	(*SetGroupMaintenanceResponse)(nil), // 100: holdfast.v1.SetGroupMaintenanceResponse
+	(*ForecastGroupRequest)(nil),        // 101: holdfast.v1.ForecastGroupRequest
+	(*ForecastGroupResponse)(nil),       // 102: holdfast.v1.ForecastGroupResponse
+	(*RankedNode)(nil),                  // 103: holdfast.v1.RankedNode
+	(*GroupDependenciesRequest)(nil),    // 104: holdfast.v1.GroupDependenciesRequest
+	(*GroupDependenciesResponse)(nil),   // 105: holdfast.v1.GroupDependenciesResponse
+	(*DependencyInfo)(nil),              // 106: holdfast.v1.DependencyInfo
+	(*DrillGroupRequest)(nil),           // 107: holdfast.v1.DrillGroupRequest
+	(*DrillGroupResponse)(nil),          // 108: holdfast.v1.DrillGroupResponse
+	(*DrillCheck)(nil),                  // 109: holdfast.v1.DrillCheck
+	(*ListResourcesRequest)(nil),        // 110: holdfast.v1.ListResourcesRequest
+	(*ListResourcesResponse)(nil),       // 111: holdfast.v1.ListResourcesResponse
+	(*ShowResourceRequest)(nil),         // 112: holdfast.v1.ShowResourceRequest
+	(*ShowResourceResponse)(nil),        // 113: holdfast.v1.ShowResourceResponse
+	(*OnlineResourceRequest)(nil),       // 114: holdfast.v1.OnlineResourceRequest
+	(*OnlineResourceResponse)(nil),      // 115: holdfast.v1.OnlineResourceResponse
+	(*OfflineResourceRequest)(nil),      // 116: holdfast.v1.OfflineResourceRequest
+	(*OfflineResourceResponse)(nil),     // 117: holdfast.v1.OfflineResourceResponse
+	(*ProbeResourceRequest)(nil),        // 118: holdfast.v1.ProbeResourceRequest
+	(*ProbeResourceResponse)(nil),       // 119: holdfast.v1.ProbeResourceResponse
+	(*ClearResourceRequest)(nil),        // 120: holdfast.v1.ClearResourceRequest
+	(*ClearResourceResponse)(nil),       // 121: holdfast.v1.ClearResourceResponse
+	(*ResourceActionRequest)(nil),       // 122: holdfast.v1.ResourceActionRequest
+	(*ResourceActionResponse)(nil),      // 123: holdfast.v1.ResourceActionResponse
+	(*ClearAdminWaitRequest)(nil),       // 124: holdfast.v1.ClearAdminWaitRequest
+	(*ClearAdminWaitResponse)(nil),      // 125: holdfast.v1.ClearAdminWaitResponse
+	(*ListSignalsRequest)(nil),          // 126: holdfast.v1.ListSignalsRequest
+	(*ListSignalsResponse)(nil),         // 127: holdfast.v1.ListSignalsResponse
+	(*SignalInfo)(nil),                  // 128: holdfast.v1.SignalInfo
+	(*SignalOnNode)(nil),                // 129: holdfast.v1.SignalOnNode
+	(*SetSignalRequest)(nil),            // 130: holdfast.v1.SetSignalRequest
+	(*SetSignalResponse)(nil),           // 131: holdfast.v1.SetSignalResponse
+	(*ClearSignalRequest)(nil),          // 132: holdfast.v1.ClearSignalRequest
+	(*ClearSignalResponse)(nil),         // 133: holdfast.v1.ClearSignalResponse
+	(*ListTypesRequest)(nil),            // 134: holdfast.v1.ListTypesRequest
+	(*ListTypesResponse)(nil),           // 135: holdfast.v1.ListTypesResponse
+	(*ShowTypeRequest)(nil),             // 136: holdfast.v1.ShowTypeRequest
+	(*ShowTypeResponse)(nil),            // 137: holdfast.v1.ShowTypeResponse
+	(*Change)(nil),                      // 138: holdfast.v1.Change
+	(*ApplyRequest)(nil),                // 139: holdfast.v1.ApplyRequest
+	(*ApplyResponse)(nil),               // 140: holdfast.v1.ApplyResponse
+	(*ExportRequest)(nil),               // 141: holdfast.v1.ExportRequest
+	(*ExportResponse)(nil),              // 142: holdfast.v1.ExportResponse
+	(*DiffRequest)(nil),                 // 143: holdfast.v1.DiffRequest
+	(*DiffResponse)(nil),                // 144: holdfast.v1.DiffResponse
+	(*ListEventsRequest)(nil),           // 145: holdfast.v1.ListEventsRequest
+	(*ListEventsResponse)(nil),          // 146: holdfast.v1.ListEventsResponse
+	(*EventGap)(nil),                    // 147: holdfast.v1.EventGap
+	(*FollowEventsRequest)(nil),         // 148: holdfast.v1.FollowEventsRequest
+	(*FollowEventsResponse)(nil),        // 149: holdfast.v1.FollowEventsResponse
+	(*ExplainGroupRequest)(nil),         // 150: holdfast.v1.ExplainGroupRequest
+	(*ExplainGroupResponse)(nil),        // 151: holdfast.v1.ExplainGroupResponse
+	(*ExplainResourceRequest)(nil),      // 152: holdfast.v1.ExplainResourceRequest
+	(*ExplainResourceResponse)(nil),     // 153: holdfast.v1.ExplainResourceResponse
+	(*ExplainedResource)(nil),           // 154: holdfast.v1.ExplainedResource
+	(*ExplainNodeRequest)(nil),          // 155: holdfast.v1.ExplainNodeRequest
+	(*ExplainNodeResponse)(nil),         // 156: holdfast.v1.ExplainNodeResponse
+	(*GroupReason)(nil),                 // 157: holdfast.v1.GroupReason
+	(*ExplainEventRequest)(nil),         // 158: holdfast.v1.ExplainEventRequest
+	(*ExplainEventResponse)(nil),        // 159: holdfast.v1.ExplainEventResponse
+	(*SimulateRequest)(nil),             // 160: holdfast.v1.SimulateRequest
+	(*SimulateStep)(nil),                // 161: holdfast.v1.SimulateStep
+	(*EnableName)(nil),                  // 162: holdfast.v1.EnableName
+	(*SwitchingName)(nil),               // 163: holdfast.v1.SwitchingName
+	(*GroupName)(nil),                   // 164: holdfast.v1.GroupName
+	(*StopNodeName)(nil),                // 165: holdfast.v1.StopNodeName
+	(*FreezeName)(nil),                  // 166: holdfast.v1.FreezeName
+	(*NodeNames)(nil),                   // 167: holdfast.v1.NodeNames
+	(*GroupOnNodeName)(nil),             // 168: holdfast.v1.GroupOnNodeName
+	(*ResourceOnNodeName)(nil),          // 169: holdfast.v1.ResourceOnNodeName
+	(*SimulateResponse)(nil),            // 170: holdfast.v1.SimulateResponse
+	(*SiteLoss)(nil),                    // 171: holdfast.v1.SiteLoss
+	(*SimulatedStep)(nil),               // 172: holdfast.v1.SimulatedStep
+	(*SimulatedGroup)(nil),              // 173: holdfast.v1.SimulatedGroup
+	(*ListOperationsRequest)(nil),       // 174: holdfast.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),      // 175: holdfast.v1.ListOperationsResponse
+	(*GetOperationRequest)(nil),         // 176: holdfast.v1.GetOperationRequest
+	(*GetOperationResponse)(nil),        // 177: holdfast.v1.GetOperationResponse
+	(*WatchOperationRequest)(nil),       // 178: holdfast.v1.WatchOperationRequest
+	(*WatchOperationResponse)(nil),      // 179: holdfast.v1.WatchOperationResponse
+	(*AddNodeRequest)(nil),              // 180: holdfast.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),             // 181: holdfast.v1.AddNodeResponse
+	(*InviteNodeRequest)(nil),           // 182: holdfast.v1.InviteNodeRequest
+	(*InviteNodeResponse)(nil),          // 183: holdfast.v1.InviteNodeResponse
+	(*ListInvitationsRequest)(nil),      // 184: holdfast.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),     // 185: holdfast.v1.ListInvitationsResponse
+	(*InvitationInfo)(nil),              // 186: holdfast.v1.InvitationInfo
+	(*WithdrawInvitationRequest)(nil),   // 187: holdfast.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),  // 188: holdfast.v1.WithdrawInvitationResponse
+	(*RemoveNodeRequest)(nil),           // 189: holdfast.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),          // 190: holdfast.v1.RemoveNodeResponse
+	(*SecurityRequest)(nil),             // 191: holdfast.v1.SecurityRequest
+	(*SecurityResponse)(nil),            // 192: holdfast.v1.SecurityResponse
+	(*RotationInfo)(nil),                // 193: holdfast.v1.RotationInfo
+	(*NodeSecurity)(nil),                // 194: holdfast.v1.NodeSecurity
+	(*RotateRequest)(nil),               // 195: holdfast.v1.RotateRequest
+	(*RotateResponse)(nil),              // 196: holdfast.v1.RotateResponse
+	(*DestroyClusterRequest)(nil),       // 197: holdfast.v1.DestroyClusterRequest
+	(*DestroyClusterResponse)(nil),      // 198: holdfast.v1.DestroyClusterResponse
+	(*SeedClusterRequest)(nil),          // 199: holdfast.v1.SeedClusterRequest
+	(*SeedClusterResponse)(nil),         // 200: holdfast.v1.SeedClusterResponse
+	(*BackupRequest)(nil),               // 201: holdfast.v1.BackupRequest
+	(*Sealing)(nil),                     // 202: holdfast.v1.Sealing
+	(*BackupResponse)(nil),              // 203: holdfast.v1.BackupResponse
+	(*SnapshotRequest)(nil),             // 204: holdfast.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),            // 205: holdfast.v1.SnapshotResponse
+	(*ListUsersRequest)(nil),            // 206: holdfast.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),           // 207: holdfast.v1.ListUsersResponse
+	(*SetUserRequest)(nil),              // 208: holdfast.v1.SetUserRequest
+	(*SetUserResponse)(nil),             // 209: holdfast.v1.SetUserResponse
+	(*DeleteUserRequest)(nil),           // 210: holdfast.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),          // 211: holdfast.v1.DeleteUserResponse
+	(*UserCertificateRequest)(nil),      // 212: holdfast.v1.UserCertificateRequest
+	(*UserCertificateResponse)(nil),     // 213: holdfast.v1.UserCertificateResponse
+	(*WhoamiRequest)(nil),               // 214: holdfast.v1.WhoamiRequest
+	(*WhoamiResponse)(nil),              // 215: holdfast.v1.WhoamiResponse
+	nil,                                 // 216: holdfast.v1.SetNodeLoadRequest.LoadEntry
+	nil,                                 // 217: holdfast.v1.PointInfo.ElsewhereEntry
+	nil,                                 // 218: holdfast.v1.LockDiskSpec.PathsEntry
+	nil,                                 // 219: holdfast.v1.SetPointPathsRequest.PathsEntry
+	(*Operation)(nil),                   // 220: holdfast.v1.Operation
+	(*Link)(nil),                        // 221: holdfast.v1.Link
+	(*durationpb.Duration)(nil),         // 222: google.protobuf.Duration
+	(*ResourceStatus)(nil),              // 223: holdfast.v1.ResourceStatus
+	(Want)(0),                           // 224: holdfast.v1.Want
+	(*Resource)(nil),                    // 225: holdfast.v1.Resource
+	(Operations)(0),                     // 226: holdfast.v1.Operations
+	(Replication)(0),                    // 227: holdfast.v1.Replication
+	(*Follower)(nil),                    // 228: holdfast.v1.Follower
+	(Severity)(0),                       // 229: holdfast.v1.Severity
+	(*GlobalSite)(nil),                  // 230: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 231: holdfast.v1.GlobalGroup
+	(*Cluster)(nil),                     // 232: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 233: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 234: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 235: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 236: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 237: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 238: holdfast.v1.Limits
+	(SignalState)(0),                    // 239: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 240: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 241: holdfast.v1.Configuration
+	(*Event)(nil),                       // 242: holdfast.v1.Event
+	(*Rejection)(nil),                   // 243: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 244: holdfast.v1.Decision
+	(*Node)(nil),                        // 245: holdfast.v1.Node
+	(*User)(nil),                        // 246: holdfast.v1.User
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
-	218, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
-	13,  // 1: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
+	220, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
+	15,  // 1: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
 	4,   // 2: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
 	1,   // 3: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
 	2,   // 4: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
-	219, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
+	221, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
 	2,   // 6: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
-	15,  // 7: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
-	16,  // 8: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
+	17,  // 7: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
+	18,  // 8: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
 	2,   // 9: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
-	220, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
-	220, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
-	220, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
-	220, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
-	220, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
-	221, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
-	222, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
-	223, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
-	224, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
-	19,  // 19: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
+	222, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
+	222, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
+	222, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
+	222, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
+	222, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
+	223, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
+	224, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
+	225, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
+	226, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
+	21,  // 19: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
 	3,   // 20: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
-	222, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
-	15,  // 22: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
+	224, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
+	17,  // 22: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 23: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
 	3,   // 24: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
 	6,   // 25: holdfast.v1.InstanceInfo.package_state:type_name -> holdfast.v1.PackageState
 	3,   // 26: holdfast.v1.GroupInfo.state:type_name -> holdfast.v1.GroupState
-	21,  // 27: holdfast.v1.GroupInfo.nodes:type_name -> holdfast.v1.GroupOnNodeInfo
+	23,  // 27: holdfast.v1.GroupInfo.nodes:type_name -> holdfast.v1.GroupOnNodeInfo
 	5,   // 28: holdfast.v1.GroupInfo.kind:type_name -> holdfast.v1.GroupKind
-	22,  // 29: holdfast.v1.GroupInfo.instances:type_name -> holdfast.v1.InstanceInfo
-	15,  // 30: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
+	24,  // 29: holdfast.v1.GroupInfo.instances:type_name -> holdfast.v1.InstanceInfo
+	17,  // 30: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 31: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
-	24,  // 32: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
-	225, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
-	226, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
-	221, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
-	227, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
-	14,  // 37: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
+	26,  // 32: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
+	227, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
+	228, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
+	223, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
+	229, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
+	16,  // 37: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
 	0,   // 38: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
-	17,  // 39: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
-	23,  // 40: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
-	25,  // 41: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
-	26,  // 42: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
-	218, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
-	228, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
-	229, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
-	14,  // 46: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	230, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	231, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	220, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	220, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	220, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	220, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
-	31,  // 53: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	220, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	220, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	220, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	220, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	220, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	232, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	220, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
-	136, // 61: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
-	13,  // 62: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
-	14,  // 63: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
-	17,  // 64: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
-	14,  // 65: holdfast.v1.ShowNodeResponse.source:type_name -> holdfast.v1.Source
-	17,  // 66: holdfast.v1.ShowNodeResponse.node:type_name -> holdfast.v1.NodeInfo
-	18,  // 67: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
-	38,  // 68: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
-	21,  // 69: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	220, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	218, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	218, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	218, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	214, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	220, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	220, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
-	14,  // 77: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
-	18,  // 78: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
-	53,  // 79: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
+	19,  // 39: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
+	25,  // 40: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
+	27,  // 41: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
+	28,  // 42: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
+	220, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
+	230, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
+	231, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
+	16,  // 46: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
+	232, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	233, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	222, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	222, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	222, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	222, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	33,  // 53: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
+	222, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	222, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	222, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	222, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	222, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	234, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	222, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	138, // 61: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
+	15,  // 62: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
+	16,  // 63: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
+	19,  // 64: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
+	16,  // 65: holdfast.v1.ShowNodeResponse.source:type_name -> holdfast.v1.Source
+	19,  // 66: holdfast.v1.ShowNodeResponse.node:type_name -> holdfast.v1.NodeInfo
+	20,  // 67: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
+	40,  // 68: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
+	23,  // 69: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
+	222, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	220, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	216, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	222, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	222, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	16,  // 77: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
+	20,  // 78: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
+	55,  // 79: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
 	2,   // 80: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	233, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	220, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	220, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	215, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
-	14,  // 85: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
-	54,  // 86: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	233, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	232, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	26,  // 89: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
-	58,  // 90: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	216, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
-	57,  // 92: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	233, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	217, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	233, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	233, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	233, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	220, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
-	14,  // 99: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
-	23,  // 100: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
-	14,  // 101: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
-	23,  // 102: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	234, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
-	20,  // 104: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	218, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	218, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	218, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	218, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
-	14,  // 110: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
-	101, // 111: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
-	16,  // 112: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
-	14,  // 113: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
-	104, // 114: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
-	23,  // 115: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	235, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	220, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
-	14,  // 118: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
-	107, // 119: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
+	235, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	222, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	222, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	217, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	16,  // 85: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
+	56,  // 86: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
+	235, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	234, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	28,  // 89: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
+	60,  // 90: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
+	218, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	59,  // 92: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
+	235, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	219, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	235, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	235, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	235, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	222, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	16,  // 99: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
+	25,  // 100: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
+	16,  // 101: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
+	25,  // 102: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
+	236, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	22,  // 104: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
+	220, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	222, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	16,  // 110: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
+	103, // 111: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
+	18,  // 112: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
+	16,  // 113: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
+	106, // 114: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
+	25,  // 115: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
+	237, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	222, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	16,  // 118: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
+	109, // 119: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
 	7,   // 120: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
-	14,  // 121: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
-	20,  // 122: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	14,  // 123: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
-	20,  // 124: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	236, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	218, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	218, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	218, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
-	14,  // 129: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
-	126, // 130: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
-	127, // 131: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	237, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	220, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	237, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	220, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
-	14,  // 136: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	238, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
-	14,  // 138: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	238, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	236, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	16,  // 121: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
+	22,  // 122: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
+	16,  // 123: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
+	22,  // 124: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
+	238, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	220, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	16,  // 129: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
+	128, // 130: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
+	129, // 131: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
+	239, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	222, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	239, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	222, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	16,  // 136: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
+	240, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	16,  // 138: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
+	240, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	238, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
 	8,   // 141: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	239, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
-	136, // 143: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
-	13,  // 144: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
-	14,  // 145: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	239, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
-	239, // 147: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
-	14,  // 148: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
-	136, // 149: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
-	13,  // 150: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	227, // 151: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
-	14,  // 152: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	240, // 153: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
-	145, // 154: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	143, // 155: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	240, // 156: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
-	145, // 157: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	14,  // 158: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	241, // 159: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	242, // 160: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
-	15,  // 161: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
-	14,  // 162: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
-	152, // 163: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	240, // 164: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	242, // 165: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	221, // 166: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	222, // 167: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
-	15,  // 168: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
-	14,  // 169: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
-	155, // 170: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
-	155, // 171: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
-	155, // 172: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
-	15,  // 173: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
-	16,  // 174: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	240, // 175: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
-	14,  // 176: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	240, // 177: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	242, // 178: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	240, // 179: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	240, // 180: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
-	159, // 181: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
-	165, // 182: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
-	166, // 183: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
-	166, // 184: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
-	166, // 185: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
-	167, // 186: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
-	163, // 187: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
-	164, // 188: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
-	166, // 189: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
-	137, // 190: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
-	160, // 191: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
-	161, // 192: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
-	166, // 193: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
-	162, // 194: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
-	47,  // 195: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
-	166, // 196: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
-	14,  // 197: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
-	170, // 198: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
-	171, // 199: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
-	169, // 200: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
-	242, // 201: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
-	171, // 202: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
-	14,  // 203: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	218, // 204: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
-	14,  // 205: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	218, // 206: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	218, // 207: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	243, // 208: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	243, // 209: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	220, // 210: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
-	14,  // 211: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
-	184, // 212: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
-	14,  // 213: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
-	191, // 214: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
-	191, // 215: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
-	192, // 216: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
+	241, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	138, // 143: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
+	15,  // 144: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
+	16,  // 145: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
+	241, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	241, // 147: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	16,  // 148: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
+	138, // 149: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
+	15,  // 150: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
+	229, // 151: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	16,  // 152: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
+	242, // 153: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	147, // 154: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	145, // 155: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
+	242, // 156: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	147, // 157: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	16,  // 158: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
+	243, // 159: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	244, // 160: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	17,  // 161: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
+	16,  // 162: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
+	154, // 163: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
+	242, // 164: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	244, // 165: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	223, // 166: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	224, // 167: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	17,  // 168: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
+	16,  // 169: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
+	157, // 170: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
+	157, // 171: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
+	157, // 172: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
+	17,  // 173: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
+	18,  // 174: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
+	242, // 175: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	16,  // 176: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
+	242, // 177: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	244, // 178: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	242, // 179: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	242, // 180: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	161, // 181: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
+	167, // 182: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
+	168, // 183: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
+	168, // 184: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
+	168, // 185: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
+	169, // 186: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
+	165, // 187: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
+	166, // 188: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
+	168, // 189: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
+	139, // 190: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
+	162, // 191: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
+	163, // 192: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
+	168, // 193: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
+	164, // 194: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
+	49,  // 195: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
+	168, // 196: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
+	16,  // 197: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
+	172, // 198: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
+	173, // 199: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
+	171, // 200: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
+	244, // 201: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	173, // 202: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
+	16,  // 203: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
+	220, // 204: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	16,  // 205: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
+	220, // 206: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 207: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	245, // 208: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	245, // 209: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	222, // 210: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	16,  // 211: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
+	186, // 212: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
+	16,  // 213: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
+	193, // 214: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
+	193, // 215: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
+	194, // 216: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
 	9,   // 217: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	200, // 218: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
-	14,  // 219: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
-	14,  // 220: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
-	14,  // 221: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	244, // 222: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	244, // 223: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	244, // 224: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
-	14,  // 225: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	244, // 226: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
-	27,  // 227: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
-	29,  // 228: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
-	32,  // 229: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	189, // 230: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	193, // 231: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	197, // 232: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	195, // 233: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	199, // 234: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	202, // 235: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	204, // 236: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	206, // 237: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	208, // 238: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	210, // 239: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	212, // 240: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
-	34,  // 241: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
-	36,  // 242: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
-	39,  // 243: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
-	41,  // 244: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
-	43,  // 245: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
-	45,  // 246: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
-	47,  // 247: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
-	49,  // 248: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	178, // 249: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	180, // 250: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	182, // 251: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	185, // 252: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	187, // 253: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
-	51,  // 254: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
-	55,  // 255: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
-	59,  // 256: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
-	63,  // 257: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
-	61,  // 258: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
-	65,  // 259: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
-	67,  // 260: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
-	69,  // 261: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
-	71,  // 262: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
-	73,  // 263: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
-	75,  // 264: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
-	77,  // 265: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	79,  // 266: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
-	81,  // 267: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	83,  // 268: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	85,  // 269: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	87,  // 270: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	89,  // 271: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	91,  // 272: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	93,  // 273: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	95,  // 274: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	97,  // 275: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	99,  // 276: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	102, // 277: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	105, // 278: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	108, // 279: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	110, // 280: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	112, // 281: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	114, // 282: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	116, // 283: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	118, // 284: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	120, // 285: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	122, // 286: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	124, // 287: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	128, // 288: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	130, // 289: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	132, // 290: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	134, // 291: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	137, // 292: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	139, // 293: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	141, // 294: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	143, // 295: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	146, // 296: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	148, // 297: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	150, // 298: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	153, // 299: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	156, // 300: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	158, // 301: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	172, // 302: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	174, // 303: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	176, // 304: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	10,  // 305: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
-	28,  // 306: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	30,  // 307: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	33,  // 308: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	190, // 309: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	194, // 310: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	198, // 311: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	196, // 312: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	201, // 313: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	203, // 314: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	205, // 315: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	207, // 316: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	209, // 317: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	211, // 318: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	213, // 319: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	35,  // 320: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	37,  // 321: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	40,  // 322: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	42,  // 323: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	44,  // 324: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	46,  // 325: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	48,  // 326: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	50,  // 327: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	179, // 328: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	181, // 329: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	183, // 330: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	186, // 331: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	188, // 332: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	52,  // 333: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	56,  // 334: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	60,  // 335: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	64,  // 336: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	62,  // 337: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	66,  // 338: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	68,  // 339: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	70,  // 340: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	72,  // 341: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	74,  // 342: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	76,  // 343: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	78,  // 344: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	80,  // 345: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
-	82,  // 346: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	84,  // 347: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	86,  // 348: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	88,  // 349: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	90,  // 350: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	92,  // 351: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	94,  // 352: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	96,  // 353: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	98,  // 354: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	100, // 355: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	103, // 356: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	106, // 357: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	109, // 358: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	111, // 359: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	113, // 360: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	115, // 361: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	117, // 362: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	119, // 363: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	121, // 364: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	123, // 365: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	125, // 366: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	129, // 367: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	131, // 368: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	133, // 369: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	135, // 370: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	138, // 371: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	140, // 372: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	142, // 373: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	144, // 374: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	147, // 375: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	149, // 376: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	151, // 377: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	154, // 378: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	157, // 379: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	168, // 380: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	173, // 381: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	175, // 382: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	177, // 383: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	11,  // 384: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
-	306, // [306:385] is the sub-list for method output_type
-	227, // [227:306] is the sub-list for method input_type
+	202, // 218: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	16,  // 219: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
+	16,  // 220: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
+	16,  // 221: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
+	246, // 222: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	246, // 223: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	246, // 224: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	16,  // 225: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
+	246, // 226: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	29,  // 227: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
+	31,  // 228: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
+	34,  // 229: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
+	191, // 230: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	195, // 231: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	199, // 232: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	197, // 233: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	201, // 234: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	204, // 235: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	206, // 236: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	208, // 237: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	210, // 238: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	212, // 239: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	214, // 240: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	36,  // 241: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
+	38,  // 242: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
+	41,  // 243: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
+	43,  // 244: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
+	45,  // 245: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
+	47,  // 246: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
+	49,  // 247: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
+	51,  // 248: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
+	180, // 249: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	182, // 250: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	184, // 251: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	187, // 252: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	189, // 253: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	53,  // 254: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
+	57,  // 255: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
+	61,  // 256: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
+	65,  // 257: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
+	63,  // 258: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
+	67,  // 259: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
+	69,  // 260: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
+	71,  // 261: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
+	73,  // 262: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
+	75,  // 263: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
+	77,  // 264: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
+	79,  // 265: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
+	81,  // 266: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	83,  // 267: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	85,  // 268: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	87,  // 269: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	89,  // 270: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	91,  // 271: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	93,  // 272: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	95,  // 273: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	97,  // 274: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	99,  // 275: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	101, // 276: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	104, // 277: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	107, // 278: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	110, // 279: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	112, // 280: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	114, // 281: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	116, // 282: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	118, // 283: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	120, // 284: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	122, // 285: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	124, // 286: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	126, // 287: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	130, // 288: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	132, // 289: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	134, // 290: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	136, // 291: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	139, // 292: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	141, // 293: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	143, // 294: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	145, // 295: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	148, // 296: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	150, // 297: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	152, // 298: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	155, // 299: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	158, // 300: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	160, // 301: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	174, // 302: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	176, // 303: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	178, // 304: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	10,  // 305: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
+	12,  // 306: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
+	30,  // 307: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	32,  // 308: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	35,  // 309: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	192, // 310: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	196, // 311: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	200, // 312: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	198, // 313: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	203, // 314: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	205, // 315: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	207, // 316: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	209, // 317: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	211, // 318: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	213, // 319: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	215, // 320: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	37,  // 321: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	39,  // 322: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	42,  // 323: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	44,  // 324: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	46,  // 325: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	48,  // 326: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	50,  // 327: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	52,  // 328: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	181, // 329: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	183, // 330: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	185, // 331: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	188, // 332: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	190, // 333: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	54,  // 334: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	58,  // 335: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	62,  // 336: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	66,  // 337: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	64,  // 338: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	68,  // 339: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	70,  // 340: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	72,  // 341: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	74,  // 342: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	76,  // 343: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	78,  // 344: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	80,  // 345: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	82,  // 346: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	84,  // 347: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	86,  // 348: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	88,  // 349: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	90,  // 350: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	92,  // 351: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	94,  // 352: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	96,  // 353: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	98,  // 354: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	100, // 355: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	102, // 356: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	105, // 357: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	108, // 358: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	111, // 359: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	113, // 360: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	115, // 361: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	117, // 362: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	119, // 363: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	121, // 364: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	123, // 365: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	125, // 366: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	127, // 367: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	131, // 368: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	133, // 369: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	135, // 370: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	137, // 371: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	140, // 372: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	142, // 373: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	144, // 374: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	146, // 375: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	149, // 376: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	151, // 377: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	153, // 378: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	156, // 379: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	159, // 380: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	170, // 381: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	175, // 382: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	177, // 383: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	179, // 384: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	11,  // 385: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
+	13,  // 386: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
+	307, // [307:387] is the sub-list for method output_type
+	227, // [227:307] is the sub-list for method input_type
 	227, // [227:227] is the sub-list for extension type_name
 	227, // [227:227] is the sub-list for extension extendee
 	0,   // [0:227] is the sub-list for field type_name
@@ -15360,14 +15458,14 @@ func file_api_holdfast_v1_services_proto_init() {
 	file_api_holdfast_v1_global_proto_init()
 	file_api_holdfast_v1_groups_proto_init()
 	file_api_holdfast_v1_objects_proto_init()
-	file_api_holdfast_v1_services_proto_msgTypes[9].OneofWrappers = []any{}
 	file_api_holdfast_v1_services_proto_msgTypes[11].OneofWrappers = []any{}
-	file_api_holdfast_v1_services_proto_msgTypes[22].OneofWrappers = []any{}
-	file_api_holdfast_v1_services_proto_msgTypes[47].OneofWrappers = []any{
+	file_api_holdfast_v1_services_proto_msgTypes[13].OneofWrappers = []any{}
+	file_api_holdfast_v1_services_proto_msgTypes[24].OneofWrappers = []any{}
+	file_api_holdfast_v1_services_proto_msgTypes[49].OneofWrappers = []any{
 		(*PointSpec_ArbiterToken)(nil),
 		(*PointSpec_LockDisk)(nil),
 	}
-	file_api_holdfast_v1_services_proto_msgTypes[149].OneofWrappers = []any{
+	file_api_holdfast_v1_services_proto_msgTypes[151].OneofWrappers = []any{
 		(*SimulateStep_FailNodes)(nil),
 		(*SimulateStep_Online)(nil),
 		(*SimulateStep_Offline)(nil),
@@ -15393,7 +15491,7 @@ func file_api_holdfast_v1_services_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_services_proto_rawDesc), len(file_api_holdfast_v1_services_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   208,
+			NumMessages:   210,
 			NumExtensions: 0,
 			NumServices:   14,
 		},

@@ -263,5 +263,6 @@ func (a *App) OperationCommand() *cobra.Command {
 		}),
 	})
 	list.Flags().BoolVar(&all, "all", false, "include finished operations")
-	return Grouped(&cobra.Command{Use: "operation", Short: "List and follow running operations"}, list, show, wait)
+	return Grouped(&cobra.Command{Use: "operation", Short: "List, follow and cancel running operations"},
+		list, show, wait, a.cancelCommand(number))
 }

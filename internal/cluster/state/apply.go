@@ -136,6 +136,8 @@ func (a *applier) change() *Refused {
 		return a.clear(c.Clear)
 	case *pb.Command_Flush:
 		return a.flush(c.Flush)
+	case *pb.Command_CancelOperation:
+		return a.cancelOperation(c.CancelOperation)
 	case *pb.Command_Probe:
 		return a.probe(c.Probe)
 	case *pb.Command_AnnounceSilence:

@@ -97,6 +97,7 @@ func TestGoldenBytes(t *testing.T) {
 					Accepted: &pb.TicketValue{Ballot: &pb.TicketBallot{Number: 5, Voter: "west/01"}, Term: 6,
 						State: pb.TicketValue_STATE_PINNED, Setup: &pb.TicketSetup{Voters: []string{"west/01"}}},
 					Grant: &pb.TicketGrant{Serial: 7, Basis: pb.TicketGrant_BASIS_PIN}}}}}}}}},
+		{Change: &pb.Command_CancelOperation{CancelOperation: &pb.CancelOperation{Id: 1}}},
 	}
 	// Fields that came later: commands without them are stored as before.
 	more := []*pb.Command{

@@ -8,10 +8,10 @@ import (
 // PausedProtocol is the first in which the guests of all bundled types arrive paused.
 const PausedProtocol = 3
 
-// CancelProtocol is the first in which all members can cancel a migration.
+// CancelProtocol is the first in which all members can cancel a migration or another operation.
 const CancelProtocol = 3
 
-// Cancelled is the reason of a migration that was cancelled.
+// Cancelled is the reason of a migration or operation that was cancelled.
 const Cancelled = "an administrator has cancelled it"
 
 // Migrates says that a group is on its way to another node while it runs, or waits for its turn to go.

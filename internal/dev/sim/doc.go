@@ -40,7 +40,7 @@
 //	online|switch G [N], offline G, freeze|unfreeze G|N, clear G, flush G, cancel G, stop N [evacuate|detach],
 //	start N, silence N D, set peerinact=D|auto, points P,…|none, note TEXT, spare G in|out,
 //	confirm N (is down, which is true), signal S N VALUE,
-//	evacuate N, switching G on|off, edit G start-typo|monitor-typo|monitor-lies|right
+//	evacuate N, cancel-operation NUMBER, switching G on|off, edit G start-typo|monitor-typo|monitor-lies|right
 //
 // And the leader's plans bring what no planner would have reason for here:
 //

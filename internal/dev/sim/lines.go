@@ -441,6 +441,9 @@ func (c *cluster) doAdmin(verb string, args []string) error {
 		return c.ask(&pb.Command{Change: &pb.Command_Flush{Flush: &pb.Flush{Group: arg(0)}}})
 	case "cancel":
 		return c.ask(&pb.Command{Change: &pb.Command_Flush{Flush: &pb.Flush{Group: arg(0), Migration: true}}})
+	case "cancel-operation":
+		id, _ := strconv.ParseUint(arg(0), 10, 64) // the state refuses 0
+		return c.ask(&pb.Command{Change: &pb.Command_CancelOperation{CancelOperation: &pb.CancelOperation{Id: id}}})
 	case "probe":
 		return c.ask(&pb.Command{Change: &pb.Command_Probe{Probe: &pb.Probe{Group: arg(0), Node: arg(1)}}})
 	case "silence":

@@ -285,6 +285,9 @@ func (w *work) wantOffline() {
 // source is known by book.active until a target has been ordered.
 func (w *work) leaveSource(h *spot) {
 	b, g := w.book, w.g.GetName()
+	if w.staysAfterCancel(h) {
+		return
+	}
 	if w.enables(preSwitch) && w.run.GetTrigger() != preOffline {
 		target := b.BoundFor
 		if target == "" {
@@ -441,6 +444,7 @@ func (w *work) operateOnline() bool {
 		w.giveUp(w.off)
 		return true
 	}
+	op = w.turnedBack()
 	targets := w.targets(op, source)
 	if why := w.pollFor(targets); why != "" {
 		b.Waiting = ""
@@ -521,11 +525,17 @@ func (w *work) operateOnline() bool {
 		why = fmt.Sprintf("an administrator switched %s", g)
 	}
 	second := ""
-	if op.GetNode() != "" {
+	if op.GetCancelled() {
+		why, second = "an administrator cancelled the switch of "+g, "it ran on "+c.to.node+" before"
+	} else if op.GetNode() != "" {
 		second = "it was asked for on " + c.to.node
 	}
 	if !w.arrive(&c, false, why, second) {
 		w.progress(b.Waiting)
+		return false
+	}
+	if op.GetCancelled() {
+		w.restartsAfterCancel(c.to)
 		return false
 	}
 	w.progress(fmt.Sprintf("bringing %s online on %s", g, c.to.node))
@@ -588,7 +598,7 @@ func (w *work) operateArrival() {
 	case w.complete(h) && w.op.GetKind() == opMigrate && w.missedArrival(h) != "":
 		w.end(failed, w.missedArrival(h))
 	case w.complete(h):
-		w.end(done, g+" is online on "+h.node)
+		w.end(done, w.arrival(h))
 	case h.confirmed() && state.Untold(w.g, h.on, h.node) != "" && w.outOfPatience():
 		w.end(failed, fmt.Sprintf("%s can't tell whether %s has started: correct the monitor of %s",
 			h.node, g, w.names(h.unknown)))

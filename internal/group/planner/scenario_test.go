@@ -217,6 +217,9 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 		b.must(&statepb.Command{Change: &statepb.Command_Clear{Clear: &statepb.Clear{Group: word(0), Node: node}}})
 	case "flush":
 		b.must(&statepb.Command{Change: &statepb.Command_Flush{Flush: &statepb.Flush{Group: word(0), Node: node}}})
+	case "cancel-operation":
+		cancel := &statepb.CancelOperation{Id: b.s.GetNextOperation()}
+		b.must(&statepb.Command{Change: &statepb.Command_CancelOperation{CancelOperation: cancel}})
 	case "unseeded", "seeded":
 		b.env.Seeded = d.Cmd == "seeded"
 	case "state":

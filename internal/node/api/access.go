@@ -243,6 +243,7 @@ var permissions = map[string]permission{
 	"SimulateService/Simulate":  {guest, someone},
 	"OperationService/List":     {guest, someone},
 	"OperationService/Get":      {guest, someone},
+	"OperationService/Cancel":   {operator, group},
 	"OperationService/Rehearse": {guest, cluster},
 	"OperationService/Watch":    {guest, someone},
 }

@@ -424,7 +424,7 @@ func (x Rotate_What) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Rotate_What.Descriptor instead.
 func (Rotate_What) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{91, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92, 0}
 }
 
 // State is what every node agrees on at one index of the log.
@@ -4211,6 +4211,7 @@ type Command struct {
 	//	*Command_ChangeMounted
 	//	*Command_ChangeLockspace
 	//	*Command_ChangeSites
+	//	*Command_CancelOperation
 	Change isCommand_Change `protobuf_oneof:"change"`
 	// Who asked for it, if a person did. Becomes an event if it is applied.
 	Audit         *Audit `protobuf:"bytes,49,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -4796,6 +4797,15 @@ func (x *Command) GetChangeSites() *ChangeSites {
 	return nil
 }
 
+func (x *Command) GetCancelOperation() *CancelOperation {
+	if x != nil {
+		if x, ok := x.Change.(*Command_CancelOperation); ok {
+			return x.CancelOperation
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *Audit {
 	if x != nil {
 		return x.Audit
@@ -5035,6 +5045,10 @@ type Command_ChangeSites struct {
 	ChangeSites *ChangeSites `protobuf:"bytes,96,opt,name=change_sites,json=changeSites,proto3,oneof"`
 }
 
+type Command_CancelOperation struct {
+	CancelOperation *CancelOperation `protobuf:"bytes,97,opt,name=cancel_operation,json=cancelOperation,proto3,oneof"`
+}
+
 func (*Command_Configure) isCommand_Change() {}
 
 func (*Command_GuardStarted) isCommand_Change() {}
@@ -5149,6 +5163,53 @@ func (*Command_ChangeLockspace) isCommand_Change() {}
 
 func (*Command_ChangeSites) isCommand_Change() {}
 
+func (*Command_CancelOperation) isCommand_Change() {}
+
+// CancelOperation ends a switch, a migration or an evacuation early. From protocol 3 on.
+type CancelOperation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CancelOperation) Reset() {
+	*x = CancelOperation{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CancelOperation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CancelOperation) ProtoMessage() {}
+
+func (x *CancelOperation) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CancelOperation.ProtoReflect.Descriptor instead.
+func (*CancelOperation) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *CancelOperation) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
 // Steady forgets the evictions of a member that has been one for long enough.
 type Steady struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -5160,7 +5221,7 @@ type Steady struct {
 
 func (x *Steady) Reset() {
 	*x = Steady{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5172,7 +5233,7 @@ func (x *Steady) String() string {
 func (*Steady) ProtoMessage() {}
 
 func (x *Steady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5185,7 +5246,7 @@ func (x *Steady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Steady.ProtoReflect.Descriptor instead.
 func (*Steady) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Steady) GetNode() string {
@@ -5214,7 +5275,7 @@ type EndJoin struct {
 
 func (x *EndJoin) Reset() {
 	*x = EndJoin{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5226,7 +5287,7 @@ func (x *EndJoin) String() string {
 func (*EndJoin) ProtoMessage() {}
 
 func (x *EndJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5239,7 +5300,7 @@ func (x *EndJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJoin.ProtoReflect.Descriptor instead.
 func (*EndJoin) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *EndJoin) GetNode() string {
@@ -5269,7 +5330,7 @@ type WantPoints struct {
 
 func (x *WantPoints) Reset() {
 	*x = WantPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5281,7 +5342,7 @@ func (x *WantPoints) String() string {
 func (*WantPoints) ProtoMessage() {}
 
 func (x *WantPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5294,7 +5355,7 @@ func (x *WantPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantPoints.ProtoReflect.Descriptor instead.
 func (*WantPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WantPoints) GetBaseRaftId() uint64 {
@@ -5326,7 +5387,7 @@ type SetPointPaths struct {
 
 func (x *SetPointPaths) Reset() {
 	*x = SetPointPaths{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5338,7 +5399,7 @@ func (x *SetPointPaths) String() string {
 func (*SetPointPaths) ProtoMessage() {}
 
 func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5351,7 +5412,7 @@ func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPaths.ProtoReflect.Descriptor instead.
 func (*SetPointPaths) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetPointPaths) GetWitnessRaftId() uint64 {
@@ -5395,7 +5456,7 @@ type SetPoints struct {
 
 func (x *SetPoints) Reset() {
 	*x = SetPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5407,7 +5468,7 @@ func (x *SetPoints) String() string {
 func (*SetPoints) ProtoMessage() {}
 
 func (x *SetPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5420,7 +5481,7 @@ func (x *SetPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPoints.ProtoReflect.Descriptor instead.
 func (*SetPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetPoints) GetBaseEpoch() uint64 {
@@ -5448,7 +5509,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5460,7 +5521,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5473,7 +5534,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Configure) GetBaseRevision() uint64 {
@@ -5506,7 +5567,7 @@ type GuardStarted struct {
 
 func (x *GuardStarted) Reset() {
 	*x = GuardStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5518,7 +5579,7 @@ func (x *GuardStarted) String() string {
 func (*GuardStarted) ProtoMessage() {}
 
 func (x *GuardStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5531,7 +5592,7 @@ func (x *GuardStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardStarted.ProtoReflect.Descriptor instead.
 func (*GuardStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GuardStarted) GetNode() string {
@@ -5595,7 +5656,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5607,7 +5668,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5620,7 +5681,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Statement) GetVoter() string {
@@ -5714,7 +5775,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5726,7 +5787,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5739,7 +5800,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Evict) GetBaseEpoch() uint64 {
@@ -5784,7 +5845,7 @@ type Evictee struct {
 
 func (x *Evictee) Reset() {
 	*x = Evictee{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5796,7 +5857,7 @@ func (x *Evictee) String() string {
 func (*Evictee) ProtoMessage() {}
 
 func (x *Evictee) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5809,7 +5870,7 @@ func (x *Evictee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evictee.ProtoReflect.Descriptor instead.
 func (*Evictee) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Evictee) GetNode() string {
@@ -5844,7 +5905,7 @@ type Stays struct {
 
 func (x *Stays) Reset() {
 	*x = Stays{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5856,7 +5917,7 @@ func (x *Stays) String() string {
 func (*Stays) ProtoMessage() {}
 
 func (x *Stays) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5869,7 +5930,7 @@ func (x *Stays) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stays.ProtoReflect.Descriptor instead.
 func (*Stays) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Stays) GetNode() string {
@@ -5900,7 +5961,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5912,7 +5973,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5925,7 +5986,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Leave) GetBaseEpoch() uint64 {
@@ -5968,7 +6029,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5980,7 +6041,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5993,7 +6054,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Join) GetNode() string {
@@ -6050,7 +6111,7 @@ type Promote struct {
 
 func (x *Promote) Reset() {
 	*x = Promote{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6062,7 +6123,7 @@ func (x *Promote) String() string {
 func (*Promote) ProtoMessage() {}
 
 func (x *Promote) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6075,7 +6136,7 @@ func (x *Promote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Promote.ProtoReflect.Descriptor instead.
 func (*Promote) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Promote) GetBaseEpoch() uint64 {
@@ -6111,7 +6172,7 @@ type Proven struct {
 
 func (x *Proven) Reset() {
 	*x = Proven{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6123,7 +6184,7 @@ func (x *Proven) String() string {
 func (*Proven) ProtoMessage() {}
 
 func (x *Proven) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6136,7 +6197,7 @@ func (x *Proven) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proven.ProtoReflect.Descriptor instead.
 func (*Proven) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Proven) GetNode() string {
@@ -6172,7 +6233,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6184,7 +6245,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6197,7 +6258,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Report) GetNode() string {
@@ -6235,7 +6296,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6247,7 +6308,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6260,7 +6321,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GroupReport) GetGroup() string {
@@ -6315,7 +6376,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6327,7 +6388,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6340,7 +6401,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Plan) GetBasePlanRevision() uint64 {
@@ -6460,7 +6521,7 @@ type LoadChange struct {
 
 func (x *LoadChange) Reset() {
 	*x = LoadChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6472,7 +6533,7 @@ func (x *LoadChange) String() string {
 func (*LoadChange) ProtoMessage() {}
 
 func (x *LoadChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6485,7 +6546,7 @@ func (x *LoadChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadChange.ProtoReflect.Descriptor instead.
 func (*LoadChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LoadChange) GetNode() string {
@@ -6526,7 +6587,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6538,7 +6599,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6551,7 +6612,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Order) GetGroup() string {
@@ -6617,7 +6678,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6629,7 +6690,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6642,7 +6703,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Migration) GetPeer() string {
@@ -6707,7 +6768,7 @@ type GroupChange struct {
 
 func (x *GroupChange) Reset() {
 	*x = GroupChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6719,7 +6780,7 @@ func (x *GroupChange) String() string {
 func (*GroupChange) ProtoMessage() {}
 
 func (x *GroupChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6732,7 +6793,7 @@ func (x *GroupChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupChange.ProtoReflect.Descriptor instead.
 func (*GroupChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *GroupChange) GetGroup() string {
@@ -6791,7 +6852,7 @@ type PlaceChange struct {
 
 func (x *PlaceChange) Reset() {
 	*x = PlaceChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6803,7 +6864,7 @@ func (x *PlaceChange) String() string {
 func (*PlaceChange) ProtoMessage() {}
 
 func (x *PlaceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6816,7 +6877,7 @@ func (x *PlaceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceChange.ProtoReflect.Descriptor instead.
 func (*PlaceChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PlaceChange) GetGroup() string {
@@ -6861,7 +6922,7 @@ type GroupFlags struct {
 
 func (x *GroupFlags) Reset() {
 	*x = GroupFlags{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6873,7 +6934,7 @@ func (x *GroupFlags) String() string {
 func (*GroupFlags) ProtoMessage() {}
 
 func (x *GroupFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6886,7 +6947,7 @@ func (x *GroupFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFlags.ProtoReflect.Descriptor instead.
 func (*GroupFlags) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *GroupFlags) GetGroup() string {
@@ -6922,7 +6983,7 @@ type OperationChange struct {
 
 func (x *OperationChange) Reset() {
 	*x = OperationChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6934,7 +6995,7 @@ func (x *OperationChange) String() string {
 func (*OperationChange) ProtoMessage() {}
 
 func (x *OperationChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6947,7 +7008,7 @@ func (x *OperationChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationChange.ProtoReflect.Descriptor instead.
 func (*OperationChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *OperationChange) GetId() uint64 {
@@ -6981,7 +7042,7 @@ type Operate struct {
 
 func (x *Operate) Reset() {
 	*x = Operate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6993,7 +7054,7 @@ func (x *Operate) String() string {
 func (*Operate) ProtoMessage() {}
 
 func (x *Operate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7006,7 +7067,7 @@ func (x *Operate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operate.ProtoReflect.Descriptor instead.
 func (*Operate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Operate) GetOperation() *v1.Operation {
@@ -7034,7 +7095,7 @@ type SetFrozen struct {
 
 func (x *SetFrozen) Reset() {
 	*x = SetFrozen{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7046,7 +7107,7 @@ func (x *SetFrozen) String() string {
 func (*SetFrozen) ProtoMessage() {}
 
 func (x *SetFrozen) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7059,7 +7120,7 @@ func (x *SetFrozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFrozen.ProtoReflect.Descriptor instead.
 func (*SetFrozen) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SetFrozen) GetGroup() string {
@@ -7119,7 +7180,7 @@ type TriggerDone struct {
 
 func (x *TriggerDone) Reset() {
 	*x = TriggerDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7131,7 +7192,7 @@ func (x *TriggerDone) String() string {
 func (*TriggerDone) ProtoMessage() {}
 
 func (x *TriggerDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7144,7 +7205,7 @@ func (x *TriggerDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerDone.ProtoReflect.Descriptor instead.
 func (*TriggerDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *TriggerDone) GetNumber() uint64 {
@@ -7193,7 +7254,7 @@ type Notified struct {
 
 func (x *Notified) Reset() {
 	*x = Notified{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7205,7 +7266,7 @@ func (x *Notified) String() string {
 func (*Notified) ProtoMessage() {}
 
 func (x *Notified) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7218,7 +7279,7 @@ func (x *Notified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notified.ProtoReflect.Descriptor instead.
 func (*Notified) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Notified) GetNotifier() string {
@@ -7248,7 +7309,7 @@ type SetSignal struct {
 
 func (x *SetSignal) Reset() {
 	*x = SetSignal{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7260,7 +7321,7 @@ func (x *SetSignal) String() string {
 func (*SetSignal) ProtoMessage() {}
 
 func (x *SetSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7273,7 +7334,7 @@ func (x *SetSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignal.ProtoReflect.Descriptor instead.
 func (*SetSignal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SetSignal) GetName() string {
@@ -7312,7 +7373,7 @@ type WriteDiskGroup struct {
 
 func (x *WriteDiskGroup) Reset() {
 	*x = WriteDiskGroup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7324,7 +7385,7 @@ func (x *WriteDiskGroup) String() string {
 func (*WriteDiskGroup) ProtoMessage() {}
 
 func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7337,7 +7398,7 @@ func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteDiskGroup.ProtoReflect.Descriptor instead.
 func (*WriteDiskGroup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *WriteDiskGroup) GetGroup() string {
@@ -7381,7 +7442,7 @@ type SetLoad struct {
 
 func (x *SetLoad) Reset() {
 	*x = SetLoad{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7393,7 +7454,7 @@ func (x *SetLoad) String() string {
 func (*SetLoad) ProtoMessage() {}
 
 func (x *SetLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7406,7 +7467,7 @@ func (x *SetLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoad.ProtoReflect.Descriptor instead.
 func (*SetLoad) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetLoad) GetNode() string {
@@ -7446,7 +7507,7 @@ type Enable struct {
 
 func (x *Enable) Reset() {
 	*x = Enable{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7458,7 +7519,7 @@ func (x *Enable) String() string {
 func (*Enable) ProtoMessage() {}
 
 func (x *Enable) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7471,7 +7532,7 @@ func (x *Enable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enable.ProtoReflect.Descriptor instead.
 func (*Enable) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Enable) GetGroup() string {
@@ -7514,7 +7575,7 @@ type SetSwitching struct {
 
 func (x *SetSwitching) Reset() {
 	*x = SetSwitching{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7526,7 +7587,7 @@ func (x *SetSwitching) String() string {
 func (*SetSwitching) ProtoMessage() {}
 
 func (x *SetSwitching) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7539,7 +7600,7 @@ func (x *SetSwitching) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSwitching.ProtoReflect.Descriptor instead.
 func (*SetSwitching) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *SetSwitching) GetGroup() string {
@@ -7571,7 +7632,7 @@ type ClearAdminWait struct {
 
 func (x *ClearAdminWait) Reset() {
 	*x = ClearAdminWait{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7583,7 +7644,7 @@ func (x *ClearAdminWait) String() string {
 func (*ClearAdminWait) ProtoMessage() {}
 
 func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7596,7 +7657,7 @@ func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWait.ProtoReflect.Descriptor instead.
 func (*ClearAdminWait) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ClearAdminWait) GetGroup() string {
@@ -7639,7 +7700,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7651,7 +7712,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7664,7 +7725,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *SetMaintenance) GetGroup() string {
@@ -7695,7 +7756,7 @@ type OperationDone struct {
 
 func (x *OperationDone) Reset() {
 	*x = OperationDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7707,7 +7768,7 @@ func (x *OperationDone) String() string {
 func (*OperationDone) ProtoMessage() {}
 
 func (x *OperationDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7720,7 +7781,7 @@ func (x *OperationDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDone.ProtoReflect.Descriptor instead.
 func (*OperationDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *OperationDone) GetId() uint64 {
@@ -7772,7 +7833,7 @@ type Clear struct {
 
 func (x *Clear) Reset() {
 	*x = Clear{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7784,7 +7845,7 @@ func (x *Clear) String() string {
 func (*Clear) ProtoMessage() {}
 
 func (x *Clear) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7797,7 +7858,7 @@ func (x *Clear) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clear.ProtoReflect.Descriptor instead.
 func (*Clear) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Clear) GetGroup() string {
@@ -7837,7 +7898,7 @@ type Flush struct {
 
 func (x *Flush) Reset() {
 	*x = Flush{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7849,7 +7910,7 @@ func (x *Flush) String() string {
 func (*Flush) ProtoMessage() {}
 
 func (x *Flush) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7862,7 +7923,7 @@ func (x *Flush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flush.ProtoReflect.Descriptor instead.
 func (*Flush) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Flush) GetGroup() string {
@@ -7905,7 +7966,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7917,7 +7978,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7930,7 +7991,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Probe) GetGroup() string {
@@ -7966,7 +8027,7 @@ type AnnounceSilence struct {
 
 func (x *AnnounceSilence) Reset() {
 	*x = AnnounceSilence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7978,7 +8039,7 @@ func (x *AnnounceSilence) String() string {
 func (*AnnounceSilence) ProtoMessage() {}
 
 func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7991,7 +8052,7 @@ func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceSilence.ProtoReflect.Descriptor instead.
 func (*AnnounceSilence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *AnnounceSilence) GetNode() string {
@@ -8026,7 +8087,7 @@ type SilenceOver struct {
 
 func (x *SilenceOver) Reset() {
 	*x = SilenceOver{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8038,7 +8099,7 @@ func (x *SilenceOver) String() string {
 func (*SilenceOver) ProtoMessage() {}
 
 func (x *SilenceOver) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8051,7 +8112,7 @@ func (x *SilenceOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceOver.ProtoReflect.Descriptor instead.
 func (*SilenceOver) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *SilenceOver) GetNode() string {
@@ -8079,7 +8140,7 @@ type TimersSettled struct {
 
 func (x *TimersSettled) Reset() {
 	*x = TimersSettled{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8091,7 +8152,7 @@ func (x *TimersSettled) String() string {
 func (*TimersSettled) ProtoMessage() {}
 
 func (x *TimersSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8104,7 +8165,7 @@ func (x *TimersSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimersSettled.ProtoReflect.Descriptor instead.
 func (*TimersSettled) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TimersSettled) GetConfigRevision() uint64 {
@@ -8133,7 +8194,7 @@ type SetPace struct {
 
 func (x *SetPace) Reset() {
 	*x = SetPace{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8145,7 +8206,7 @@ func (x *SetPace) String() string {
 func (*SetPace) ProtoMessage() {}
 
 func (x *SetPace) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8158,7 +8219,7 @@ func (x *SetPace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPace.ProtoReflect.Descriptor instead.
 func (*SetPace) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *SetPace) GetNode() string {
@@ -8193,7 +8254,7 @@ type Shorten struct {
 
 func (x *Shorten) Reset() {
 	*x = Shorten{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8205,7 +8266,7 @@ func (x *Shorten) String() string {
 func (*Shorten) ProtoMessage() {}
 
 func (x *Shorten) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8218,7 +8279,7 @@ func (x *Shorten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shorten.ProtoReflect.Descriptor instead.
 func (*Shorten) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Shorten) GetTimersRevision() uint64 {
@@ -8248,7 +8309,7 @@ type ClusterStarted struct {
 
 func (x *ClusterStarted) Reset() {
 	*x = ClusterStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8260,7 +8321,7 @@ func (x *ClusterStarted) String() string {
 func (*ClusterStarted) ProtoMessage() {}
 
 func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8273,7 +8334,7 @@ func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStarted.ProtoReflect.Descriptor instead.
 func (*ClusterStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ClusterStarted) GetNode() string {
@@ -8307,7 +8368,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8319,7 +8380,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8332,7 +8393,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Note) GetEvents() []*v1.Event {
@@ -8359,7 +8420,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8371,7 +8432,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8384,7 +8445,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Audit) GetWho() string {
@@ -8425,7 +8486,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8437,7 +8498,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8450,7 +8511,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Invite) GetInvitation() *Invitation {
@@ -8472,7 +8533,7 @@ type Enroll struct {
 
 func (x *Enroll) Reset() {
 	*x = Enroll{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8484,7 +8545,7 @@ func (x *Enroll) String() string {
 func (*Enroll) ProtoMessage() {}
 
 func (x *Enroll) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8497,7 +8558,7 @@ func (x *Enroll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enroll.ProtoReflect.Descriptor instead.
 func (*Enroll) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Enroll) GetId() string {
@@ -8524,7 +8585,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8536,7 +8597,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8549,7 +8610,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Withdraw) GetId() string {
@@ -8572,7 +8633,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8584,7 +8645,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8597,7 +8658,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RemoveNode) GetNode() string {
@@ -8624,7 +8685,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8636,7 +8697,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8649,7 +8710,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SetUser) GetUser() *v1.User {
@@ -8669,7 +8730,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8681,7 +8742,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8694,7 +8755,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -8715,7 +8776,7 @@ type Stand struct {
 
 func (x *Stand) Reset() {
 	*x = Stand{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8727,7 +8788,7 @@ func (x *Stand) String() string {
 func (*Stand) ProtoMessage() {}
 
 func (x *Stand) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8740,7 +8801,7 @@ func (x *Stand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stand.ProtoReflect.Descriptor instead.
 func (*Stand) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *Stand) GetNode() string {
@@ -8771,7 +8832,7 @@ type Rotate struct {
 
 func (x *Rotate) Reset() {
 	*x = Rotate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8783,7 +8844,7 @@ func (x *Rotate) String() string {
 func (*Rotate) ProtoMessage() {}
 
 func (x *Rotate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8796,7 +8857,7 @@ func (x *Rotate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotate.ProtoReflect.Descriptor instead.
 func (*Rotate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{91}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Rotate) GetWhat() Rotate_What {
@@ -8830,7 +8891,7 @@ type Destroy struct {
 
 func (x *Destroy) Reset() {
 	*x = Destroy{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8842,7 +8903,7 @@ func (x *Destroy) String() string {
 func (*Destroy) ProtoMessage() {}
 
 func (x *Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8855,7 +8916,7 @@ func (x *Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destroy.ProtoReflect.Descriptor instead.
 func (*Destroy) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Destroy) GetName() string {
@@ -8879,7 +8940,7 @@ type FenceStarted struct {
 
 func (x *FenceStarted) Reset() {
 	*x = FenceStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8891,7 +8952,7 @@ func (x *FenceStarted) String() string {
 func (*FenceStarted) ProtoMessage() {}
 
 func (x *FenceStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8904,7 +8965,7 @@ func (x *FenceStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceStarted.ProtoReflect.Descriptor instead.
 func (*FenceStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *FenceStarted) GetNode() string {
@@ -8951,7 +9012,7 @@ type FenceDone struct {
 
 func (x *FenceDone) Reset() {
 	*x = FenceDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8963,7 +9024,7 @@ func (x *FenceDone) String() string {
 func (*FenceDone) ProtoMessage() {}
 
 func (x *FenceDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8976,7 +9037,7 @@ func (x *FenceDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceDone.ProtoReflect.Descriptor instead.
 func (*FenceDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{94}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *FenceDone) GetNumber() uint64 {
@@ -9027,7 +9088,7 @@ type Unfence struct {
 
 func (x *Unfence) Reset() {
 	*x = Unfence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9039,7 +9100,7 @@ func (x *Unfence) String() string {
 func (*Unfence) ProtoMessage() {}
 
 func (x *Unfence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9052,7 +9113,7 @@ func (x *Unfence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfence.ProtoReflect.Descriptor instead.
 func (*Unfence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{95}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Unfence) GetNode() string {
@@ -9089,7 +9150,7 @@ type ConfirmDown struct {
 
 func (x *ConfirmDown) Reset() {
 	*x = ConfirmDown{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9101,7 +9162,7 @@ func (x *ConfirmDown) String() string {
 func (*ConfirmDown) ProtoMessage() {}
 
 func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9114,7 +9175,7 @@ func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmDown.ProtoReflect.Descriptor instead.
 func (*ConfirmDown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{96}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ConfirmDown) GetNode() string {
@@ -9150,7 +9211,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9162,7 +9223,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9175,7 +9236,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{97}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Backup) GetState() []byte {
@@ -9206,7 +9267,7 @@ type SealedAuthority struct {
 
 func (x *SealedAuthority) Reset() {
 	*x = SealedAuthority{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9218,7 +9279,7 @@ func (x *SealedAuthority) String() string {
 func (*SealedAuthority) ProtoMessage() {}
 
 func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9231,7 +9292,7 @@ func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedAuthority.ProtoReflect.Descriptor instead.
 func (*SealedAuthority) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{98}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *SealedAuthority) GetSalt() []byte {
@@ -9740,7 +9801,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x05value:\x028\x01\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\x8e\x1d\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xdf\x1d\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x1a\n" +
@@ -9812,9 +9873,12 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"tell_clone\x18] \x01(\v2\x1c.holdfast.state.v1.TellCloneH\x00R\ttellClone\x12L\n" +
 	"\x0echange_mounted\x18^ \x01(\v2#.holdfast.v1.ChangeMountedFSRequestH\x00R\rchangeMounted\x12P\n" +
 	"\x10change_lockspace\x18_ \x01(\v2#.holdfast.v1.ChangeLockspaceRequestH\x00R\x0fchangeLockspace\x12C\n" +
-	"\fchange_sites\x18` \x01(\v2\x1e.holdfast.state.v1.ChangeSitesH\x00R\vchangeSites\x12.\n" +
+	"\fchange_sites\x18` \x01(\v2\x1e.holdfast.state.v1.ChangeSitesH\x00R\vchangeSites\x12O\n" +
+	"\x10cancel_operation\x18a \x01(\v2\".holdfast.state.v1.CancelOperationH\x00R\x0fcancelOperation\x12.\n" +
 	"\x05audit\x181 \x01(\v2\x18.holdfast.state.v1.AuditR\x05auditB\b\n" +
-	"\x06change\"5\n" +
+	"\x06change\"!\n" +
+	"\x0fCancelOperation\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"5\n" +
 	"\x06Steady\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\araft_id\x18\x02 \x01(\x04R\x06raftId\"6\n" +
@@ -10180,7 +10244,7 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 138)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 139)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(RotationPhase)(0),                // 0: holdfast.state.v1.RotationPhase
 	(NodePhase)(0),                    // 1: holdfast.state.v1.NodePhase
@@ -10225,189 +10289,190 @@ var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(*CatchUp)(nil),                   // 40: holdfast.state.v1.CatchUp
 	(*GroupOnNode)(nil),               // 41: holdfast.state.v1.GroupOnNode
 	(*Command)(nil),                   // 42: holdfast.state.v1.Command
-	(*Steady)(nil),                    // 43: holdfast.state.v1.Steady
-	(*EndJoin)(nil),                   // 44: holdfast.state.v1.EndJoin
-	(*WantPoints)(nil),                // 45: holdfast.state.v1.WantPoints
-	(*SetPointPaths)(nil),             // 46: holdfast.state.v1.SetPointPaths
-	(*SetPoints)(nil),                 // 47: holdfast.state.v1.SetPoints
-	(*Configure)(nil),                 // 48: holdfast.state.v1.Configure
-	(*GuardStarted)(nil),              // 49: holdfast.state.v1.GuardStarted
-	(*Statement)(nil),                 // 50: holdfast.state.v1.Statement
-	(*Evict)(nil),                     // 51: holdfast.state.v1.Evict
-	(*Evictee)(nil),                   // 52: holdfast.state.v1.Evictee
-	(*Stays)(nil),                     // 53: holdfast.state.v1.Stays
-	(*Leave)(nil),                     // 54: holdfast.state.v1.Leave
-	(*Join)(nil),                      // 55: holdfast.state.v1.Join
-	(*Promote)(nil),                   // 56: holdfast.state.v1.Promote
-	(*Proven)(nil),                    // 57: holdfast.state.v1.Proven
-	(*Report)(nil),                    // 58: holdfast.state.v1.Report
-	(*GroupReport)(nil),               // 59: holdfast.state.v1.GroupReport
-	(*Plan)(nil),                      // 60: holdfast.state.v1.Plan
-	(*LoadChange)(nil),                // 61: holdfast.state.v1.LoadChange
-	(*Order)(nil),                     // 62: holdfast.state.v1.Order
-	(*Migration)(nil),                 // 63: holdfast.state.v1.Migration
-	(*GroupChange)(nil),               // 64: holdfast.state.v1.GroupChange
-	(*PlaceChange)(nil),               // 65: holdfast.state.v1.PlaceChange
-	(*GroupFlags)(nil),                // 66: holdfast.state.v1.GroupFlags
-	(*OperationChange)(nil),           // 67: holdfast.state.v1.OperationChange
-	(*Operate)(nil),                   // 68: holdfast.state.v1.Operate
-	(*SetFrozen)(nil),                 // 69: holdfast.state.v1.SetFrozen
-	(*TriggerDone)(nil),               // 70: holdfast.state.v1.TriggerDone
-	(*Notified)(nil),                  // 71: holdfast.state.v1.Notified
-	(*SetSignal)(nil),                 // 72: holdfast.state.v1.SetSignal
-	(*WriteDiskGroup)(nil),            // 73: holdfast.state.v1.WriteDiskGroup
-	(*SetLoad)(nil),                   // 74: holdfast.state.v1.SetLoad
-	(*Enable)(nil),                    // 75: holdfast.state.v1.Enable
-	(*SetSwitching)(nil),              // 76: holdfast.state.v1.SetSwitching
-	(*ClearAdminWait)(nil),            // 77: holdfast.state.v1.ClearAdminWait
-	(*SetMaintenance)(nil),            // 78: holdfast.state.v1.SetMaintenance
-	(*OperationDone)(nil),             // 79: holdfast.state.v1.OperationDone
-	(*Clear)(nil),                     // 80: holdfast.state.v1.Clear
-	(*Flush)(nil),                     // 81: holdfast.state.v1.Flush
-	(*Probe)(nil),                     // 82: holdfast.state.v1.Probe
-	(*AnnounceSilence)(nil),           // 83: holdfast.state.v1.AnnounceSilence
-	(*SilenceOver)(nil),               // 84: holdfast.state.v1.SilenceOver
-	(*TimersSettled)(nil),             // 85: holdfast.state.v1.TimersSettled
-	(*SetPace)(nil),                   // 86: holdfast.state.v1.SetPace
-	(*Shorten)(nil),                   // 87: holdfast.state.v1.Shorten
-	(*ClusterStarted)(nil),            // 88: holdfast.state.v1.ClusterStarted
-	(*Note)(nil),                      // 89: holdfast.state.v1.Note
-	(*Audit)(nil),                     // 90: holdfast.state.v1.Audit
-	(*Invite)(nil),                    // 91: holdfast.state.v1.Invite
-	(*Enroll)(nil),                    // 92: holdfast.state.v1.Enroll
-	(*Withdraw)(nil),                  // 93: holdfast.state.v1.Withdraw
-	(*RemoveNode)(nil),                // 94: holdfast.state.v1.RemoveNode
-	(*SetUser)(nil),                   // 95: holdfast.state.v1.SetUser
-	(*DeleteUser)(nil),                // 96: holdfast.state.v1.DeleteUser
-	(*Stand)(nil),                     // 97: holdfast.state.v1.Stand
-	(*Rotate)(nil),                    // 98: holdfast.state.v1.Rotate
-	(*Destroy)(nil),                   // 99: holdfast.state.v1.Destroy
-	(*FenceStarted)(nil),              // 100: holdfast.state.v1.FenceStarted
-	(*FenceDone)(nil),                 // 101: holdfast.state.v1.FenceDone
-	(*Unfence)(nil),                   // 102: holdfast.state.v1.Unfence
-	(*ConfirmDown)(nil),               // 103: holdfast.state.v1.ConfirmDown
-	(*Backup)(nil),                    // 104: holdfast.state.v1.Backup
-	(*SealedAuthority)(nil),           // 105: holdfast.state.v1.SealedAuthority
-	nil,                               // 106: holdfast.state.v1.State.NodesEntry
-	nil,                               // 107: holdfast.state.v1.State.TypesEntry
-	nil,                               // 108: holdfast.state.v1.State.GroupsEntry
-	nil,                               // 109: holdfast.state.v1.State.LearnersEntry
-	nil,                               // 110: holdfast.state.v1.State.NodeStatusEntry
-	nil,                               // 111: holdfast.state.v1.State.GroupStatusEntry
-	nil,                               // 112: holdfast.state.v1.State.RequestsEntry
-	nil,                               // 113: holdfast.state.v1.State.CertificatesEntry
-	nil,                               // 114: holdfast.state.v1.State.InvitationsEntry
-	nil,                               // 115: holdfast.state.v1.State.UsersEntry
-	nil,                               // 116: holdfast.state.v1.State.StandingsEntry
-	nil,                               // 117: holdfast.state.v1.State.NotifiedEntry
-	nil,                               // 118: holdfast.state.v1.State.SignalsEntry
-	nil,                               // 119: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                               // 120: holdfast.state.v1.State.PasswordsEntry
-	nil,                               // 121: holdfast.state.v1.State.EndedSessionsEntry
-	nil,                               // 122: holdfast.state.v1.State.NodeAttributesEntry
-	nil,                               // 123: holdfast.state.v1.State.ClonesEntry
-	nil,                               // 124: holdfast.state.v1.State.MountedEntry
-	nil,                               // 125: holdfast.state.v1.NodeAttributes.ForeverEntry
-	nil,                               // 126: holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	nil,                               // 127: holdfast.state.v1.Clone.CopiesEntry
-	nil,                               // 128: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                               // 129: holdfast.state.v1.Signal.NodesEntry
-	nil,                               // 130: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                               // 131: holdfast.state.v1.Witness.TroublesEntry
-	nil,                               // 132: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                               // 133: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                               // 134: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                               // 135: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                               // 136: holdfast.state.v1.Instance.VetoesEntry
-	nil,                               // 137: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                               // 138: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                               // 139: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                               // 140: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                               // 141: holdfast.state.v1.Plan.ResetsEntry
-	nil,                               // 142: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                               // 143: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                               // 144: holdfast.state.v1.SetLoad.LoadEntry
-	(*v1.Cluster)(nil),                // 145: holdfast.v1.Cluster
-	(*v1.Operation)(nil),              // 146: holdfast.v1.Operation
-	(*v1.Event)(nil),                  // 147: holdfast.v1.Event
-	(*v1.Decision)(nil),               // 148: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),       // 149: google.protobuf.Duration
-	(*v1.FenceOperation)(nil),         // 150: holdfast.v1.FenceOperation
-	(*v1.Lockspaces)(nil),             // 151: holdfast.v1.Lockspaces
-	(*Sites)(nil),                     // 152: holdfast.state.v1.Sites
-	(v1.SignalState)(0),               // 153: holdfast.v1.SignalState
-	(*v1.CoordinationPoint)(nil),      // 154: holdfast.v1.CoordinationPoint
-	(*v1.Node)(nil),                   // 155: holdfast.v1.Node
-	(v1.Replication)(0),               // 156: holdfast.v1.Replication
-	(*v1.Follower)(nil),               // 157: holdfast.v1.Follower
-	(v1.Want)(0),                      // 158: holdfast.v1.Want
-	(*v1.ChangeMountedFSRequest)(nil), // 159: holdfast.v1.ChangeMountedFSRequest
-	(*v1.ChangeLockspaceRequest)(nil), // 160: holdfast.v1.ChangeLockspaceRequest
-	(*ChangeSites)(nil),               // 161: holdfast.state.v1.ChangeSites
-	(*v1.Configuration)(nil),          // 162: holdfast.v1.Configuration
-	(v1.OperationState)(0),            // 163: holdfast.v1.OperationState
-	(*v1.User)(nil),                   // 164: holdfast.v1.User
-	(v1.FenceResult)(0),               // 165: holdfast.v1.FenceResult
-	(*v1.ResourceType)(nil),           // 166: holdfast.v1.ResourceType
-	(*v1.Group)(nil),                  // 167: holdfast.v1.Group
-	(*v1.MountedFS)(nil),              // 168: holdfast.v1.MountedFS
-	(*v1.ResourceStatus)(nil),         // 169: holdfast.v1.ResourceStatus
+	(*CancelOperation)(nil),           // 43: holdfast.state.v1.CancelOperation
+	(*Steady)(nil),                    // 44: holdfast.state.v1.Steady
+	(*EndJoin)(nil),                   // 45: holdfast.state.v1.EndJoin
+	(*WantPoints)(nil),                // 46: holdfast.state.v1.WantPoints
+	(*SetPointPaths)(nil),             // 47: holdfast.state.v1.SetPointPaths
+	(*SetPoints)(nil),                 // 48: holdfast.state.v1.SetPoints
+	(*Configure)(nil),                 // 49: holdfast.state.v1.Configure
+	(*GuardStarted)(nil),              // 50: holdfast.state.v1.GuardStarted
+	(*Statement)(nil),                 // 51: holdfast.state.v1.Statement
+	(*Evict)(nil),                     // 52: holdfast.state.v1.Evict
+	(*Evictee)(nil),                   // 53: holdfast.state.v1.Evictee
+	(*Stays)(nil),                     // 54: holdfast.state.v1.Stays
+	(*Leave)(nil),                     // 55: holdfast.state.v1.Leave
+	(*Join)(nil),                      // 56: holdfast.state.v1.Join
+	(*Promote)(nil),                   // 57: holdfast.state.v1.Promote
+	(*Proven)(nil),                    // 58: holdfast.state.v1.Proven
+	(*Report)(nil),                    // 59: holdfast.state.v1.Report
+	(*GroupReport)(nil),               // 60: holdfast.state.v1.GroupReport
+	(*Plan)(nil),                      // 61: holdfast.state.v1.Plan
+	(*LoadChange)(nil),                // 62: holdfast.state.v1.LoadChange
+	(*Order)(nil),                     // 63: holdfast.state.v1.Order
+	(*Migration)(nil),                 // 64: holdfast.state.v1.Migration
+	(*GroupChange)(nil),               // 65: holdfast.state.v1.GroupChange
+	(*PlaceChange)(nil),               // 66: holdfast.state.v1.PlaceChange
+	(*GroupFlags)(nil),                // 67: holdfast.state.v1.GroupFlags
+	(*OperationChange)(nil),           // 68: holdfast.state.v1.OperationChange
+	(*Operate)(nil),                   // 69: holdfast.state.v1.Operate
+	(*SetFrozen)(nil),                 // 70: holdfast.state.v1.SetFrozen
+	(*TriggerDone)(nil),               // 71: holdfast.state.v1.TriggerDone
+	(*Notified)(nil),                  // 72: holdfast.state.v1.Notified
+	(*SetSignal)(nil),                 // 73: holdfast.state.v1.SetSignal
+	(*WriteDiskGroup)(nil),            // 74: holdfast.state.v1.WriteDiskGroup
+	(*SetLoad)(nil),                   // 75: holdfast.state.v1.SetLoad
+	(*Enable)(nil),                    // 76: holdfast.state.v1.Enable
+	(*SetSwitching)(nil),              // 77: holdfast.state.v1.SetSwitching
+	(*ClearAdminWait)(nil),            // 78: holdfast.state.v1.ClearAdminWait
+	(*SetMaintenance)(nil),            // 79: holdfast.state.v1.SetMaintenance
+	(*OperationDone)(nil),             // 80: holdfast.state.v1.OperationDone
+	(*Clear)(nil),                     // 81: holdfast.state.v1.Clear
+	(*Flush)(nil),                     // 82: holdfast.state.v1.Flush
+	(*Probe)(nil),                     // 83: holdfast.state.v1.Probe
+	(*AnnounceSilence)(nil),           // 84: holdfast.state.v1.AnnounceSilence
+	(*SilenceOver)(nil),               // 85: holdfast.state.v1.SilenceOver
+	(*TimersSettled)(nil),             // 86: holdfast.state.v1.TimersSettled
+	(*SetPace)(nil),                   // 87: holdfast.state.v1.SetPace
+	(*Shorten)(nil),                   // 88: holdfast.state.v1.Shorten
+	(*ClusterStarted)(nil),            // 89: holdfast.state.v1.ClusterStarted
+	(*Note)(nil),                      // 90: holdfast.state.v1.Note
+	(*Audit)(nil),                     // 91: holdfast.state.v1.Audit
+	(*Invite)(nil),                    // 92: holdfast.state.v1.Invite
+	(*Enroll)(nil),                    // 93: holdfast.state.v1.Enroll
+	(*Withdraw)(nil),                  // 94: holdfast.state.v1.Withdraw
+	(*RemoveNode)(nil),                // 95: holdfast.state.v1.RemoveNode
+	(*SetUser)(nil),                   // 96: holdfast.state.v1.SetUser
+	(*DeleteUser)(nil),                // 97: holdfast.state.v1.DeleteUser
+	(*Stand)(nil),                     // 98: holdfast.state.v1.Stand
+	(*Rotate)(nil),                    // 99: holdfast.state.v1.Rotate
+	(*Destroy)(nil),                   // 100: holdfast.state.v1.Destroy
+	(*FenceStarted)(nil),              // 101: holdfast.state.v1.FenceStarted
+	(*FenceDone)(nil),                 // 102: holdfast.state.v1.FenceDone
+	(*Unfence)(nil),                   // 103: holdfast.state.v1.Unfence
+	(*ConfirmDown)(nil),               // 104: holdfast.state.v1.ConfirmDown
+	(*Backup)(nil),                    // 105: holdfast.state.v1.Backup
+	(*SealedAuthority)(nil),           // 106: holdfast.state.v1.SealedAuthority
+	nil,                               // 107: holdfast.state.v1.State.NodesEntry
+	nil,                               // 108: holdfast.state.v1.State.TypesEntry
+	nil,                               // 109: holdfast.state.v1.State.GroupsEntry
+	nil,                               // 110: holdfast.state.v1.State.LearnersEntry
+	nil,                               // 111: holdfast.state.v1.State.NodeStatusEntry
+	nil,                               // 112: holdfast.state.v1.State.GroupStatusEntry
+	nil,                               // 113: holdfast.state.v1.State.RequestsEntry
+	nil,                               // 114: holdfast.state.v1.State.CertificatesEntry
+	nil,                               // 115: holdfast.state.v1.State.InvitationsEntry
+	nil,                               // 116: holdfast.state.v1.State.UsersEntry
+	nil,                               // 117: holdfast.state.v1.State.StandingsEntry
+	nil,                               // 118: holdfast.state.v1.State.NotifiedEntry
+	nil,                               // 119: holdfast.state.v1.State.SignalsEntry
+	nil,                               // 120: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                               // 121: holdfast.state.v1.State.PasswordsEntry
+	nil,                               // 122: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                               // 123: holdfast.state.v1.State.NodeAttributesEntry
+	nil,                               // 124: holdfast.state.v1.State.ClonesEntry
+	nil,                               // 125: holdfast.state.v1.State.MountedEntry
+	nil,                               // 126: holdfast.state.v1.NodeAttributes.ForeverEntry
+	nil,                               // 127: holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	nil,                               // 128: holdfast.state.v1.Clone.CopiesEntry
+	nil,                               // 129: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                               // 130: holdfast.state.v1.Signal.NodesEntry
+	nil,                               // 131: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                               // 132: holdfast.state.v1.Witness.TroublesEntry
+	nil,                               // 133: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                               // 134: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                               // 135: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                               // 136: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                               // 137: holdfast.state.v1.Instance.VetoesEntry
+	nil,                               // 138: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                               // 139: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                               // 140: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                               // 141: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                               // 142: holdfast.state.v1.Plan.ResetsEntry
+	nil,                               // 143: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                               // 144: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                               // 145: holdfast.state.v1.SetLoad.LoadEntry
+	(*v1.Cluster)(nil),                // 146: holdfast.v1.Cluster
+	(*v1.Operation)(nil),              // 147: holdfast.v1.Operation
+	(*v1.Event)(nil),                  // 148: holdfast.v1.Event
+	(*v1.Decision)(nil),               // 149: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),       // 150: google.protobuf.Duration
+	(*v1.FenceOperation)(nil),         // 151: holdfast.v1.FenceOperation
+	(*v1.Lockspaces)(nil),             // 152: holdfast.v1.Lockspaces
+	(*Sites)(nil),                     // 153: holdfast.state.v1.Sites
+	(v1.SignalState)(0),               // 154: holdfast.v1.SignalState
+	(*v1.CoordinationPoint)(nil),      // 155: holdfast.v1.CoordinationPoint
+	(*v1.Node)(nil),                   // 156: holdfast.v1.Node
+	(v1.Replication)(0),               // 157: holdfast.v1.Replication
+	(*v1.Follower)(nil),               // 158: holdfast.v1.Follower
+	(v1.Want)(0),                      // 159: holdfast.v1.Want
+	(*v1.ChangeMountedFSRequest)(nil), // 160: holdfast.v1.ChangeMountedFSRequest
+	(*v1.ChangeLockspaceRequest)(nil), // 161: holdfast.v1.ChangeLockspaceRequest
+	(*ChangeSites)(nil),               // 162: holdfast.state.v1.ChangeSites
+	(*v1.Configuration)(nil),          // 163: holdfast.v1.Configuration
+	(v1.OperationState)(0),            // 164: holdfast.v1.OperationState
+	(*v1.User)(nil),                   // 165: holdfast.v1.User
+	(v1.FenceResult)(0),               // 166: holdfast.v1.FenceResult
+	(*v1.ResourceType)(nil),           // 167: holdfast.v1.ResourceType
+	(*v1.Group)(nil),                  // 168: holdfast.v1.Group
+	(*v1.MountedFS)(nil),              // 169: holdfast.v1.MountedFS
+	(*v1.ResourceStatus)(nil),         // 170: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	145, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
-	106, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
-	107, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
-	108, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
+	146, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	107, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
+	108, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
+	109, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
 	31,  // 4: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
-	109, // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
-	110, // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
-	111, // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	146, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	147, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	148, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	149, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	110, // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
+	111, // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
+	112, // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
+	147, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	148, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	149, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	150, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
 	32,  // 12: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
-	112, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
+	113, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
 	22,  // 14: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
-	113, // 15: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
-	114, // 16: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
-	115, // 17: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
+	114, // 15: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
+	115, // 16: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
+	116, // 17: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
 	27,  // 18: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
 	27,  // 19: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
-	116, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	150, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	117, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
+	151, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
 	20,  // 22: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
-	117, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
-	118, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
-	119, // 25: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
-	120, // 26: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
-	121, // 27: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
-	122, // 28: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
-	123, // 29: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
-	124, // 30: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
-	151, // 31: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
-	152, // 32: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
-	125, // 33: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
-	126, // 34: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	127, // 35: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
+	118, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
+	119, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
+	120, // 25: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
+	121, // 26: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
+	122, // 27: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
+	123, // 28: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
+	124, // 29: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
+	125, // 30: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
+	152, // 31: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
+	153, // 32: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
+	126, // 33: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
+	127, // 34: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	128, // 35: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
 	12,  // 36: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
 	4,   // 37: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
 	12,  // 38: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
 	4,   // 39: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
 	14,  // 40: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
-	128, // 41: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	129, // 42: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	153, // 43: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	149, // 44: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	130, // 45: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	149, // 46: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	154, // 47: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	129, // 41: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	130, // 42: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	154, // 43: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	150, // 44: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	131, // 45: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	150, // 46: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	155, // 47: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
 	24,  // 48: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
 	23,  // 49: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	131, // 50: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	154, // 51: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	154, // 52: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	155, // 53: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	132, // 50: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	155, // 51: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	155, // 52: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	156, // 53: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
 	0,   // 54: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
 	26,  // 55: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
 	26,  // 56: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
@@ -10415,163 +10480,164 @@ var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	29,  // 58: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
 	5,   // 59: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
 	32,  // 60: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	149, // 61: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	150, // 61: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
 	1,   // 62: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
 	35,  // 63: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
 	36,  // 64: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	132, // 65: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	133, // 65: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
 	21,  // 66: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
 	34,  // 67: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	149, // 68: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	149, // 69: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	150, // 68: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	150, // 69: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
 	2,   // 70: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	149, // 71: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	133, // 72: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	134, // 73: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	150, // 71: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	134, // 72: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	135, // 73: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
 	21,  // 74: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	135, // 75: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	136, // 76: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	136, // 75: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	137, // 76: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
 	39,  // 77: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
 	40,  // 78: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
-	156, // 79: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
-	157, // 80: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
-	158, // 81: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	137, // 82: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	138, // 83: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	63,  // 84: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	48,  // 85: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	49,  // 86: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	51,  // 87: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	53,  // 88: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	54,  // 89: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	55,  // 90: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	56,  // 91: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	57,  // 92: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	58,  // 93: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	60,  // 94: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	68,  // 95: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	69,  // 96: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	80,  // 97: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	83,  // 98: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	84,  // 99: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	85,  // 100: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	89,  // 101: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	81,  // 102: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	82,  // 103: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	88,  // 104: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	47,  // 105: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	45,  // 106: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	46,  // 107: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	86,  // 108: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	87,  // 109: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	43,  // 110: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	44,  // 111: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	91,  // 112: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	92,  // 113: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	93,  // 114: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	94,  // 115: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	95,  // 116: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	96,  // 117: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	97,  // 118: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	98,  // 119: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	99,  // 120: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	100, // 121: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	101, // 122: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	103, // 123: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	102, // 124: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	70,  // 125: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	71,  // 126: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	72,  // 127: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	74,  // 128: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	75,  // 129: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	76,  // 130: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	77,  // 131: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	78,  // 132: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	79,  // 133: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	73,  // 134: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	157, // 79: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
+	158, // 80: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
+	159, // 81: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	138, // 82: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	139, // 83: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	64,  // 84: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	49,  // 85: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	50,  // 86: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	52,  // 87: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	54,  // 88: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	55,  // 89: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	56,  // 90: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	57,  // 91: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	58,  // 92: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	59,  // 93: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	61,  // 94: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	69,  // 95: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	70,  // 96: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	81,  // 97: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	84,  // 98: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	85,  // 99: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	86,  // 100: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	90,  // 101: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	82,  // 102: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	83,  // 103: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	89,  // 104: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	48,  // 105: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	46,  // 106: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	47,  // 107: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	87,  // 108: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	88,  // 109: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	44,  // 110: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	45,  // 111: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	92,  // 112: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	93,  // 113: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	94,  // 114: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	95,  // 115: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	96,  // 116: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	97,  // 117: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	98,  // 118: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	99,  // 119: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	100, // 120: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	101, // 121: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	102, // 122: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	104, // 123: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	103, // 124: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	71,  // 125: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	72,  // 126: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	73,  // 127: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	75,  // 128: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	76,  // 129: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	77,  // 130: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	78,  // 131: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	79,  // 132: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	80,  // 133: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	74,  // 134: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
 	15,  // 135: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
 	16,  // 136: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
 	9,   // 137: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
 	13,  // 138: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
-	159, // 139: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
-	160, // 140: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
-	161, // 141: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
-	90,  // 142: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	154, // 143: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	139, // 144: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	162, // 145: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	149, // 146: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	149, // 147: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	52,  // 148: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	50,  // 149: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	149, // 150: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	149, // 151: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 152: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	59,  // 153: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	140, // 154: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	62,  // 155: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	64,  // 156: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	148, // 157: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	67,  // 158: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	147, // 159: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	20,  // 160: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	65,  // 161: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	66,  // 162: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	141, // 163: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	80,  // 164: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	61,  // 165: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	158, // 166: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	142, // 167: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	63,  // 168: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 169: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	38,  // 170: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	163, // 171: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	146, // 172: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	21,  // 173: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	19,  // 174: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	143, // 175: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	144, // 176: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	149, // 177: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	34,  // 178: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	149, // 179: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	147, // 180: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	25,  // 181: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	164, // 182: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	28,  // 183: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	6,   // 184: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	26,  // 185: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	165, // 186: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	105, // 187: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	155, // 188: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	166, // 189: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	167, // 190: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	32,  // 191: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	33,  // 192: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	37,  // 193: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	30,  // 194: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	25,  // 195: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	164, // 196: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	28,  // 197: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	18,  // 198: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	17,  // 199: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	14,  // 200: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
-	8,   // 201: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
-	10,  // 202: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
-	168, // 203: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
-	11,  // 204: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
-	19,  // 205: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	5,   // 206: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	41,  // 207: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	38,  // 208: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	169, // 209: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	158, // 210: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	169, // 211: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	158, // 212: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	213, // [213:213] is the sub-list for method output_type
-	213, // [213:213] is the sub-list for method input_type
-	213, // [213:213] is the sub-list for extension type_name
-	213, // [213:213] is the sub-list for extension extendee
-	0,   // [0:213] is the sub-list for field type_name
+	160, // 139: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
+	161, // 140: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
+	162, // 141: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
+	43,  // 142: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
+	91,  // 143: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	155, // 144: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	140, // 145: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	163, // 146: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	150, // 147: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	150, // 148: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	53,  // 149: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	51,  // 150: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	150, // 151: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	150, // 152: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 153: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	60,  // 154: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	141, // 155: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	63,  // 156: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	65,  // 157: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	149, // 158: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	68,  // 159: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	148, // 160: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	20,  // 161: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	66,  // 162: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	67,  // 163: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	142, // 164: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	81,  // 165: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	62,  // 166: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	159, // 167: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	143, // 168: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	64,  // 169: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 170: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	38,  // 171: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	164, // 172: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	147, // 173: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	21,  // 174: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	19,  // 175: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	144, // 176: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	145, // 177: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	150, // 178: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	34,  // 179: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	150, // 180: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	148, // 181: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	25,  // 182: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	165, // 183: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	28,  // 184: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	6,   // 185: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	26,  // 186: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	166, // 187: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	106, // 188: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	156, // 189: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	167, // 190: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	168, // 191: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	32,  // 192: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	33,  // 193: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	37,  // 194: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	30,  // 195: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	25,  // 196: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	165, // 197: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	28,  // 198: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	18,  // 199: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	17,  // 200: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	14,  // 201: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	8,   // 202: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
+	10,  // 203: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
+	169, // 204: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
+	11,  // 205: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
+	19,  // 206: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	5,   // 207: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	41,  // 208: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	38,  // 209: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	170, // 210: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	159, // 211: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	170, // 212: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	159, // 213: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	214, // [214:214] is the sub-list for method output_type
+	214, // [214:214] is the sub-list for method input_type
+	214, // [214:214] is the sub-list for extension type_name
+	214, // [214:214] is the sub-list for extension extendee
+	0,   // [0:214] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -10643,6 +10709,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		(*Command_ChangeMounted)(nil),
 		(*Command_ChangeLockspace)(nil),
 		(*Command_ChangeSites)(nil),
+		(*Command_CancelOperation)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -10650,7 +10717,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   138,
+			NumMessages:   139,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
