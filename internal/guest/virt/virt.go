@@ -24,6 +24,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 )
 
+// RunDir is where libvirt usually has its sockets.
+const RunDir = "/run/libvirt"
+
 // ErrUndefined says that the daemon does not know the domain.
 var ErrUndefined = errors.New("libvirt on this node has no such domain")
 

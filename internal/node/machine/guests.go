@@ -49,12 +49,16 @@ func (m *Machine) OpenGuest(
 	if err != nil {
 		return nil, err
 	}
-	if r.GetType() != "VirtualMachine" {
-		return nil, refuse(api.CodeBadRequest, "%s is of type %s, and only a VirtualMachine has a console here",
-			r.GetName(), r.GetType())
-	}
 	line := &guestLine{of: place.Key(), screen: req.Msg.GetScreen(), buffer: make([]byte, guestChunk)}
-	if line.Conn, err = m.dialGuest(ctx, r.GetName(), line.screen); err != nil {
+	switch r.GetType() {
+	case "VirtualMachine":
+		line.Conn, err = m.dialGuest(ctx, r.GetName(), line.screen)
+	case "Libvirt":
+		line.Conn, err = m.dialDomain(ctx, r, line.screen)
+	default:
+		err = refuse(api.CodeBadRequest, "%s is of type %s, which has no console", r.GetName(), r.GetType())
+	}
+	if err != nil {
 		return nil, err
 	}
 	m.mu.Lock()

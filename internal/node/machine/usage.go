@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/guest/virt"
 )
 
 const (
@@ -90,6 +91,10 @@ func (m *Machine) processesOf(group string, r *v1.Resource) (all []host.ProcStat
 	switch r.GetType() {
 	case "VirtualMachine":
 		all, _ = m.Host.Place(host.Key{Group: group, Resource: r.GetName()}).Members()
+	case "Libvirt":
+		if p, err := host.ReadStat(virt.Process(m.domainOf(r))); err == nil {
+			all = append(all, p)
+		}
 	case "Container":
 		_ = filepath.WalkDir(m.Host.ContainerDir(r.GetName()), func(dir string, d fs.DirEntry, err error) error {
 			if err == nil && d.IsDir() {

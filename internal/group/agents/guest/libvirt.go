@@ -29,7 +29,7 @@ var libvirtKind = host.Kind{
 			{Name: "Domain", Kind: attr.Text, Required: true, Unique: true, Description: "Its name in libvirt."},
 			{Name: "MigrateURI", Kind: attr.Text, Default: "qemu+ssh://%n/system", Looks: true,
 				Description: "How libvirt reaches libvirt on another node; `%n` stands for that node's name."},
-			{Name: "RunDir", Kind: attr.Path, Default: "/run/libvirt", Description: "Where libvirt has its sockets."},
+			{Name: "RunDir", Kind: attr.Path, Default: virt.RunDir, Description: "Where libvirt has its sockets."},
 		}, guestAttributes()...),
 		Limits: guestLimits(),
 	},

@@ -6,7 +6,7 @@ hook=$(realpath "$(dirname "$0")/../../../../packaging/hooks/libvirt-qemu")
 mkdir -p "$1"
 cd "$1"
 hostname "$(basename "$1")"
-mkdir -p run/libvirt var/lib var/log var/cache etc/hooks/qemu.d silence bin
+mkdir -p run/libvirt var/lib var/lock var/log var/cache etc/hooks/qemu.d silence bin
 # libvirt passes a hook little of its environment.
 printf '#!/bin/sh\nHOLDFAST_SILENCE_DIR=%s/silence PATH=%s/bin:$PATH exec %s "$@"\n' "$1" "$1" "$hook" \
 	>etc/hooks/qemu.d/holdfast
@@ -35,6 +35,9 @@ ln -sfn /run var/run
 mkdir -p dev ../libvirt-cache var/cache/libvirt
 mount -n -t tmpfs none dev
 cp -a --parents /dev/null /dev/zero /dev/random /dev/urandom /dev/net/tun .
+mkdir dev/pts
+mount -n -t devpts -o newinstance,ptmxmode=666 none dev/pts
+ln -s pts/ptmx dev/ptmx
 mount -n --bind ../libvirt-cache var/cache/libvirt
 for other in /usr/bin/qemu-system-*; do
 	test "$other" -ef /usr/bin/qemu-system-x86_64 || mount -n --bind /dev/null "$other"
