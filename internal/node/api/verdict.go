@@ -65,6 +65,8 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 		return v1.Health_HEALTH_FAILED, "failed: " + enumerate(found) + "; " + outlook
 	case len(found) > 0:
 		return v1.Health_HEALTH_DEGRADED, "degraded: " + enumerate(found) + "; " + outlook
+	case l.atRisk(): // monitors know the first word and the health, so these stay
+		return v1.Health_HEALTH_HEALTHY, fmt.Sprintf("healthy: %s; but at risk: %s", l.allWell(st), outlook)
 	default:
 		return v1.Health_HEALTH_HEALTHY, fmt.Sprintf("healthy: %s; %s", l.allWell(st), outlook)
 	}
