@@ -186,7 +186,7 @@ console: ## the built files of the web console, with a client for today's API; n
 	npm --prefix console run generate
 
 test-console: ## as root: a browser goes through the console's actions on storage, replicas, guests and sites
-	$(GO) test -count=1 -tags actions -timeout 30m -v -run '^TestConsole(Actions|Sites)$$' ./internal/lab
+	$(GO) test -count=1 -tags actions -timeout 30m -v -run '^TestConsole(Actions|Sites|Pages)$$' ./internal/lab
 
 bench-console: ## as root: first paint, delay of a change, cost of a viewer, and failovers beside 50 viewers
 	$(GO) test -count=1 -tags speed -v ./internal/lab -run TestConsoleSpeed

@@ -12,7 +12,7 @@ import { RecipeService } from "./gen/recipes_pb";
 import { ReplicaService, SiteService } from "./gen/replicas_pb";
 import * as services from "./gen/services_pb";
 import { SnapshotService } from "./gen/snapshots_pb";
-import { DiskGroupService, DiskService, TaskService, VolumeService } from "./gen/volumes_pb";
+import { DiskGroupService, TaskService, VolumeService } from "./gen/volumes_pb";
 import { token } from "./session";
 import { t } from "./text";
 
@@ -33,7 +33,6 @@ export function connect(baseUrl: string) {
     baseUrl,
     config: client(services.ConfigService),
     diskGroups: client(DiskGroupService),
-    disks: client(DiskService),
     documents: client(DocumentService),
     events: client(services.EventService),
     explain: client(services.ExplainService),

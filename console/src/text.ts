@@ -135,6 +135,7 @@ export const t = {
   overview: {
     title: "Overview",
     attention: "Needs attention",
+    atRisk: "Healthy, but at risk",
     warnings: "Warnings",
     placement: "What runs where",
     filter: "Find a group",
@@ -251,17 +252,6 @@ export const t = {
         relayout: "The volume returns to its old layout.",
       } as Record<string, string>,
     },
-    facts: {
-      newDevice: (path: string) => `${path} is not prepared yet. The command prepares it, unless it holds data.`,
-      freeDevice: (path: string, size: string) => `${path} is prepared and free, and has ${size}.`,
-      takenDevice: (path: string, disk: string, group: string) => `${path} is disk ${disk} of ${group} already.`,
-      holds: (disk: string, volumes: string[]) =>
-        volumes.length ? `The new disk gets the copies of ${volumes.join(", ")}.` : `No volume uses ${disk}.`,
-      room: (volume: string, size: string, room: string) =>
-        `${volume} has ${size}. The disks have room for about ${room} more in its layout.`,
-      snapshot: (name: string) => `The snapshot is called ${name}. It takes space only for what is overwritten later.`,
-      frees: (size: string) => `The snapshot can't be brought back. It uses ${size}.`,
-    },
   },
 
   map: {
@@ -306,7 +296,6 @@ export const t = {
     flushes: "Flushes wait for that site",
     modes: { off: "Never", override: "While it answers", fail: "Always; else writes fail" },
     newPrimary: "New Primary",
-    fitness: (site: string, verdict: string) => `Fitness of ${site} for the role: ${verdict}.`,
     action: {
       create: ["Replicate", (v: string) => `Replicate ${v}`],
       pause: ["Pause", (r: string) => `Pause replica ${r}`],
@@ -475,12 +464,23 @@ export const t = {
     noMoves: "No group starts, stops or moves.",
     reason: "Reason",
     optionally: (label: string) => `${label} (optional)`,
+    more: "More options",
+    questions: "What you agree to",
     fill: "Fill in the fields to see it.",
     command: "The same in a shell",
-    noDryRun: "This command has no dry run. It makes its checks when it runs.",
     failed: "The command has failed.",
     goesOn: "The command has ended. Its work goes on, also if you close this.",
     interrupt: "Cancel the work",
+    cancelled: "Cancelled.",
+    /** What a cancel can take back, and what not. */
+    cancels: {
+      switch:
+        "A cancel lets a stop end, and starts the group on its old node. Once it starts on the new one, it is too late.",
+      migrate: "After a cancel the guest goes on where it is. A migration that is just ending may still succeed.",
+      evacuate:
+        "After a cancel no further group leaves, and migrating guests stay. Groups that have left do not return.",
+      command: "A cancel interrupts the command. It takes back nothing that the command has done.",
+    },
     afterCancel: (group: string, node: string, tooLate: boolean) =>
       `${tooLate ? "It was too late. " : ""}${group} runs ${node ? `on ${node}` : "nowhere"}.`,
     confirm: (name: string) => `Type ${name} to confirm`,
@@ -496,6 +496,8 @@ export const t = {
     offline: ["Take offline", (g: string) => `Take ${g} offline`],
     switch: ["Switch", (g: string) => `Switch ${g}`],
     migrate: ["Migrate", (g: string) => `Migrate ${g} while it runs`],
+    cancelSwitch: ["Cancel switch", (g: string) => `Cancel the switch of ${g}`],
+    cancelEvacuation: ["Cancel evacuation", (n: string) => `Cancel the evacuation of ${n}`],
     cancelMigration: ["Cancel migration", (g: string) => `Cancel the migration of ${g}`],
     freeze: ["Freeze", (x: string) => `Freeze ${x}`],
     unfreeze: ["Unfreeze", (x: string) => `Unfreeze ${x}`],
@@ -510,14 +512,15 @@ export const t = {
     apply: ["Apply", (c: string) => `Change the configuration of ${c}`],
     notes: {
       switch: "The service is interrupted while it stops and starts.",
+      siteSwitch:
+        "The service is interrupted while it stops and starts. You can't cancel this, but you can switch back.",
       offline: "The service stays down until somebody brings it online.",
-      cancelMigration: "The guest goes on where it is. A migration that is just ending may still succeed.",
       freezeGroup: "Holdfast goes on monitoring, but neither restarts nor moves the group.",
       freezeNode: "No group comes to the node. What runs there stays.",
       disable: "The group no longer starts there. What runs there stays.",
       drill: "The agents run their checks on that node. Nothing starts or stops.",
       probe: "The agent looks at the resource. If it finds a fault, the usual rules apply.",
-      stop: "The node's groups move away, and it leaves the cluster. Only its shell can start it again.",
+      stop: "The node's groups move away, and it leaves the cluster. You can't cancel this. Only its shell can start it again.",
       confirmDown: "Its groups start elsewhere at once. If the node still runs, they run twice and can destroy data.",
     },
   },

@@ -24,6 +24,8 @@ export interface Way {
   /** The name of a picture of the preview. */
   picture?: string;
   type?: string;
+  /** Whether the dialog asks for it depends on how far an earlier run has come. */
+  typeIfAsked?: boolean;
   end?: string | RegExp;
 }
 
@@ -32,6 +34,8 @@ export function acting(page: Page) {
 
   /** Steps build on each other, so those after a failure get little time. */
   function step(name: string, run: () => Promise<void>) {
+    // STEPS chooses some, for work on the tests.
+    if (!new RegExp(process.env.STEPS ?? "").test(name)) return;
     test(name, () =>
       run().catch(async (error: Error) => {
         const shown = await ((await dialog.count()) ? dialog : page.locator("body")).ariaSnapshot();
@@ -48,6 +52,7 @@ export function acting(page: Page) {
     if (o.node) await dialog.getByRole("combobox").selectOption(o.node);
     for (const [label, value] of Object.entries(o.fields ?? {})) {
       const field = dialog.getByLabel(new RegExp(`^${label}`)).and(dialog.locator("input, select"));
+      await field.evaluate((e) => e.closest("details")?.setAttribute("open", ""));
       if (typeof value === "boolean") await field.setChecked(value);
       else if (await field.evaluate((e) => e.tagName === "SELECT")) await field.selectOption(value);
       else await field.fill(value);
@@ -60,7 +65,8 @@ export function acting(page: Page) {
   /** Takes an action through its dialog, up to its end. */
   async function act(name: string, o: Way = {}) {
     await prepare(name, o);
-    if (o.type) {
+    if (o.typeIfAsked) await dialog.getByText("The same by hand").waitFor();
+    if (o.type && (!o.typeIfAsked || (await dialog.getByLabel("to confirm").count()))) {
       await dialog.getByLabel("to confirm").fill(`${o.type}x`);
       assert(await button(dialog, name).isDisabled());
       await dialog.getByLabel("to confirm").fill(o.type);

@@ -19,11 +19,19 @@ async function device(name: string) {
 step("a shared disk group is made from the disks of two nodes", async () => {
   await go(page, "storage");
   const fields = { Name: "data", "Node with the device": "n2", Device: await device("d2") };
-  await finish("Create disk group", { fields, command: /^n2# holdfast dg create data \S+ --init --shared$/ });
+  await finish("Create disk group", {
+    fields,
+    preview: "would be disk data01 of data",
+    command: /^n2# holdfast dg create data \S+ --init --shared$/,
+  });
   await page.getByRole("link", { name: "data", exact: true }).click();
   await shell("n1", `truncate -s 300M ${dir}/used && mkfs.ext4 -q ${dir}/used`);
-  await finish("Add disk", { fields: { Device: `${dir}/used` }, end: "The command has failed." });
-  await finish("Add disk", { fields: { "Node with the device": "n1", Device: await device("d1") } });
+  await refused("Add disk", { fields: { Device: `${dir}/used` }, preview: /something on it already: an ext/ });
+  await finish("Add disk", {
+    fields: { "Node with the device": "n1", Device: await device("d1") },
+    preview: /n1:\S+ would be disk data02/,
+    picture: "add-disk",
+  });
   await group("data02").waitFor();
 });
 
@@ -54,22 +62,27 @@ step("a volume grows with its file system, and a snapshot is restored", async ()
   await finish("Grow", {
     within: row("db"),
     fields: { "Grow by": "32M", "Grow its file system": true },
-    preview: "room for about",
+    preview: "would grow from 64 MiB to 96 MiB",
     end: /ext4, 96/,
   });
-  await finish("Snapshot", { within: row("db"), fields: { Name: "monday" } });
+  await finish("Snapshot", { within: row("db"), fields: { Name: "monday" }, preview: "data/db.monday would be taken" });
   await mounted("echo tuesday > /run/db/day");
   await finish("Restore", { within: row("db.monday"), type: "data/db.monday", picture: "restore" });
   assert.equal(await mounted("cat /run/db/day"), "monday");
   await inspect(page, "disk-group");
-  await finish("Delete", { within: row("db.monday"), type: "data/db.monday" });
+  await finish("Delete", { within: row("db.monday"), type: "data/db.monday", preview: "would be deleted" });
   await row("db.monday").waitFor({ state: "detached" });
-  await finish("Scrub", { within: row("db") });
+  await finish("Scrub", { within: row("db"), preview: "would be scrubbed" });
 });
 
 step("a disk is replaced, and another one is removed", async () => {
   const fields = { "Node with the device": "n1", Device: await device("d1b") };
-  await finish("Replace", { within: group("data02"), fields, preview: /gets the copies of .*db/ });
+  await finish("Replace", {
+    within: group("data02"),
+    fields,
+    preview: "data/db would be copied to data02",
+    picture: "replace-disk",
+  });
   await sees(group("data02"), "d1b");
   await finish("Add disk", { fields: { "Node with the device": "n3", Device: await device("d3") } });
   await finish("Remove", { within: group("data02") });
@@ -81,12 +94,12 @@ step("a long copy has a bar, and is paused, resumed and aborted", async () => {
   await on("n2", "volume", "attach", "data/slow");
   await shell("n2", "dd if=/dev/urandom of=/dev/holdfast/data/slow bs=1M count=48 conv=fsync status=none");
   await on("n2", "volume", "set", "data/slow", "--copy-rate", "256K");
-  await act("Add copy", { within: row("slow"), end: "Its work goes on" });
+  await act("Add copy", { within: row("slow"), preview: "data/slow would be copied", end: "Its work goes on" });
   await dialog.getByRole("progressbar", { name: "copy data/slow" }).waitFor();
   await inspect(page, "copying");
-  await finish("Pause", { within: dialog });
+  await finish("Pause", { within: dialog, preview: "its copying would pause" });
   await finish("Resume", { within: group(/^copy:/) });
-  await finish("Abort", { within: group(/^copy:/) });
+  await finish("Abort", { within: group(/^copy:/), preview: "would go out of service" });
   await sees(page, "Nothing is being copied");
 });
 
@@ -96,13 +109,18 @@ step("a cluster file system is made, grown and restored", async () => {
   await finish("Create file system", { fields, preview: "would be a mirror volume" });
   await shell("n3", "echo monday > /run/home/day");
   await sees(row("home"), "/run/home on n1, n2, n3");
-  await finish("Grow", { within: row("home"), fields: { "Grow by": "64M" }, command: "fs grow data/home +64M" });
+  await finish("Grow", {
+    within: row("home"),
+    fields: { "Grow by": "64M" },
+    preview: "to 364 MiB",
+    command: "fs grow data/home +64M",
+  });
   await finish("Snapshot", { within: row("home"), fields: { Name: "monday" }, command: "fs checkpoint create" });
   await shell("n3", "echo tuesday > /run/home/day");
   await refused("Restore", { within: row("home.monday"), type: "data/home.monday", preview: "is in use on node" });
-  await finish("Unmount", { within: row("home"), type: "data/home" });
+  await finish("Unmount", { within: row("home"), type: "data/home", preview: "n3 would unmount /run/home" });
   await finish("Restore", { within: row("home.monday"), type: "data/home.monday" });
-  await finish("Mount", { within: row("home") });
+  await finish("Mount", { within: row("home"), preview: "n3 would mount /run/home" });
   assert.equal(await shell("n1", "cat /run/home/day"), "monday");
   await go(page, "map/group:fs-data-home");
   await button(page, /^data\/data01 disk/).waitFor();
@@ -121,12 +139,13 @@ step("a replica is made, paused, migrated and taken over", async () => {
   await finish("Replicate", { within: row("logs"), command: "--to=west", preview: /logs\.srl/ });
   await go(page, "replicas");
   const [near, far] = [group("near/logs"), group("far/logs")];
-  await finish("Pause", { within: near });
+  await finish("Pause", { within: near, preview: "The link to site west would pause" });
   await sees(near, /^paused$/);
-  await finish("Resume", { within: near });
+  await refused("Migrate", { within: near, preview: "west can't take the role" });
+  await finish("Resume", { within: near, preview: "would go on" });
   await sees(near, /^replicating$/);
   await refused("Take over", { within: far, preview: /HF\d+|migrate/ });
-  await finish("Migrate", { within: near, preview: "Fitness of west for the role: fit" });
+  await finish("Migrate", { within: near, preview: "Site west would become the Primary" });
   await far.getByRole("row", { name: /^west \(on n3\) primary/ }).waitFor();
   await inspect(page, "replica-roles");
   await on("n3", "dg", "deport", "far");
@@ -146,18 +165,33 @@ step("a service is made by a recipe, tested and deleted", async () => {
   const fields = { Recipe: "postgresql", Name: markup, Address: "10.77.1.150/24", Disks: disks };
   await refused("Create service", { fields, preview: /<img/ });
   await inspect(page, "overview-with-recipes");
-  await finish("Create service", {
-    fields: { Recipe: "address", Name: "front", Address: "10.77.1.150/24" },
+  for (const node of ["n1", "n2", "n3"]) await shell(node, "mount -t tmpfs tmpfs /var/lib/postgresql");
+  const shop = { ...fields, Name: "shop", Size: "200M", Directory: "/run/shop" };
+  await act("Create service", {
+    fields: shop,
     command: "holdfast service create",
+    type: "shop",
+    typeIfAsked: true,
+    end: "Cancel the work",
     picture: "create-service",
   });
-  assert.match(await on("n1", "explain", "group", "front"), /front is online/);
-  await go(page, "group/front");
+  await button(dialog, "Cancel the work").click();
+  await sees(dialog, /cancelled/);
+  await inspect(page, "service-cancelled");
+  await close();
+
+  await act("Create service", { fields: shop, type: "shop", typeIfAsked: true });
+  await inspect(page, "service-made");
+  const client = await dialog.locator("pre").first().innerText();
+  await close();
+  await shell("n3", `${client} -c "CREATE TABLE orders AS SELECT 'gloves' AS item"`);
+  await go(page, "group/shop");
   await act("Test service");
   await inspect(page, "service-test");
   await close();
-  await finish("Delete service", { type: "front" });
-  assert.doesNotMatch(await on("n1", "status"), /front/);
+  assert.match(await shell("n3", `${client} -c "SELECT * FROM orders"`), /gloves/);
+  await finish("Delete service", { fields: { "Erase its data": true }, type: "shop" });
+  assert.doesNotMatch(await on("n1", "status"), /shop/);
 });
 
 step("the editor suggests what the schema allows, and checks what is typed", async () => {
@@ -192,6 +226,44 @@ step("logs of another node stay text", async () => {
   await inspect(page, "node-usage");
 });
 
+step("a unit's log comes from the journal", async () => {
+  const unit = "kind: Group\nname: unit\nautoStart: false\nsystemList: [n1]\nresources:\n";
+  await shell(
+    "n1",
+    `printf '${unit}- {name: unit-app, type: SystemdUnit, attributes: {Unit: a.service}}' >${dir}/unit`,
+  );
+  await on("n1", "apply", "-f", `${dir}/unit`);
+  await shell(
+    "n1",
+    `/lib/systemd/systemd-journald </dev/null >/dev/null 2>&1 &
+    until [ -S /run/systemd/journal/socket ]; do sleep 0.1; done
+    for u in a b; do printf 'MESSAGE=<b>unit %s\\nOBJECT_SYSTEMD_UNIT=%s.service' $u $u | logger --journald; done`,
+  );
+  await go(page, "group/unit");
+  await button(page, /^unit-app/).click();
+  await button(page, "Show the log").click();
+  await sees(page.locator(".log"), "<b>unit a");
+  assert.doesNotMatch(await page.locator(".log").innerText(), /unit b/);
+});
+
+step("a container shows what it uses", async () => {
+  await go(page, "group/box");
+  await sees(page, /^It uses [\d.]+ processors and [\d.]+ [KM]iB of n3/);
+  assert.equal(await page.getByRole("link", { name: "Screen" }).count(), 0);
+});
+
+step("a machine's map has its mounts while no cluster answers", async () => {
+  await on("n2", "dg", "create", "alone", "--init", await device("alone"));
+  await on("n2", "volume", "create", "alone/files", "--size", "32M");
+  await on("n2", "volume", "attach", "alone/files");
+  const map = await shell(
+    "n2",
+    `mkfs.ext4 -q /dev/holdfast/alone/files && mount --mkdir /dev/holdfast/alone/files /run/files &&
+    ${given("HOLDFAST")} map alone/files --api /run/holdfast/none.sock; umount /run/files`,
+  );
+  assert.match(map, /\/run\/files.*alone\/files.*alone01.*no cluster answers here/s);
+});
+
 async function viewer(link: string) {
   const [tab] = await Promise.all([
     page.context().waitForEvent("page"),
@@ -202,10 +274,11 @@ async function viewer(link: string) {
   return tab;
 }
 
-step("a guest on another node has a screen and a serial console", async () => {
-  await go(page, "group/mail");
+async function useGuest(name: string) {
+  await go(page, `group/${name}`);
+  await sees(page, `Guest ${name}-vm`);
   await sees(page, /^It uses [\d.]+ processors and/);
-  await inspect(page, "guest");
+  await inspect(page, `guest-${name}`);
   const scripts = () => performance.getEntriesByType("resource").filter((e) => e.name.endsWith(".js")).length;
   assert.equal(await page.evaluate(scripts), 1, "the viewers' libraries are loaded too early");
 
@@ -221,12 +294,18 @@ step("a guest on another node has a screen and a serial console", async () => {
   await screen.keyboard.type("world");
   await sees(serial, "<b>helloworld");
   await screen.waitForFunction((old) => document.querySelector("canvas")?.toDataURL() !== old, before);
-  await inspect(screen, "screen");
-  await inspect(serial, "serial");
+  await inspect(screen, `screen-${name}`);
+  await inspect(serial, `serial-${name}`);
   const second = await viewer("Serial console");
   await sees(serial, "The connection has ended.");
+  await second.locator(".xterm").click();
+  await second.keyboard.type("again");
+  await sees(second, "again");
   await Promise.all([serial, screen, second].map((tab) => tab.close()));
-});
+}
+
+step("a guest on another node has a screen and a serial console", () => useGuest("mail"));
+step("so has a domain of libvirt", () => useGuest("wiki"));
 
 step("a migration is listed once, and is cancelled", async () => {
   await on("n1", "group", "migrate", "mail", "--to", "n3", "--no-wait");
@@ -238,9 +317,42 @@ step("a migration is listed once, and is cancelled", async () => {
   await finish("Cancel migration", { end: "mail runs on n2." });
   await act("Migrate", { node: "n3", end: /is being moved/ });
   await button(dialog, "Cancel the work").click();
-  await dialog.getByRole("progressbar").waitFor({ state: "detached" });
+  await sees(dialog, "Cancelled.");
   await close();
   assert.match(await on("n1", "explain", "group", "mail"), /mail is online on n2/);
+});
+
+step("a switch that is cancelled during its stop brings the group back", async () => {
+  await shell("n3", "touch /run/hold");
+  await go(page, "group/slow");
+  await act("Switch", { node: "n1", end: "slow stopping on n3" });
+  await sees(dialog, "it is too late");
+  await inspect(page, "switching");
+  await close();
+  await act("Cancel switch", { command: "holdfast operation cancel", end: "slow stopping on n3" });
+  await shell("n3", "rm /run/hold");
+  await sees(dialog, "slow starts again on n3");
+  await inspect(page, "switch-cancelled");
+  await close();
+  await sees(page, /^slow is online on n3/);
+});
+
+step("an evacuation is cancelled, and another one ends", async () => {
+  await go(page, "node/n2");
+  await act("Evacuate", { end: "moving mail away from n2" });
+  await button(dialog, "Cancel the work").click();
+  await sees(dialog, "no further group leaves n2");
+  await inspect(page, "evacuation-cancelled");
+  await close();
+  await go(page, "group/mail");
+  await sees(page, /^mail is online on n2/);
+  await button(page, "Cancel migration").waitFor({ state: "detached" });
+
+  const { id } = JSON.parse(await on("n1", "node", "evacuate", "n2", "--no-wait", "-o", "json")) as { id: string };
+  assert.match(await on("n1", "operation", "cancel", String(id)), /no further group leaves n2/);
+  await on("n1", "group", "switch", "slow", "--to", "n1");
+  await go(page, "node/n1");
+  await finish("Evacuate", { preview: /online slow on n[23]/ });
 });
 
 step("an operator gets no storage actions, and no guest's keyboard", async () => {

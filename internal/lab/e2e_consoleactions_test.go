@@ -5,7 +5,6 @@
 package lab
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -14,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/lab/busybox"
 )
 
 const consoleGuests = `
@@ -32,6 +33,38 @@ resources:
   type: VirtualMachine
   attributes: {Memory: 128M, StopWait: 1ms, Disks: %s, MigrateBandwidth: 1M,
     Arguments: "-device loader,file=%s,addr=0x1000000,force-raw=on"}
+---
+kind: Group
+name: box
+systemList: [n3]
+autoStartList: [n3]
+resources:
+- {name: box-app, type: Container, attributes: {RootFS: %s, Command: "/bin/sleep 365d", Network: none}}
+---
+kind: Group
+name: wiki
+takeover: time
+systemList: [n3]
+autoStartList: [n3]
+resources:
+- {name: wiki-vm, type: Libvirt, attributes: {Domain: wiki, StopWait: 0s, RunDir: %s}}
+---
+kind: Group
+name: slow
+systemList: [n1, n2, n3]
+autoStartList: [n3]
+resources: [{name: slow-app, type: Process, attributes: {PathName: %s}}]
+`
+
+const consoleDomain = `<domain type="qemu"><name>wiki</name><memory unit="MiB">32</memory>
+<os><type arch="x86_64">hvm</type></os>
+<devices><disk type="file" device="disk"><source file="%s"/><target dev="hda"/></disk>
+<console type="pty"/><graphics type="vnc"><listen type="socket" socket="%s"/></graphics></devices></domain>`
+
+// slowStopper does not end while its node has the file /run/hold.
+const slowStopper = `#!/bin/sh
+trap 'while [ -e /run/hold ]; do sleep 0.1; done; exit' TERM
+while :; do sleep 1000 & wait; done
 `
 
 const talker = `#!/bin/sh
@@ -58,29 +91,58 @@ func echoDisk() []byte {
 	return disk
 }
 
-// TestConsoleActions lets a browser go through console/tests/actions.test.ts.
-func TestConsoleActions(t *testing.T) {
+// A browsedSite is a lab whose nodes are patient with each other, since a browser is a heavy neighbour.
+type browsedSite struct{ hostSite }
+
+func newBrowsedSite(t *testing.T, nodes int) browsedSite {
 	needBrowser(t)
-	s := newSite(t, Options{Sample: "volumes", Tune: Tuning{PeerInact: 5 * time.Second}})
+	s := newSite(t, Options{Nodes: nodes, Sample: "volumes", Tune: Tuning{PeerInact: 5 * time.Second}})
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
-	defer cancel()
+	t.Cleanup(cancel)
 	s.ctx = ctx
 	s.watcher.close() // it would take a core for minutes
 	s.watcher = nil
-	file := func(name string, content []byte) string {
-		path := filepath.Join(s.Dir(), name)
-		s.must(os.WriteFile(path, content, 0o700))
-		return path
-	}
+	return browsedSite{hostSite{s}}
+}
+
+func (s browsedSite) write(name, content string) string {
+	s.must(os.WriteFile(s.file(name), []byte(content), 0o700))
+	return s.file(name)
+}
+
+func (s browsedSite) echoDisk() string { return s.write("echo.raw", string(echoDisk())) }
+
+// ballast is for a guest's memory, so that a migration takes long.
+func (s browsedSite) ballast() string { return s.write("ballast", strings.Repeat("ballast", 8<<20)) }
+
+// defineDomain starts a libvirt on n3, and returns the directory of its sockets.
+func (s browsedSite) defineDomain() string {
+	script, err := filepath.Abs("../guest/virt/testdata/private.sh")
+	s.must(err)
+	daemon := s.Command(s.ctx, script, s.file("libvirt"), "192.0.2.1")
+	s.must(s.StartOn("n3", daemon))
+	go daemon.Wait()
+	dir := s.file("libvirt/run/libvirt")
+	disk := s.write("wiki.raw", string(echoDisk()))
+	definition := s.write("wiki.xml", fmt.Sprintf(consoleDomain, disk, s.file("wiki.vnc"))) // not in its own /var
+	s.on("n3", "sh", "-c", `until virsh -c "$1" define "$2"; do sleep 0.2; done`, "-",
+		"qemu+unix:///system?socket="+dir+"/libvirt-sock", definition)
+	return dir
+}
+
+// TestConsoleActions lets a browser go through console/tests/actions.test.ts.
+func TestConsoleActions(t *testing.T) {
+	s := newBrowsedSite(t, 3)
+	s.must(busybox.Install(s.file("root")))
 	cluster, _, _ := strings.Cut(s.cli("n1", "export"), "---\n")
-	ballast := file("ballast", bytes.Repeat([]byte("ballast"), 8<<20)) // in its memory, so that a migration takes long
-	groups := fmt.Sprintf(consoleGuests, file("talker", []byte(talker)), file("echo.raw", echoDisk()), ballast)
-	s.cli("n1", "apply", "-f", file("groups.yaml", []byte(cluster+"console: {requireReason: true}\n---"+groups)))
+	groups := fmt.Sprintf(consoleGuests, s.write("talker", talker), s.echoDisk(), s.ballast(), s.file("root"),
+		s.defineDomain(), s.write("slow", slowStopper))
+	s.cli("n1", "apply", "-f", s.write("groups.yaml", cluster+"console: {requireReason: true}\n---"+groups))
 	if t.Failed() {
 		t.FailNow()
 	}
 	host := func(i int) string { return s.rec.Plan.Nodes[i].Ports[0].Address.Addr().String() }
-	browse(ctx, t, s.Lab, "test:actions", "DIR="+s.Dir(), "N2="+host(1), "N3="+host(2))
+	browse(s.ctx, t, s.Lab, "test:actions", "DIR="+s.Dir(), "N2="+host(1), "N3="+host(2))
 }
 
 // TestConsoleSites lets a browser go through console/tests/sites.test.ts.

@@ -18,6 +18,8 @@ export interface Field {
   /** It stands under the field. */
   hint?: string;
   optional?: boolean;
+  /** Few need it, so it is folded away, and the preview stays in sight. */
+  rare?: boolean;
 }
 
 export interface Preview {
@@ -31,12 +33,14 @@ export interface Preview {
 }
 
 export interface Progress {
-  state: "running" | "done" | "failed";
+  state: "running" | "done" | "cancelled" | "failed";
   text?: string;
   view?: ComponentChildren;
   /** How far it is, from 0 to 1. */
   part?: number;
   cancel?: (api: Api, o: CallOptions) => Promise<unknown>;
+  /** What a cancel can take back, and what not. */
+  cancelNote?: string;
 }
 
 /** An action that has begun. */

@@ -1,39 +1,24 @@
 // Actions that a node carries out by running the very command that the dialog shows.
 import type { CallOptions } from "@connectrpc/connect";
 import { type Api, onNode } from "../api";
-import { Output, Quiet, Sentences } from "../parts/basics";
+import { Output } from "../parts/basics";
 import { t } from "../text";
 import type { Action, Progress, Values } from "./action";
 
 interface Command extends Pick<Action, "words" | "name" | "note" | "dangerous" | "fields"> {
   command: (v: Values) => string[];
   node: (v: Values) => string;
-  /** The command has --dry-run. */
-  dryRun?: boolean;
   /** How a dry run that succeeds tells what the command accepts only with --force. */
   risks?: RegExp;
-  /** For a command without one: what the node knows of the matter. */
-  facts?: (api: Api, v: Values, o: CallOptions) => Promise<string[]>;
   /** Work that goes on beside the command or after it. Undefined: there is none. */
   work?: (api: Api, v: Values, o: CallOptions) => Promise<Pick<Progress, "view" | "part"> | undefined>;
 }
 
 function previewOf(c: Command): Action["preview"] {
   return async (api, v, o) => {
-    const there = onNode(c.node(v), o);
-    if (c.dryRun) {
-      const { result } = await api.machine.previewCommand({ arguments: c.command(v) }, there);
-      const refused = result?.exitStatus !== 0 || c.risks?.test(result.output);
-      return { view: <Output text={result?.output} bad={refused} />, refused };
-    }
-    return {
-      view: (
-        <>
-          <Sentences of={(await c.facts?.(api, v, there)) ?? []} />
-          <Quiet>{t.action.noDryRun}</Quiet>
-        </>
-      ),
-    };
+    const { result } = await api.machine.previewCommand({ arguments: c.command(v) }, onNode(c.node(v), o));
+    const refused = result?.exitStatus !== 0 || c.risks?.test(result.output);
+    return { view: <Output text={result?.output} bad={refused} />, refused };
   };
 }
 
@@ -52,7 +37,7 @@ async function progressOf(c: Command, id: string, api: Api, v: Values, o: CallOp
   );
   if (result.running) {
     const cancel = (to: Api, how: CallOptions) => to.machine.interruptCommand({ id }, onNode(node, how));
-    return { state: "running", view, part: work?.part, cancel };
+    return { state: "running", view, part: work?.part, cancel, cancelNote: t.action.cancels.command };
   }
   return work ? { state: "running", text: t.action.goesOn, view, part: work.part } : { state: "done", view };
 }
@@ -60,7 +45,6 @@ async function progressOf(c: Command, id: string, api: Api, v: Values, o: CallOp
 export const commanded = (c: Command): Action => ({
   ...c,
   local: true,
-  urgent: !c.dryRun,
   previewEveryMs: 10_000,
   preview: previewOf(c),
   async run(api, v, o) {

@@ -7,7 +7,7 @@ import * as pb from "../gen/services_pb";
 import { live, may } from "../live";
 import { Diff, Drill, Simulation } from "../parts/reports";
 import { t } from "../text";
-import { type Action, ended, flag, only, type Run, type Values } from "./action";
+import { type Action, ended, flag, only, type Progress, type Run, type Values } from "./action";
 
 type Step = NonNullable<MessageInitShape<typeof pb.SimulateStepSchema>["step"]>;
 
@@ -26,20 +26,50 @@ const simulated = (step: (node: string) => Step): Pick<Action, "preview" | "urge
   }),
 });
 
+/** Operations of other kinds can't be cancelled. */
+const cancelNotes: Partial<Record<OperationKind, string>> = {
+  [OperationKind.GROUP_SWITCH]: a.cancels.switch,
+  [OperationKind.GROUP_MIGRATE]: a.cancels.migrate,
+  [OperationKind.NODE_EVACUATE]: a.cancels.evacuate,
+};
+
+/** The cluster's words for what a person has cancelled, and for what has come of it. */
+const cancelledWords = /an administrator has cancelled it(?:: (.*)| \((.*)\))?/;
+
+function outcomeOf(op?: Operation): Progress {
+  if (op?.state !== OperationState.FAILED) return { state: "done", text: op?.message };
+  const cancelled = cancelledWords.exec(op.message);
+  return cancelled ? { state: "cancelled", text: cancelled[1] ?? cancelled[2] } : { state: "failed", text: op.message };
+}
+
 /** Follows an operation by its number, so that another node can take over. at sends a call to its site. */
 export const operated = (begun?: Operation, at = (o: CallOptions) => o): Run => ({
   async follow(api, o) {
     // A node that is stopped can't be asked about that.
-    const running = begun?.state === OperationState.RUNNING;
-    const now = running ? await api.operations.get({ id: begun.id }, at(o)) : { operation: begun, progress: "" };
-    const { state, message, kind, group } = now.operation ?? {};
-    if (state !== OperationState.RUNNING) {
-      return { state: state === OperationState.FAILED ? "failed" : "done", text: message };
-    }
-    const cancel = (to: Api, how: CallOptions) => to.groups.cancelMigration({ group }, how);
-    return { state: "running", text: now.progress, cancel: kind === OperationKind.GROUP_MIGRATE ? cancel : undefined };
+    if (begun?.state !== OperationState.RUNNING) return outcomeOf(begun);
+    const { operation: op, progress } = await api.operations.get({ id: begun.id }, at(o));
+    if (op?.state !== OperationState.RUNNING) return outcomeOf(op);
+    const cancelNote = cancelNotes[op.kind];
+    const cancel = (to: Api, how: CallOptions) => to.operations.cancel({ id: op.id, group: op.group }, how);
+    return { state: "running", text: progress, ...(cancelNote && { cancel, cancelNote }) };
   },
 });
+
+/** Cancels the operation that runs for a group or a node, whoever has begun it. */
+function cancelOperation(words: Action["words"], kind: OperationKind, name: string): Action | undefined {
+  const op = live.status?.operations.find((x) => x.kind === kind && (x.group || x.node) === name && !x.propagate);
+  if (!op) return undefined;
+  return {
+    words,
+    name,
+    note: cancelNotes[kind],
+    command: () => ["operation", "cancel", String(op.id)],
+    async run(api, _, o) {
+      await api.operations.cancel({ id: op.id, group: op.group }, o);
+      return { follow: async (to, how) => ({ ...(await operated(op).follow(to, how)), cancel: undefined }) };
+    },
+  };
+}
 
 /** Makes the run of a call that may begin an operation. */
 const calls =
@@ -98,7 +128,7 @@ function move(how: "switch" | "migrate", group: string, nodes: string[]): Action
 const cancelMigration = (group: string): Action => ({
   words: a.cancelMigration,
   name: group,
-  note: a.notes.cancelMigration,
+  note: a.cancels.migrate,
   command: () => ["group", "cancel-migration", group],
   async run(api, _, o) {
     const { node, tooLate } = await api.groups.cancelMigration({ group }, o);
@@ -184,6 +214,7 @@ export function groupActions(g: pb.GroupInfo, migrates: boolean): Action[] {
   );
   return only(
     migrating && cancelMigration(g.name),
+    cancelOperation(a.cancelSwitch, OperationKind.GROUP_SWITCH, g.name),
     faulted && clear(g.name),
     g.state !== pb.GroupState.ONLINE && online(g.name, ["", ...all.filter((node) => running.has(node))]),
     moves && move("switch", g.name, ["", ...others]),
@@ -241,6 +272,7 @@ const confirmDown = (node: string): Action => ({
 export function nodeActions(n: pb.NodeInfo): Action[] {
   const running = n.phase === pb.NodePhase.RUNNING;
   return only(
+    may(Role.OPERATOR) && cancelOperation(a.cancelEvacuation, OperationKind.NODE_EVACUATE, n.name),
     may(Role.OPERATOR) && freezeNode(n.name, !n.frozen),
     may(Role.OPERATOR) && running && n.groups.length > 0 && evacuate(n.name),
     may(Role.ADMINISTRATOR) && running && stop(n.name),

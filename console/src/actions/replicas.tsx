@@ -46,15 +46,8 @@ export const replicate = (at: Place, volume: string, sites: string[]) =>
       `--to=${v("site")}`,
       `--synchronous=${v("synchronous")}`,
     ],
-    dryRun: true,
     work: (api, _, o) => firstCopy(at, volume, api, o),
   });
-
-/** A migration goes by the same fitness. */
-function fitnessFacts(r: ReplicaInfo | undefined, site: string): string[] {
-  const fitness = site === r?.site ? r.fitness : r?.members.find((m) => m.site === site)?.fitness;
-  return [t.replicas.fitness(site, fitness?.verdict || "unknown"), ...(fitness?.reasons ?? [])];
-}
 
 /** node serves the replica's disk group. */
 export function replicaActions(node: string, r: ReplicaInfo): Action[] {
@@ -69,7 +62,6 @@ export function replicaActions(node: string, r: ReplicaInfo): Action[] {
       words: a[verb],
       note: t.replicas.notes[verb],
       command: () => ["replica", verb, name],
-      facts: async () => links.map((m) => m.summary),
     });
   return administer(
     (r.paused || links.some(halted)) && link("resume"),
@@ -82,7 +74,6 @@ export function replicaActions(node: string, r: ReplicaInfo): Action[] {
         note: t.replicas.notes.migrate,
         fields: () => [{ key: "site", label: t.replicas.newPrimary, options: choices(targets) }],
         command: (v) => ["replica", "migrate", name, `--to=${v("site")}`],
-        facts: async (api, v, o) => fitnessFacts(await current(api, node, r.group, r.name, o), v("site")),
       }),
     r.role === "secondary" &&
       commanded({
@@ -91,7 +82,6 @@ export function replicaActions(node: string, r: ReplicaInfo): Action[] {
         note: t.replicas.notes.takeover,
         dangerous: true,
         command: () => ["replica", "takeover", name],
-        dryRun: true,
       }),
   );
 }

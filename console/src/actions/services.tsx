@@ -115,6 +115,7 @@ const parameterField = (p: pb.RecipeParameter): Field => ({
   label: p.name,
   hint: p.description,
   optional: !p.required,
+  rare: !p.required,
   example: p.default,
   options: p.words.length > 0 ? choices(p.words) : undefined,
   initial: p.words.length > 0 ? p.default : undefined,
@@ -123,7 +124,7 @@ const parameterField = (p: pb.RecipeParameter): Field => ({
 function recipeFields(r: pb.Recipe): Field[] {
   const { FILES, VOLUME, LOCAL } = pb.RecipeStorage;
   const mirrored = [FILES, VOLUME].includes(r.storage);
-  const optional = true;
+  const [optional, rare] = [true, true];
   const all: (Field | false)[] = [
     { key: "name", label: t.column.name, example: "shop" },
     r.address !== pb.RecipeAddress.UNSPECIFIED && {
@@ -134,8 +135,8 @@ function recipeFields(r: pb.Recipe): Field[] {
     },
     mirrored && { key: "disks", label: t.column.disks, example: "n1:/dev/sdb n2:/dev/sdb", optional: r.disksOptional },
     mirrored && { key: "size", label: t.column.size, example: "100G", optional },
-    { key: "nodes", label: t.map.nodes, example: "n1 n2", optional },
-    [FILES, LOCAL].includes(r.storage) && { key: "dir", label: s.dir, example: "/srv/NAME", optional },
+    { key: "nodes", label: t.map.nodes, example: "n1 n2", optional, rare },
+    [FILES, LOCAL].includes(r.storage) && { key: "dir", label: s.dir, example: "/srv/NAME", optional, rare },
     r.from !== "" && { key: "from", label: s.from, hint: r.from, optional },
     ...r.parameters.map(parameterField),
     mirrored && { key: "erase", label: s.erase, tick: true },

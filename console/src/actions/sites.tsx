@@ -35,7 +35,7 @@ function switchSite(g: GlobalGroup, others: GroupAtSite[]): Action {
   return {
     words: a.switch,
     name: group,
-    note: t.action.notes.switch,
+    note: t.action.notes.siteSwitch,
     fields: siteField(others),
     async preview(api, v, o) {
       await api.global.switch({ group, site: v("site"), dryRun: true }, atHolder(o));
@@ -89,7 +89,6 @@ const takeOver = (group: string): Action => ({
     dangerous: true,
     node: () => live.status?.source?.node ?? "",
     command: () => ["site", "takeover", group, "--force"],
-    dryRun: true,
   }),
   local: false,
 });

@@ -5,7 +5,7 @@ import { bytes, duration } from "../format";
 import type { ClusterFS } from "../gen/clusterfs_pb";
 import { Role } from "../gen/objects_pb";
 import type { SnapshotInfo } from "../gen/snapshots_pb";
-import { type DiskInfo, DiskState, type TaskInfo, type VolumeInfo } from "../gen/volumes_pb";
+import type { DiskInfo, TaskInfo, VolumeInfo } from "../gen/volumes_pb";
 import { may, members } from "../live";
 import { Gauge, Notice } from "../parts/basics";
 import { Actions } from "../parts/buttons";
@@ -15,7 +15,6 @@ import { commanded } from "./command";
 
 const a = t.storage.action;
 const f = t.storage.field;
-const facts = t.storage.facts;
 
 /** A disk group, and the node that serves it. */
 export interface Place {
@@ -77,13 +76,6 @@ const deviceFields = (nodes: string[]): Field[] => [
 ];
 const nodesOf = (at: Place) => [...new Set([at.node, ...(at.shared ? members() : [])])];
 
-async function deviceFacts(api: Api, v: Values, o: CallOptions) {
-  const disk = (await api.disks.list({}, o)).disks.find((d) => d.path === v("path"));
-  if (!disk) return [facts.newDevice(v("path"))];
-  if (disk.state === DiskState.FREE) return [facts.freeDevice(disk.path, bytes(disk.size))];
-  return [disk.group ? facts.takenDevice(disk.path, disk.name, disk.group) : `${disk.path}: ${disk.fault}`];
-}
-
 export const createDiskGroup = () =>
   commanded({
     words: a.createGroup,
@@ -96,7 +88,6 @@ export const createDiskGroup = () =>
     ],
     node: (v) => v("node"),
     command: (v) => ["dg", "create", v("name"), v("path"), "--init", ...(v("shared") ? ["--shared"] : [])],
-    facts: deviceFacts,
   });
 
 const addDisk = (at: Place) =>
@@ -106,7 +97,6 @@ const addDisk = (at: Place) =>
     fields: () => deviceFields(nodesOf(at)),
     node: (v) => v("node"),
     command: (v) => ["dg", "add-disk", at.group, v("path"), "--init"],
-    facts: deviceFacts,
   });
 
 const createVolume = (at: Place) =>
@@ -116,7 +106,6 @@ const createVolume = (at: Place) =>
     fields: () => [nameField, sizeField, copiesField],
     node: () => at.node,
     command: (v) => ["volume", "create", `${at.group}/${v("name")}`, `--size=${v("size")}`, `--mirrors=${v("copies")}`],
-    dryRun: true,
     work: tasksOf(at, (v) => v("name")),
   });
 
@@ -134,16 +123,14 @@ const createFileSystem = (at: Place) =>
       `--mirrors=${v("copies")}`,
       `--mount=${v("mount")}`,
     ],
-    dryRun: true,
     work: tasksOf(at, (v) => v("name")),
   });
 
 export const diskGroupActions = (at: Place) =>
   administer(createVolume(at), at.shared && createFileSystem(at), addDisk(at));
 
-export function diskActions(at: Place, disk: DiskInfo, volumes: VolumeInfo[]): Action[] {
+export function diskActions(at: Place, disk: DiskInfo): Action[] {
   const name = `${at.group}/${disk.name}`;
-  const held = volumes.filter((v) => v.plexes.some((p) => p.disks.includes(disk.name))).map((v) => v.name);
   return administer(
     commanded({
       words: a.replaceDisk,
@@ -152,7 +139,6 @@ export function diskActions(at: Place, disk: DiskInfo, volumes: VolumeInfo[]): A
       fields: () => deviceFields(nodesOf(at)),
       node: (v) => v("node"),
       command: (v) => ["dg", "replace-disk", at.group, disk.name, v("path"), "--init"],
-      facts: async (api, v, o) => [...(await deviceFacts(api, v, o)), facts.holds(disk.name, held)],
       work: tasksOf(at),
     }),
     commanded({
@@ -160,17 +146,9 @@ export function diskActions(at: Place, disk: DiskInfo, volumes: VolumeInfo[]): A
       name,
       node: () => at.node,
       command: () => ["disk", "evacuate", name, "--remove"],
-      dryRun: true,
       work: tasksOf(at),
     }),
   );
-}
-
-async function roomFacts(at: Place, volume: VolumeInfo, api: Api, o: CallOptions) {
-  const { trees } = await api.diskGroups.show({ name: at.group, trees: true }, o);
-  const rules = trees.find((tree) => tree.name === volume.name)?.rules;
-  const { size } = await api.volumes.largest({ group: at.group, rules, noChecksums: !volume.checksums }, o);
-  return [facts.room(volume.name, bytes(volume.size), bytes(size))];
 }
 
 function grow(at: Place, volume: VolumeInfo, fs?: ClusterFS): Action {
@@ -188,7 +166,6 @@ function grow(at: Place, volume: VolumeInfo, fs?: ClusterFS): Action {
     node: () => fs?.mounts.find((m) => m.mounted)?.node ?? at.node,
     command: (v) =>
       fs ? ["fs", "grow", name, by(v)] : ["volume", "resize", name, by(v), ...(v("fs") ? ["--fs"] : [])],
-    facts: (api, _, o) => roomFacts(at, volume, api, o),
     work: tasksOf(at, () => volume.name),
   });
 }
@@ -202,13 +179,11 @@ function snapshot(at: Place, volume: VolumeInfo, fs?: ClusterFS): Action {
     fields: () => [{ ...nameField, optional: true, example: "monday" }],
     node: () => at.node,
     command: (v) => [...(fs ? ["fs", "checkpoint"] : ["snapshot"]), "create", name, ...flag("name", v("name"))],
-    facts: async (_, v) => [facts.snapshot(`${name}.${v("name") || "TIME"}`)],
   });
 }
 
 function mount(at: Place, fs: ClusterFS): Action {
-  const mounted = fs.mounts.filter((m) => m.mounted);
-  const verb = mounted.length > 0 ? "unmount" : "mount";
+  const verb = fs.mounts.some((m) => m.mounted) ? "unmount" : "mount";
   return commanded({
     words: a[verb],
     name: fs.volume,
@@ -216,7 +191,6 @@ function mount(at: Place, fs: ClusterFS): Action {
     note: verb === "unmount" ? t.storage.notes.unmount : undefined,
     node: () => at.node,
     command: () => ["fs", verb, fs.volume],
-    facts: async () => (verb === "mount" ? fs.mounts : mounted).map((m) => `${m.mountPoint} ${t.holds.on(m.node)}`),
   });
 }
 
@@ -242,7 +216,6 @@ export function snapshotActions(at: Place, s: SnapshotInfo): Action[] {
       words: a.restore,
       note: t.storage.notes.restore(s.source),
       command: () => ["snapshot", "restore", name],
-      dryRun: true,
       risks: /^Risks:/m,
       work: tasksOf(at, () => s.source),
     }),
@@ -250,7 +223,6 @@ export function snapshotActions(at: Place, s: SnapshotInfo): Action[] {
       ...common,
       words: a.deleteSnapshot,
       command: () => ["snapshot", "delete", name],
-      facts: async () => [facts.frees(bytes(s.used))],
     }),
   );
 }

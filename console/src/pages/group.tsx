@@ -15,7 +15,7 @@ import { useQuery } from "../query";
 import { groupState, known, resourceState, unknown } from "../states";
 import { t } from "../text";
 
-const guestTypes = ["VirtualMachine", "Container"];
+const guestTypes = ["VirtualMachine", "Libvirt", "Container"];
 
 const boxOf = ({ resource, nodes }: ResourceInfo, node: string): Box => ({
   id: resource?.name ?? "",
@@ -150,7 +150,7 @@ export function Group({ name }: { name: string }) {
           {resource && <Resource info={resource} node={node} />}
           {group.activeOn.includes(node) &&
             guests.map((r) => (
-              <Guest key={r.name} group={name} resource={r.name} node={node} machine={r.type === "VirtualMachine"} />
+              <Guest key={r.name} group={name} resource={r.name} node={node} machine={r.type !== "Container"} />
             ))}
           <Card title={t.group.why}>
             <Answer of={why}>{(data) => <Why of={data} />}</Answer>

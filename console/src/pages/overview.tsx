@@ -117,7 +117,7 @@ export function Overview({ status }: { status: StatusResponse }) {
       <header class={`verdict ${tone}`} aria-live="polite">
         <Icon tone={tone} />
         <div>
-          <p class="kind">{word}</p>
+          <p class="kind">{word === t.state.atRisk ? t.overview.atRisk : word}</p>
           <h1>{status.verdict.replace(/^(healthy|degraded|failed): /, "")}</h1>
         </div>
       </header>

@@ -124,7 +124,7 @@ function Drawing({ at, of }: { at: act.Place; of: ShowDiskGroupResponse }) {
                 <span class="quiet">
                   {[disk.path, bytes(disk.size), ...disk.domains, disk.fault].filter(Boolean).join(" · ")}
                 </span>
-                <Actions small of={act.diskActions(at, disk, of.volumes)} />
+                <Actions small of={act.diskActions(at, disk)} />
               </div>
               <ol style={{ width: `${(100 * total(uses)) / largest}%` }}>{uses.map(run)}</ol>
             </div>

@@ -104,7 +104,13 @@ function Following({ run, options }: { run: Run; options: () => CallOptions }) {
                 <b>{t.action.done}</b> {now.text}
               </Notice>
             )}
+            {now.state === "cancelled" && (
+              <Notice tone="warn">
+                <b>{t.action.cancelled}</b> {now.text}
+              </Notice>
+            )}
             {now.view}
+            {now.cancel && now.cancelNote && <Quiet>{now.cancelNote}</Quiet>}
             {now.cancel && (
               <button type="button" class="danger" disabled={cancelled} onClick={() => cancel(now)}>
                 {t.action.interrupt}
@@ -167,6 +173,20 @@ export function Dialog({ action }: { action: Action }) {
     (!dangerous || typed.trim() === name);
   const options = () => withReason(v("reason"), { signal: live.line.signal });
 
+  const inputs = (some: Field[]) =>
+    some.length > 0 && (
+      <div class="fields">
+        {some.map((field) => (
+          <Input
+            key={field.key}
+            of={field}
+            value={field.options ? v(field.key) : (entered.get(field.key) ?? v(field.key))}
+            set={(value) => setEntered(new Map(entered).set(field.key, value))}
+          />
+        ))}
+      </div>
+    );
+
   async function submit(e: Event) {
     e.preventDefault();
     if (!ready) return;
@@ -188,27 +208,17 @@ export function Dialog({ action }: { action: Action }) {
           {action.words[1](action.name)}
         </h2>
         <div class="body" role="group" aria-labelledby="action" tabIndex={0}>
-          {!run && fields.length > 0 && (
-            <div class="fields">
-              {fields.map((field) => (
-                <Input
-                  key={field.key}
-                  of={field}
-                  value={field.options ? v(field.key) : (entered.get(field.key) ?? v(field.key))}
-                  set={(value) => setEntered(new Map(entered).set(field.key, value))}
-                />
-              ))}
-            </div>
+          {!run && inputs(fields.filter((field) => !field.rare))}
+          {!run && fields.some((field) => field.rare) && (
+            <details>
+              <summary>{t.action.more}</summary>
+              {inputs(fields.filter((field) => field.rare))}
+            </details>
           )}
           {!run && (
             <div class="preview" aria-live="polite">
               <h3>{t.action.preview}</h3>
               {action.note && (dangerous ? <Notice tone="warn">{action.note}</Notice> : <Quiet>{action.note}</Quiet>)}
-              {questions.map((question) => (
-                <Notice key={question} tone="warn">
-                  {question}
-                </Notice>
-              ))}
               {complete ? <Answer of={preview}>{(data) => data?.view}</Answer> : <Quiet>{t.action.fill}</Quiet>}
             </div>
           )}
@@ -217,11 +227,20 @@ export function Dialog({ action }: { action: Action }) {
           </div>
         </div>
         {complete && command && (
-          <code class="command" aria-label={t.action.command} role="note">
+          <code class="command" aria-label={t.action.command} role="note" tabIndex={0}>
             {command}
           </code>
         )}
         {problem && <Refusal problem={problem} />}
+        {!run && questions.length > 0 && (
+          <div class="questions" role="group" aria-label={t.action.questions} tabIndex={0}>
+            <Notice tone="warn">
+              {questions.map((question) => (
+                <p key={question}>{question}</p>
+              ))}
+            </Notice>
+          </div>
+        )}
         {!run && (
           <div class="fields">
             <Input
