@@ -121,3 +121,17 @@ func TestRecipesAfterADiskThatIsTaken(t *testing.T) {
 	r.refuses("n3", create+"d1", "d1 can't be shared")
 	r.says("n3", create+"d2", "notes runs on n1")
 }
+
+// Of the copies that a deletion has kept, the one on a node that is left out may be the newest.
+func TestRecipesLeaveOutNoKeptCopy(t *testing.T) {
+	r := newServiceLab(t)
+	r.must(os.WriteFile(filepath.Join(r.home, "local.yaml"),
+		[]byte("kind: Recipe\nname: local\nstorage: local\ngroups: [{name: '${name}'}]\n"), 0o600))
+	const create = "holdfast service create ./local.yaml notes --dir /run/notes --node n1 --node n2"
+	r.shell("n3", "mkdir -p /run/notes/data /run/notes/.holdfast; echo notes local >/run/notes/.holdfast/name")
+	r.refuses("n1", create+" --yes", "n3: it has kept data of this service")
+	r.shell("n1", "mkdir -p /run/notes/data /run/notes/.holdfast; echo notes local >/run/notes/.holdfast/name")
+	_, err := r.Kill("n3")
+	r.must(err)
+	r.refuses("n1", create+" </dev/null", "n3 does not answer and may have newer ones")
+}

@@ -52,6 +52,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	c.checkDisks()
 	if c.existing == nil {
 		c.checkData()
+		c.checkOtherCopies(ctx)
 		c.checkAddress()
 		c.checkNeighbours()
 		c.checkGroups(ctx)

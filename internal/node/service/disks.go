@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"slices"
 	"strconv"
 
@@ -132,6 +133,28 @@ func (c *creation) checkData() {
 		}
 	}
 	c.checkSource(first, room)
+}
+
+// checkOtherCopies refuses to leave out a node that has kept its own copy of the data. That may be the newest one.
+func (c *creation) checkOtherCopies(ctx context.Context) {
+	if c.Storage != recipe.Local || c.Name == "" || c.Dir == "" {
+		return
+	}
+	keepsData := slices.ContainsFunc(c.Nodes, func(node string) bool { return c.found[node].GetHasData() })
+	for _, n := range c.cfg.GetNodes() {
+		node := n.GetName()
+		if slices.Contains(c.Nodes, node) {
+			continue
+		}
+		found, err := c.surveyOne(ctx, node, &v1.SurveyRequest{Service: c.Name, Storage: c.Storage, Dir: c.Dir})
+		switch {
+		case found.GetHasData():
+			c.fail(node, "it has kept data of this service, which may be the newest: add --node %s, or remove %s there",
+				node, c.Dir)
+		case err != nil && keepsData:
+			c.ask("go on with the data in %s, although %s does not answer and may have newer ones", c.Dir, node)
+		}
+	}
 }
 
 // checkKeptSize compares --size with the volume of an earlier run. A volume is a little larger than was asked for.
