@@ -48,6 +48,7 @@ func (c *checker) dependencies() {
 	for _, g := range c.cfg.GetGroups() {
 		w.visit(g.GetName())
 	}
+	w.hints()
 }
 
 // groupPath is that of the document that a group was written as.
@@ -131,8 +132,9 @@ func (w *web) legal(g *v1.Group, i int, d *v1.GroupDependency) {
 		c.fault(at.Field("rigidity"), "can be hard only with online local, between groups that run on one node at a time", "write rigidity: firm or soft")
 	case local(d) && many(g) && !many(child):
 		c.fault(at.Field("location"), fmt.Sprintf("can't be local: %s runs on several nodes, and %s on one of them", g.GetName(), child.GetName()), "write location: global or remote")
-	case !local(d) && many(g) && many(child):
-		c.fault(at.Field("location"), fmt.Sprintf("can only be local: %s and %s both run on several nodes", g.GetName(), child.GetName()), "write location: local")
+	case !local(d) && d.GetLocation() != v1.GroupDependency_GLOBAL && many(g) && many(child):
+		c.fault(at.Field("location"), fmt.Sprintf("can only be local or global: %s and %s both run on several nodes",
+			g.GetName(), child.GetName()), "write location: local")
 	case d.GetLocation() == v1.GroupDependency_SITE:
 		w.sites(at, g, child)
 	}

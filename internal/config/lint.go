@@ -60,6 +60,7 @@ func Lint(cfg *v1.Configuration, types []*v1.ResourceType, together ...Judge) []
 		lintDependencies(groups, p, g, note)
 		lintGroup(p, g, needed[g.GetName()], note)
 		lintCards(p, g, note)
+		lintUnfencedAgents(cfg, byName, p, g, note)
 		for _, r := range g.GetResources() {
 			at := p.Object("resource", r.GetName())
 			lintResource(at, g, r, byName[r.GetType()], note)

@@ -2120,7 +2120,11 @@ type Group struct {
 	// The time of day, such as 02:30, at which this cluster drills the group while another one has its ticket.
 	SiteDrillAt *string `protobuf:"bytes,50,opt,name=site_drill_at,json=siteDrillAt,proto3,oneof" json:"site_drill_at,omitempty"`
 	// Set by holdfast service create. It changes nothing in how the group runs.
-	Service       *ServiceOrigin `protobuf:"bytes,51,opt,name=service,proto3" json:"service,omitempty"`
+	Service *ServiceOrigin `protobuf:"bytes,51,opt,name=service,proto3" json:"service,omitempty"`
+	// Groups that start first and stop last, if that happens at the same time. It also runs without them.
+	StartsAfter []string `protobuf:"bytes,52,rep,name=starts_after,json=startsAfter,proto3" json:"starts_after,omitempty"`
+	// When it starts or fails over, it takes the node of this group if it can.
+	PrefersNodeOf string `protobuf:"bytes,53,opt,name=prefers_node_of,json=prefersNodeOf,proto3" json:"prefers_node_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2503,6 +2507,20 @@ func (x *Group) GetService() *ServiceOrigin {
 		return x.Service
 	}
 	return nil
+}
+
+func (x *Group) GetStartsAfter() []string {
+	if x != nil {
+		return x.StartsAfter
+	}
+	return nil
+}
+
+func (x *Group) GetPrefersNodeOf() string {
+	if x != nil {
+		return x.PrefersNodeOf
+	}
+	return ""
 }
 
 // ServiceOrigin says how the service of a group was made.
@@ -3459,7 +3477,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x14RIGIDITY_UNSPECIFIED\x10\x00\x12\b\n" +
 	"\x04SOFT\x10\x01\x12\b\n" +
 	"\x04FIRM\x10\x02\x12\b\n" +
-	"\x04HARD\x10\x03\"\x87$\n" +
+	"\x04HARD\x10\x03\"\xee$\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12<\n" +
 	"\vsystem_list\x18\x02 \x03(\tB\x1b\xa2\xbb\x18\x17\n" +
@@ -3565,7 +3583,9 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x15ClusterFailOverPolicy\x12\x0416.7\x1a\x06manual2\x06manual2\tconnected2\x04autoH\fR\x15clusterFailOverPolicy\x88\x01\x01\x123\n" +
 	"\rsite_drill_at\x182 \x01(\tB\n" +
 	"\xa2\xbb\x18\x06\x12\x0412.2H\rR\vsiteDrillAt\x88\x01\x01\x124\n" +
-	"\aservice\x183 \x01(\v2\x1a.holdfast.v1.ServiceOriginR\aservice\x1a>\n" +
+	"\aservice\x183 \x01(\v2\x1a.holdfast.v1.ServiceOriginR\aservice\x120\n" +
+	"\fstarts_after\x184 \x03(\tB\r\xa2\xbb\x18\t:\x05groupX R\vstartsAfter\x123\n" +
+	"\x0fprefers_node_of\x185 \x01(\tB\v\xa2\xbb\x18\a:\x05groupR\rprefersNodeOf\x1a>\n" +
 	"\x10SystemZonesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01\x1a@\n" +

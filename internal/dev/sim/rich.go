@@ -88,7 +88,11 @@ func kindOf(r *rand.Rand, cfg *v1.Configuration, g *v1.Group) {
 func depend(r *rand.Rand, cfg *v1.Configuration) {
 	faults := len(config.Check(cfg, nil))
 	for i, g := range cfg.GetGroups() {
-		if i == 0 || r.IntN(2) == 0 {
+		if i == 0 {
+			continue
+		}
+		if r.IntN(2) == 0 {
+			hint(g, cfg.Groups[i-1])
 			continue
 		}
 		d := &v1.GroupDependency{Group: cfg.Groups[r.IntN(i)].GetName(), Category: v1.GroupDependency_ONLINE,
@@ -99,6 +103,18 @@ func depend(r *rand.Rand, cfg *v1.Configuration) {
 		if g.DependsOn = []*v1.GroupDependency{d}; len(config.Check(cfg, nil)) > faults {
 			g.DependsOn = nil
 		}
+	}
+}
+
+// hint ties some of the independent groups loosely to another one. The judges ask the same of them as of any group.
+func hint(g, other *v1.Group) {
+	if g.GetPackage() != nil {
+		return
+	}
+	if len(g.GetSystemList())%2 == 0 {
+		g.StartsAfter = []string{other.GetName()}
+	} else {
+		g.PrefersNodeOf = other.GetName()
 	}
 }
 

@@ -65,8 +65,12 @@ func (p *pass) link() {
 			child.parents = append(child.parents, dep)
 		}
 	}
+	p.linkHints(byName)
 	for range deepest {
 		for _, gr := range p.groups {
+			for _, earlier := range gr.earlier {
+				gr.depth = max(gr.depth, min(earlier.depth+1, deepest))
+			}
 			for _, d := range gr.children {
 				if d.equals() {
 					continue
@@ -80,6 +84,9 @@ func (p *pass) link() {
 	}
 	for range deepest {
 		for _, gr := range p.groups {
+			for _, earlier := range gr.earlier {
+				earlier.turn = max(earlier.turn, gr.turn)
+			}
 			for _, d := range gr.children {
 				if !d.offline() {
 					d.child.weight = max(d.child.weight, gr.weight)
@@ -316,7 +323,7 @@ func (w *work) relied(sp *spot) string {
 			}
 		}
 	}
-	return ""
+	return w.laterStops(sp)
 }
 
 // stopsWithNode: the node is being stopped, and the instance is about to be taken off it.

@@ -70,6 +70,9 @@
 //	    promotions are ordered with the same generation (leadrecord.go)
 //	P12 a global group is ordered to start only while this site has its ticket, and is stopped while another has it
 //	    (global.go)
+//	P13 startsAfter delays a start or a stop only while agents are at work on the other group, and prefersNodeOf only
+//	    ranks nodes: neither keeps a group down, takes one offline, or brings one to a node that is not eligible
+//	    (hints.go)
 //
 // One file per concern: model.go and facts.go (groups, instances, and what is
 // known of them on each node), attributes.go (what unset attributes stand for),

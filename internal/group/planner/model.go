@@ -63,6 +63,9 @@ type group struct {
 	// Groups that it depends on, and those that depend on it; depth is 0 without children.
 	children, parents []dependency
 	depth             int
+	// Groups that it starts after, those that start after it, and the one whose node it prefers (hints.go).
+	earlier, later []*group
+	preferred      *group
 	// The greatest drag priority of itself and of all that depend on it.
 	weight uint32
 	// The same, and of all that give way to it: the greatest has the first turn.

@@ -254,7 +254,7 @@ func (w *work) place() {
 	}
 	w.recovered()
 	r := search.rank()
-	if why := w.awaitsChildren(r); why != "" {
+	if why := or(w.awaitsChildren(r), w.awaitsEarlier()); why != "" {
 		b.Waiting = why
 		return
 	}

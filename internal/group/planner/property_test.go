@@ -66,6 +66,7 @@ func TestAnythingSaid(t *testing.T) {
 			w.happen()
 		}
 		w.settled()
+		w.noHintWaits()
 		w.frozenUntouched()
 		w.heal()
 		w.healRich()

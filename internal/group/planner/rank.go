@@ -47,7 +47,7 @@ func (w *work) byFailOver(nodes []string, of string) ranking {
 	case v1.FailOverPolicy_FAIL_OVER_POLICY_BIGGEST_AVAILABLE:
 		w.byRoom(&r, true)
 	}
-	return r.sorted()
+	return w.preferring(r.sorted())
 }
 
 // byAutoStart ranks the nodes of the AutoStartList.
@@ -63,7 +63,7 @@ func (w *work) byAutoStart() ranking {
 		w.byRoom(&r, false)
 		r.policy = "autoStartPolicy load"
 	}
-	return r.sorted()
+	return w.preferring(r.sorted())
 }
 
 func (w *work) inOrder(nodes []string, of string) ranking {

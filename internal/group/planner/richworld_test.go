@@ -3,6 +3,7 @@ package planner
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -33,6 +34,7 @@ func richWorld(t *rapid.T) *world {
 	}
 	for i := range w.cfg.Groups {
 		w.drawDependency(i)
+		w.drawHints(i)
 	}
 	w.start()
 	return w
@@ -111,7 +113,7 @@ func (w *world) drawDependency(i int) {
 	if rapid.IntRange(0, 3).Draw(w.t, "offline") > 0 {
 		locations := []v1.GroupDependency_Location{v1.GroupDependency_LOCAL, v1.GroupDependency_GLOBAL, v1.GroupDependency_REMOTE}
 		if many(g) && many(child) {
-			locations = locations[:1]
+			locations = locations[:2]
 		} else if many(g) {
 			locations = locations[1:]
 		}
@@ -123,6 +125,28 @@ func (w *world) drawDependency(i int) {
 		d.Rigidity = rapid.SampledFrom(rigid).Draw(w.t, "rigidity")
 	}
 	g.DependsOn = append(g.DependsOn, d)
+}
+
+// drawHints lets a group start after an earlier one, and prefer the node of any other.
+func (w *world) drawHints(i int) {
+	g := w.cfg.Groups[i]
+	if i > 0 && rapid.IntRange(0, 2).Draw(w.t, "starts after") == 2 {
+		g.StartsAfter = []string{rapid.SampledFrom(w.groups[:i]).Draw(w.t, "earlier")}
+	}
+	if other := rapid.SampledFrom(append([]string{"", "", ""}, w.groups...)).Draw(w.t, "prefers"); other != g.Name {
+		g.PrefersNodeOf = other
+	}
+}
+
+// noHintWaits: when agents have nothing to do, no group waits for another one's start or stop (P13).
+func (w *world) noHintWaits() {
+	for _, gr := range newPass(w.s, w.env).groups {
+		for _, i := range gr.instances {
+			if gr.frozen() == "" && i.hold() == "" && strings.Contains(i.book.GetWaiting(), "starts after") {
+				w.t.Fatalf("P13: %s: %s", i.book.GetWaiting(), w.story())
+			}
+		}
+	}
 }
 
 // say something of a group or a node beside operations.

@@ -60,6 +60,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		faults = append(faults, l.unknownReplication(cfg)...)
 		faults = append(faults, l.checkGlobalGroups(cfg)...)
 		faults = append(faults, l.unknownTriggerSettings(cfg)...)
+		faults = append(faults, l.unknownHints(cfg)...)
 		newClashes, oldClashes := l.clashes(cfg)
 		faults = append(faults, newClashes...)
 		faults = append(faults, l.unsafeLinkChanges(cfg)...)

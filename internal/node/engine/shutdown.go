@@ -130,9 +130,12 @@ var activities = map[v1.ResourceActivity]string{
 // nothing.
 func leaveWork(s *statepb.State, node string) string {
 	busy := state.BusyGroups(s, node)
-	onBusy := func(d *v1.GroupDependency) bool { return slices.Contains(busy, d.GetGroup()) }
+	isBusy := func(group string) bool { return slices.Contains(busy, group) }
+	onBusy := func(d *v1.GroupDependency) bool { return isBusy(d.GetGroup()) }
 	for _, name := range state.SortedKeys(s.GetGroupStatus()) {
-		if !slices.Contains(busy, name) && !slices.ContainsFunc(s.GetGroups()[name].GetDependsOn(), onBusy) {
+		g := s.GetGroups()[name]
+		if !isBusy(name) && !slices.ContainsFunc(g.GetDependsOn(), onBusy) &&
+			!slices.ContainsFunc(g.GetStartsAfter(), isBusy) {
 			continue
 		}
 		if work := groupWork(s, name); work != "" {
