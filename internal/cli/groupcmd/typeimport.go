@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/external"
+	"github.com/holdfast-ha/holdfast/internal/group/attr"
 )
 
 func typeImportOCFCommand(a *kit.App) *cobra.Command {
@@ -26,6 +27,10 @@ func typeImportOCFCommand(a *kit.App) *cobra.Command {
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			t, notes, err := external.ImportOCF(cmd.Context(), args[0], plain)
+			if err == nil && !t.GetSharedData() && !attr.OCFIsHarmless(t.GetOcf().GetAgent()) {
+				notes = append(notes, "if it writes data that other nodes can reach, add sharedData: true; "+
+					"its groups then wait for fencing")
+			}
 			return printType(a, t, notes, err)
 		},
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
@@ -139,8 +140,8 @@ func (m *ocfMetadata) resourceType(provider, program string) (t *v1.ResourceType
 		t.Name = "ocf-agent"
 		note("its name can't be the name of a type: give it another one")
 	}
-	if program == "Filesystem" {
-		t.SharedData, t.PrivateIf = true, host.PrivateMounts("device", "fstype", "options")
+	if t.SharedData = attr.OCFWritesDisks(program); program == "Filesystem" {
+		t.PrivateIf = host.PrivateMounts("device", "fstype", "options")
 	}
 	// Actions first: they say what attributes can be told.
 	reload := m.actions(t, note)

@@ -33,6 +33,9 @@ var ocfUnsupported = map[string]string{
 	"azure-events-az":   needsScheduler,
 }
 
+// WhyUnsupported says that of a known agent, wherever it is installed; empty: nothing is known against it.
+func WhyUnsupported(agent string) string { return ocfUnsupported[agent] }
+
 // lackingTool finds a call, in a shell or in Python, of a tool of Pacemaker that Holdfast does not answer. The option
 // tells a call from a mention in a description.
 var lackingTool = regexp.MustCompile(
