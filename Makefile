@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: test-recipes test-agents demo-sites sim-sites test-sites
+.PHONY: test-import-meaning test-recipes test-agents demo-sites sim-sites test-sites
 .PHONY: sim-tickets test-fs-many console test-console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
@@ -89,6 +89,12 @@ test-arm64: ## as root: builds the arm64 package, and runs it and the tests of t
 test-import: ## as root: imports nine sample clusters, runs each in a lab, and kills a node
 	$(GO) run ./internal/dev/testrun -only needs
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
+	$(GO) test -count=1 -tags long -timeout 10m -v -run '^TestDRBD' ./internal/lab
+
+test-import-meaning: ## compares imports with crm_simulate: 1000 random ones, and the CIBs in the directory SUITE
+	$(GO) test -count=1 -timeout 1h -run '^TestRandomConfigurations$$' ./internal/dev/corpus -seeds 1000
+	$(if $(SUITE),$(GO) test -count=1 -tags long -timeout 2h -v -run '^TestSuite$$' ./internal/dev/corpus \
+		-suite $(abspath $(SUITE)))
 
 test-recipes: ## as root: makes a service by each recipe that needs no systemd, and kills their node
 	$(GO) run ./internal/dev/testrun -only needs

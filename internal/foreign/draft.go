@@ -254,10 +254,11 @@ var (
 		"Fence devices, capacities, sites and notifications belong to the cluster or to its nodes",
 		"Import again with --base FILE, where FILE is what holdfast export prints on the new cluster, or with " +
 			"--node NAME=ADDRESS,ADDRESS for each node"}
-	unfenced = Topic{Warning, "After the loss of its node this group waits for an administrator: it writes to " +
+	unfenced = Topic{Warning, "After the loss of its node this group waits for an administrator: it may write to " +
 		"shared storage, and no fence device can switch the node off",
-		"The old cluster kept a lost node off the disks by reservations or a watchdog, or it took the risk",
-		"Add fence devices (docs/tasks/fencing.md), or move the data to a Holdfast disk group, which fences itself"}
+		"The old cluster kept a lost node off the disks by fencing, reservations or a watchdog, or it took the risk",
+		"Add fence devices (docs/tasks/fencing.md). Set takeover: time if the group writes only to its own node, " +
+			"or to a Holdfast disk group, which fences itself"}
 	twoNodes = Topic{Warning, "Two nodes need a coordination point: without one, the loss of either stops both",
 		"The old cluster broke the tie by a quorum server, a disk or fencing",
 		"Run holdfast quorum add with an arbiter or a lock disk (docs/tasks/quorum.md)"}

@@ -5,9 +5,10 @@
 // [Draft.Finish].
 //
 //	I1  a result has errors, each with its place in the files, or a configuration that passes config.Check
-//	I2  what changes behaviour and is not kept is a finding
+//	I2  all of the input is translated, is listed as harmless, or is a finding of at least a warning
 //	I3  a group that lacks something that it needs is frozen, so that it does not start half-way or twice
 //	I4  findings hold no passwords
+//	I5  where the old cluster fenced, no group that may write shared data starts elsewhere on time alone
 //
 // docs/tasks/import.md describes the commands, and docs/reference/import.md what becomes of what.
 package foreign

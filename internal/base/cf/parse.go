@@ -50,7 +50,7 @@ func (r *reader) file(f source.File) {
 		return
 	}
 	r.open = append(r.open, name)
-	p := &parser{reader: r, name: f.Name, tokens: scan(f.Name, text, &r.errs)}
+	p := &parser{reader: r, name: f.Name, tokens: scan(f.Name, source.Pasted(f.Name, text, &r.errs, nil), &r.errs)}
 	for p.peek(0).class != end && !r.errs.Full() {
 		p.statement()
 	}

@@ -46,7 +46,8 @@ var programs = []need{
 	{"busybox", "busybox-static"},
 	{"fence_dummy", "fence-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
-	{"modprobe", "kmod"}, // of the agent Filesystem
+	{"crm_simulate", "pacemaker-cli-utils"}, // judges imports
+	{"modprobe", "kmod"},                    // of the agent Filesystem
 	{"snmptrapd", "snmptrapd"},
 	{"promtool", "prometheus"},
 	{"smilint", "smitools"},

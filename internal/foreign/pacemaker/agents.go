@@ -3,16 +3,23 @@ package pacemaker
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
+	"github.com/holdfast-ha/holdfast/internal/group/agents/external"
+	"github.com/holdfast-ha/holdfast/internal/group/attr"
+	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
 // An equal is a bundled type that does the work of an agent, if a resource has no other parameters than these.
@@ -45,6 +52,28 @@ func address(p map[string]string) map[string]string {
 	return map[string]string{"Address": prefix.String(), "Device": p["nic"]}
 }
 
+// accepts says whether a bundled type takes these attributes.
+func accepts(to string, attributes map[string]string) bool {
+	set := maps.Clone(attributes)
+	maps.DeleteFunc(set, func(_, value string) bool { return value == "" })
+	return len(catalog.Check(&v1.Resource{Type: to, Attributes: set})) == 0
+}
+
+// agents decides what runs each primitive.
+func (im *importer) agents() {
+	im.findMirrors()
+	for _, r := range im.primitives {
+		im.primitive(r)
+	}
+	for _, m := range im.mirrors {
+		im.finishMirror(m)
+	}
+	im.finishLocks()
+	for _, top := range im.top {
+		im.checkPromotion(top)
+	}
+}
+
 // primitive decides what runs a resource, and with which attributes.
 func (im *importer) primitive(r *resource) {
 	agent := r.agent()
@@ -54,6 +83,8 @@ func (im *importer) primitive(r *resource) {
 		return
 	case class == "" || name == "" || strings.HasSuffix(name, ":"):
 		im.Errors.Add(r.at, r.object()+" has no class or no type", "")
+		return
+	case isDRBD(r) && r.leader != nil, isLockManager(r), locksLVM(r), im.isSharedLVM(r): // see storage.go
 		return
 	case lacking:
 		im.report(r, value{}, agent, lack)
@@ -67,10 +98,25 @@ func (im *importer) primitive(r *resource) {
 	r.keep, r.out.Type = true, t.Name
 	foreign.SetAttributes(r.out, im.NodeNames(), params)
 	im.limits(r, t)
-	if clone := r.outermost(); clone.leader != nil && t.Promotable && !clone.leader.keep {
-		clone.leader.keep, clone.leader.out.Type = true, "Leader"
-		clone.leader.out.Attributes = map[string]string{"Resource": r.out.Name}
-		im.report(clone, value{}, "", leaderGroup)
+	if leader := r.leader; leader != nil && t.Promotable {
+		leader.keep, leader.out.Type = true, state.LeaderType
+		leader.out.Attributes = map[string]string{"Resource": r.out.Name}
+		im.report(r.outermost(), value{}, "", leaderGroup)
+	}
+}
+
+// checkPromotion reports a promotable clone whose promoted role is not what it was.
+func (im *importer) checkPromotion(clone *resource) {
+	leaves := clone.leaves()
+	elsewhere := func(r *resource) bool { return isDRBD(r) || r.held != "" }
+	if len(leaves) == 0 || leaves[0].leader == nil || slices.ContainsFunc(leaves, elsewhere) {
+		return
+	}
+	if !slices.ContainsFunc(clone.parts(), (*resource).isLeader) {
+		im.report(clone, value{}, "", nothingPromoted)
+	}
+	if most, v := im.promotedMax(clone); most > 1 {
+		im.report(clone, v, "promoted-max="+v.text, manyPromoted)
 	}
 }
 
@@ -83,12 +129,12 @@ func (im *importer) parameters(r *resource) map[string]map[string]string {
 			for name, v := range im.values(r.object(), node, in.sets("instance_attributes")) {
 				switch _, has := all[node][name]; {
 				case v.text == inStore || v.text == masked:
-					if !strings.HasPrefix(r.agent(), "stonith:") || !secret.Name(name) {
+					if !r.isFenceDevice() || !secret.Name(name) {
 						im.report(r, v, name, hiddenValue)
 					}
 					all[node][name] = "unknown"
 				case !has:
-					all[node][name] = v.text
+					all[node][name] = im.onMirrors(r, v.text)
 				}
 			}
 		}
@@ -98,7 +144,7 @@ func (im *importer) parameters(r *resource) map[string]map[string]string {
 
 // typeOf finds or makes the type of a resource, and turns params into its attributes. nil: it has been reported.
 func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1.ResourceType {
-	agent, clone := r.agent(), r.home().clone
+	agent := r.agent()
 	class, name, _ := strings.Cut(agent, ":")
 	become := func(to string, attributes func(map[string]string) map[string]string) *v1.ResourceType {
 		converted := map[string]map[string]string{}
@@ -112,31 +158,45 @@ func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1
 		}
 		return im.Bundled[to]
 	}
-	promotable := clone != nil && clone.leader != nil
+	promotable := r.leader != nil
 	switch {
 	case class == "systemd" || class == "service":
 		im.report(r, value{}, agent, systemdUnit)
-		return become("SystemdUnit", func(map[string]string) map[string]string {
+		return become("SystemdUnit", func(p map[string]string) map[string]string {
+			im.unusedParameters(r, p)
 			return map[string]string{"Unit": name}
 		})
 	case class == "lsb":
-		return become("Application", func(map[string]string) map[string]string { return initScript(name) })
+		return become("Application", func(p map[string]string) map[string]string {
+			im.unusedParameters(r, p)
+			return initScript(name)
+		})
 	case class != "ocf":
 		im.report(r, value{}, agent, otherClass)
 		return nil
-	case clone != nil && equals[agent].to == "IP":
+	case r.many && equals[agent].to == "IP":
 		im.report(r, value{}, agent, clonedAddress)
 		return nil
+	case im.isClusterMount(r) && !r.many:
+		im.report(r, value{}, agent, singleClusterMount)
+		return nil
+	case im.isClusterMount(r):
+		to := "CFSMount"
+		become(to, func(p map[string]string) (attributes map[string]string) {
+			to, attributes = im.clusterMount(r, p)
+			return attributes
+		})
+		return im.Bundled[to]
 	case promotable && (name == "heartbeat:pgsqlms" || name == "heartbeat:pgsql" && !im.KeepAgents):
 		im.report(r, value{}, agent, postgres)
 		return become("PostgreSQL", im.postgres)
-	case promotable && slices.Contains(beyondClones, name):
-		im.report(r, value{}, agent, needsPacemaker)
+	case external.WhyUnsupported(r.program()) != "":
+		im.report(r, value{}, agent, needsPacemaker.With(external.WhyUnsupported(r.program())))
 		return nil
 	case promotable && (im.truth(im.meta(r, "notify"), false) || name == "heartbeat:pgsql"):
 		im.report(r, value{}, agent, agentNotes)
 	}
-	if e, ok := equals[agent]; ok && !im.KeepAgents {
+	if e, ok := equals[agent]; ok && !im.KeepAgents && !im.ownAgent[r.id()] {
 		other := func(name string) bool { return !slices.Contains(strings.Fields(e.parameters), name) }
 		if t := become(e.to, func(p map[string]string) map[string]string {
 			if slices.ContainsFunc(foreign.Keys(p), other) {
@@ -150,10 +210,6 @@ func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1
 	}
 	return im.ocfType(r, params, promotable)
 }
-
-// beyondClones are agents that need more of Pacemaker than notifications, node attributes and one promoted copy.
-var beyondClones = []string{"heartbeat:galera", "suse:SAPHana", "heartbeat:SAPHana", "suse:SAPHanaController",
-	"heartbeat:SAPHanaController"}
 
 // initScript runs one that follows LSB: status exits with 0 if it runs, and with 1 to 3 if not.
 func initScript(name string) map[string]string {
@@ -179,27 +235,35 @@ func (im *importer) postgres(p map[string]string) map[string]string {
 	return out
 }
 
+// parameterName matches what can be the name of an attribute.
+var parameterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]{0,62}$`)
+
 // ocfType returns the type of an agent, with an attribute for each parameter that is used (P3).
 func (im *importer) ocfType(r *resource, params map[string]map[string]string, promotable bool) *v1.ResourceType {
 	provider, program, _ := strings.Cut(strings.TrimPrefix(r.agent(), "ocf:"), ":")
+	if base := path.Base(program); base != program {
+		im.report(r, value{}, r.agent(), agentPath)
+		program = base
+	}
 	name := strings.Replace("ocf-"+provider+"-"+program, "-heartbeat-", "-", 1)
 	t := im.types[name]
 	if t == nil {
 		t = im.describe(r, provider, program)
-		t.Name, im.types[name] = foreign.Name(name), t
+		t.Name, im.types[name] = im.unique("type", name), t
+		im.From(protoyaml.Object("type", t.Name), r.at)
 		im.Config.Types = append(im.Config.Types, t)
 	}
 	for _, node := range im.NodeNames() {
 		for _, name := range foreign.Keys(params[node]) {
-			declare(t, name)
+			if parameterName.MatchString(name) {
+				declare(t, name)
+				continue
+			}
+			im.report(r, value{}, foreign.Setting(name, "=", params[node][name]), oddParameter)
+			delete(params[node], name)
 		}
 	}
-	// A promotable clone of a group promotes the members that have monitors for roles.
-	if promotable && (len(r.outermost().leaves()) == 1 || slices.ContainsFunc(im.operations(r), func(op values) bool {
-		return promoted(op["role"].text) || op["name"].text == "promote"
-	})) {
-		t.Promotable = true
-	}
+	t.Promotable = t.Promotable || promotable
 	t.Migrate = t.Migrate || im.truth(im.meta(r, "allow-migrate"), false)
 	return t
 }
@@ -222,7 +286,7 @@ func (im *importer) describe(r *resource, provider, program string) *v1.Resource
 	im.report(r, value{}, r.agent(), agentNotHere)
 	t := &v1.ResourceType{Agent: &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: provider, Agent: program}},
 		Description: fmt.Sprintf("By the OCF agent %s:%s.", provider, program)}
-	t.SharedData = program == "Filesystem"
+	t.SharedData = attr.OCFWritesDisks(program)
 	return t
 }
 

@@ -21,8 +21,8 @@ type ring struct {
 
 var ringAddress = regexp.MustCompile(`^ring\d_addr$`)
 
-func readCorosync(file, text string, errs *source.Errors) *ring {
-	r := &ring{addresses: map[string][]string{}}
+func (im *importer) readCorosync(file, text string) *ring {
+	r, errs := &ring{addresses: map[string][]string{}}, &im.Errors
 	var open, addresses []string
 	at, name := source.Pos{File: file, Column: 1}, ""
 	for line := range strings.Lines(text) {
@@ -53,6 +53,10 @@ func readCorosync(file, text string, errs *source.Errors) *ring {
 			} else if name == "" { // a host name is also the node's name, and gives no link
 				name = value
 			}
+		case listed("logging resources system qb", strings.Split(path, ".")[0]): // they concern only Corosync's process
+		case strings.HasPrefix(path, "quorum.device"): // it has a finding
+		default:
+			im.settings("corosync.conf", values{path + "." + key: {at, value}}, corosyncTopics, unknownPart)
 		}
 	}
 	if len(open) > 0 {

@@ -54,13 +54,28 @@ var statements = map[string]func(*crmsh){
 
 var colours = regexp.MustCompile("\x1b(\\[[0-9;]*m|\\(B)")
 
+// afterPrompt matches a statement as guides print it.
+var afterPrompt = regexp.MustCompile(`^\s*# *(crm +configure +(primitive|group|clone|ms|location|colocation|order|` +
+	`property|rsc_\w+|op_defaults)|pcs +(resource|constraint|stonith|property)) `)
+
+// isCommand says whether what follows a prompt is for crmsh, or for pcs.
+func isCommand(text string) bool {
+	first, _, _ := strings.Cut(text, " ")
+	return statements[first] != nil || listed("crm pcs sudo", first)
+}
+
 func readCrmsh(file, text string, errs *source.Errors) (cfg *element, lost bool) {
 	c := &crmsh{errs: errs, cfg: newElement(source.Pos{File: file}, "configuration")}
 	number, good := 0, true
-	for line := range strings.Lines(colours.ReplaceAllString(text, "") + "\n\n") {
+	for line := range strings.Lines(text + "\n\n") {
 		number++
 		line, more := strings.CutSuffix(strings.TrimRight(line, " \t\n"), `\`)
 		if len(c.words) == 0 && strings.HasPrefix(strings.TrimSpace(line), "#") {
+			if afterPrompt.MatchString(line) {
+				errs.Add(source.Pos{File: file, Line: number, Column: 1},
+					"this is a comment, or a command after a prompt", "remove the # to import it, or remove the line")
+				c.lost = true
+			}
 			continue
 		}
 		ws, ok := split(source.Pos{File: file, Line: number}, line, errs)
@@ -83,7 +98,7 @@ func readCrmsh(file, text string, errs *source.Errors) (cfg *element, lost bool)
 }
 
 func (c *crmsh) statement() {
-	for c.peek().is("crm", "configure") {
+	for c.peek().is("sudo", "crm", "configure") {
 		c.take()
 	}
 	if len(c.words) == 0 {
@@ -96,8 +111,8 @@ func (c *crmsh) statement() {
 		if c.first.is("params", "meta", "op", "rule", "utilization", "attributes") ||
 			strings.Contains(c.first.text, "=") {
 			fix = `end the line before it with \`
-		} else {
-			c.lost = true
+		} else if c.lost = true; c.first.is("pcs") {
+			fix = "run the commands as pcs -f cib.xml, and import that file"
 		}
 		name, _, _ := strings.Cut(c.first.text, "=")
 		c.fail(c.first, fmt.Sprintf("%q begins no statement of crmsh", source.Clip(name)), fix)
@@ -110,7 +125,7 @@ func (c *crmsh) statement() {
 }
 
 func (c *crmsh) fail(w word, problem, fix string) {
-	c.errs.Add(cmp.Or(w.at, c.first.at), problem, fix)
+	c.errs.Add(cmp.Or(w.at, c.first.at), problem, cmp.Or(source.Typeset(w.text), fix))
 	c.words = nil
 }
 
@@ -130,7 +145,9 @@ func (c *crmsh) named(section, name string) {
 }
 
 func (c *crmsh) node() {
-	c.pairs(func(word, string, string) {}) // $id=
+	if strings.HasPrefix(c.peek().text, "$id=") {
+		c.take()
+	}
 	if strings.HasSuffix(c.peek().text, ":") && len(c.words) > 1 && !c.words[1].is("remote", "member", "ping") {
 		c.take()
 	}
@@ -297,7 +314,7 @@ func (c *crmsh) tag() {
 	}
 }
 
-var scoreWord = regexp.MustCompile(`(?i)^[-+]?(inf|infinity|\d+)$`)
+var scoreWord = regexp.MustCompile(`(?i)^[-+–−]?(inf|infinity|\d+(\.\d*)?)$`)
 
 // score takes "SCORE:", which may be missing.
 func (c *crmsh) score() string {

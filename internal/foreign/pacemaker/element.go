@@ -1,6 +1,7 @@
 package pacemaker
 
 import (
+	"bytes"
 	"encoding/xml"
 	"errors"
 	"io"
@@ -75,7 +76,7 @@ func (e *element) walk(visit func(*element)) {
 // maxDepth of elements, rules and indentation. A CIB has about ten levels.
 const maxDepth = 50
 
-// readXML returns the element configuration of a CIB. After an error of XML nothing more can be read.
+// readXML returns an element without a name that holds the document. After an error of XML nothing more can be read.
 func readXML(file, text string, errs *source.Errors) *element {
 	d := xml.NewDecoder(strings.NewReader(text))
 	d.CharsetReader = func(_ string, in io.Reader) (io.Reader, error) { return in, nil } // it has been decoded
@@ -97,6 +98,10 @@ func readXML(file, text string, errs *source.Errors) *element {
 				e.attrs[a.Name.Local] = a.Value
 			}
 			open = append(open, e)
+		case xml.CharData:
+			if len(bytes.TrimSpace(t)) > 0 {
+				inner.add(at, "text")
+			}
 		case xml.EndElement:
 			if t.Name.Local != inner.name {
 				errs.Add(at, "</"+t.Name.Local+"> does not close "+opened(inner), "")
@@ -108,7 +113,7 @@ func readXML(file, text string, errs *source.Errors) *element {
 		switch {
 		case errors.As(err, &syntax):
 			at.Line, at.Column = d.InputPos()
-			errs.Add(at, "this is not XML: "+syntax.Msg, "")
+			errs.Add(at, "this is not XML: "+syntax.Msg, source.Typeset(lineOf(text, at.Line)))
 			return nil
 		case err != nil && !errors.Is(err, io.EOF):
 			errs.Add(at, "this is not XML: "+err.Error(), "")
@@ -117,9 +122,18 @@ func readXML(file, text string, errs *source.Errors) *element {
 			errs.Add(at, "the file ends before it closes "+opened(inner), "copy the whole file")
 			return nil
 		case err != nil:
-			return configuration(top, errs)
+			return top
 		}
 	}
+}
+
+func lineOf(text string, number int) string {
+	for line := range strings.Lines(text) {
+		if number--; number == 0 {
+			return line
+		}
+	}
+	return ""
 }
 
 func opened(e *element) string {

@@ -70,6 +70,7 @@ func (im *importer) levelsOf(node string, levels []*element) []*element {
 	var found [3][]*element
 	for _, e := range levels {
 		re, err := regexp.Compile(e.attrs["target-pattern"])
+		im.asked[e.attrs["target-attribute"]] = true
 		switch name := e.attrs["target-attribute"]; {
 		case err != nil:
 			im.Errors.Add(e.at, "the pattern is no regular expression: "+err.Error(), "")
@@ -84,15 +85,29 @@ func (im *importer) levelsOf(node string, levels []*element) []*element {
 	return found[max(0, slices.IndexFunc(found[:], func(l []*element) bool { return len(l) > 0 }))]
 }
 
+// usualDeviceSetting matches what becomes plugs and the timeout, and what Holdfast does in any case.
+var usualDeviceSetting = regexp.MustCompile(`^((plug|port|provides|stonith-timeout|pcmk_host_(list|map|check)|` +
+	`pcmk_\w+_(timeout|retries)|pcmk_(monitor|list|status)_action)=|(action|option|pcmk_reboot_action)=(off|reboot)$)`)
+
 func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevice) {
 	switch {
 	case !strings.HasPrefix(agent, "fence_") || slices.Contains([]string{"fence_sbd", "fence_watchdog"}, agent):
 		im.report(r, value{}, agent, otherFencing)
 		return nil
-	case im.stopped(r):
+	case im.disabled(r):
+		im.report(r, value{}, agent, stoppedDevice)
 		return nil
 	}
-	p := im.parameters(r)[im.Config.Nodes[0].Name]
+	for _, list := range r.sets("operations") { // Holdfast checks all devices every five minutes
+		for _, op := range im.resolve(list).all("op") {
+			im.settings(r.object(), im.operation(r, op), operationTopics, lostOperationSetting)
+		}
+	}
+	byNode := im.parameters(r)
+	p := byNode[im.Config.Nodes[0].Name]
+	if slices.ContainsFunc(im.NodeNames(), func(n string) bool { return !maps.Equal(byNode[n], p) }) {
+		im.report(r, value{}, "", ruledSet)
+	}
 	parameters := map[string]string{}
 	for _, name := range foreign.Keys(p) {
 		switch {
@@ -102,12 +117,14 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 			im.report(r, value{}, file, fencePassword)
 		case strings.HasPrefix(name, "pcmk_delay"):
 			im.report(r, value{}, name+"="+p[name], fenceDelay)
-		case !strings.HasPrefix(name, "pcmk_") && !slices.Contains([]string{"action", "option", "plug", "port",
-			"nodename", "priority", "provides", "stonith-timeout"}, name):
+		case usualDeviceSetting.MatchString(name + "=" + p[name]):
+		case strings.HasPrefix(name, "pcmk_") || listed("action option nodename priority", name):
+			im.report(r, value{}, name+"="+p[name], lostParameter)
+		default:
 			parameters[name] = p[name]
 		}
 	}
-	timeout := im.duration(value{r.at, cmp.Or(p["pcmk_off_timeout"], p["pcmk_reboot_timeout"],
+	timeout := im.duration(value{r.at, cmp.Or(p["pcmk_off_timeout"], p["pcmk_reboot_timeout"], p["stonith-timeout"],
 		im.properties["stonith-timeout"].text)})
 	plugs := im.plugs(r, p)
 	for _, node := range foreign.Keys(plugs) {
@@ -127,24 +144,39 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 			devices[i].Plugs[node] = plug
 		}
 	}
+	for _, d := range devices {
+		im.Optional(protoyaml.Object("cluster", "").Object("fenceDevice", d.Name), func(problem string) {
+			im.removeDevice(d)
+			im.report(r, value{}, agent, refusedDevice.With(problem))
+		})
+	}
 	im.Config.Cluster.FenceDevices = append(im.Config.Cluster.FenceDevices, devices...)
 	im.report(r, value{}, agent, staysOff)
 	return devices
+}
+
+// removeDevice takes a device out, with each level that it is in: all devices of a level must succeed.
+func (im *importer) removeDevice(d *v1.FenceDevice) {
+	cl := im.Config.Cluster
+	cl.FenceDevices = slices.DeleteFunc(cl.FenceDevices, func(other *v1.FenceDevice) bool { return other == d })
+	for _, n := range im.Config.Nodes {
+		n.FenceLevels = where(n.FenceLevels, func(l *v1.FenceLevel) bool { return !slices.Contains(l.Devices, d.Name) })
+	}
 }
 
 // plugs are what a device calls each node that it can switch off.
 func (im *importer) plugs(r *resource, p map[string]string) map[string][]string {
 	plugs := map[string][]string{}
 	separators := func(set string) func(rune) bool { return func(r rune) bool { return strings.ContainsRune(set, r) } }
-	listed := strings.FieldsFunc(p["pcmk_host_list"], separators(",; \t"))
-	if len(listed) == 0 && p["pcmk_host_map"] == "" {
-		listed = im.NodeNames()
+	hosts := strings.FieldsFunc(p["pcmk_host_list"], separators(",; \t"))
+	if len(hosts) == 0 && p["pcmk_host_map"] == "" {
+		hosts = im.NodeNames()
 		if own := cmp.Or(p["plug"], p["port"]); own != "" { // one plug is one node
-			listed = []string{own}
+			hosts = []string{own}
 		}
 		im.report(r, value{}, "", guessedPlugs)
 	}
-	for _, node := range listed {
+	for _, node := range hosts {
 		plugs[node] = []string{cmp.Or(p["plug"], p["port"], node)}
 	}
 	for entry := range strings.FieldsFuncSeq(p["pcmk_host_map"], separators("; \t")) {

@@ -2,6 +2,7 @@ package pacemaker
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,16 +16,34 @@ const checkLevel = "OCF_CHECK_LEVEL"
 func (im *importer) operations(r *resource) (all []values) {
 	for _, list := range r.sets("operations") {
 		for _, e := range im.resolve(list).all("op") {
-			op := im.values(r.object(), "", e.all("instance_attributes", "meta_attributes"))
-			for name := range e.attrs {
-				op[name] = e.value(name)
-			}
-			if im.truth(op["enabled"], true) {
+			op := im.operation(r, e)
+			if v := cmp.Or(op["enabled"], im.opDefaults["enabled"]); im.truth(v, true) {
 				all = append(all, op)
+			} else if op["name"].text == "monitor" {
+				im.report(r, v, "monitor enabled="+v.text, monitorWasOff)
 			}
 		}
 	}
 	return all
+}
+
+func (im *importer) operation(r *resource, e *element) values {
+	op := im.values(r.object(), "", e.all("instance_attributes", "meta_attributes"))
+	for name := range e.attrs {
+		op[name] = e.value(name)
+	}
+	return op
+}
+
+// reportOperation tells what limits do not say of one.
+func (im *importer) reportOperation(r *resource, op values) {
+	name := op["name"]
+	im.settings(r.object(), op, operationTopics, lostOperationSetting)
+	usual := listed("start stop promote demote migrate_to migrate_from notify reload reload-agent validate-all "+
+		"meta-data methods status", name.text)
+	if name.text != "monitor" && (!usual || im.duration(op["interval"]) > 0 && !listed("start stop", name.text)) {
+		im.report(r, name, name.text, lostOperation)
+	}
 }
 
 // limits turns operations and meta attributes into those of the resource.
@@ -37,6 +56,7 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	for _, op := range im.operations(r) {
 		name, every := op["name"].text, im.duration(op["interval"])
 		timeouts[name] = max(timeouts[name], im.duration(op["timeout"]))
+		im.reportOperation(r, op)
 		im.onFail(r, name, cmp.Or(op["on-fail"], im.opDefaults["on-fail"]))
 		switch level := op[checkLevel]; {
 		case name != "monitor" || every == 0:
@@ -58,6 +78,9 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	if l.MonitorInterval = span(cmp.Or(interval, deep)); deep > 0 {
 		l.LevelTwoMonitorFreq = new(uint32(min(max(deep/cmp.Or(interval, deep), 1), 1000)))
 	}
+	if l.MonitorInterval == nil && r.name == "primitive" {
+		im.report(r, value{}, "", noMonitor)
+	}
 	usual := im.duration(im.opDefaults["timeout"])
 	l.OnlineTimeout, l.OfflineTimeout = span(cmp.Or(timeouts["start"], usual)), span(cmp.Or(timeouts["stop"], usual))
 	l.MonitorTimeout = span(cmp.Or(timeouts["monitor"], usual))
@@ -65,7 +88,7 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	if stop := l.OfflineTimeout.AsDuration(); stop > 0 && !t.Bundled { // clean may call stop twice
 		l.CleanTimeout = span(min(2*stop+10*time.Second, longestTime))
 	}
-	if leader := r.outermost().leader; leader != nil && t.Promotable {
+	if leader := r.leader; leader != nil && t.Promotable {
 		leader.out.Limits = &v1.Limits{OnlineTimeout: span(timeouts["promote"]),
 			OfflineTimeout: span(timeouts["demote"])}
 		foreign.TrimLimits(leader.out, im.Bundled["Leader"])
@@ -75,9 +98,6 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 		out.MonitorOnly = true
 		im.report(r, v, "is-managed="+v.text, unmanaged)
 	}
-	if !im.truth(im.meta(r, "critical"), true) {
-		out.Critical = new(false)
-	}
 }
 
 // restarts follows migration-threshold. Without one, Pacemaker restarts in place for ever.
@@ -86,7 +106,10 @@ func (im *importer) restarts(r *resource, t *v1.ResourceType) {
 	l.ConfInterval = span(im.duration(im.meta(r, "failure-timeout")))
 	threshold := im.score(v)
 	switch {
-	case t.Name == "Mount" || t.SharedData: // what uses it would go on without its files
+	case t.Name == "Mount" || t.SharedData && slices.ContainsFunc(r.users, by(ordered)):
+		if threshold > 1 { // what uses it would go on without its files
+			im.report(r, v, "migration-threshold="+v.text, storageMoves)
+		}
 	case threshold > 0 && threshold < infinity:
 		l.RestartLimit = new(uint32(threshold - 1))
 	case t.Name != "IP":

@@ -7,16 +7,20 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-	"github.com/holdfast-ha/holdfast/internal/foreign"
 )
 
-// locations adds up the scores of each unit on each node.
+// locations adds up the scores of each part on each node.
 func (im *importer) locations() {
 	for _, e := range im.cfg.section("constraints").all("rsc_location") {
+		if v := e.value("resource-discovery"); cmp.Or(v.text, "always") != "always" {
+			im.Report.Add(e.at, constraint(e), "resource-discovery="+v.text, discovery)
+		}
 		for _, s := range im.located(e) {
 			for _, r := range s.members {
-				if !strings.HasPrefix(r.agent(), "stonith:") && im.afford(e, 1) {
+				if !r.isFenceDevice() && im.afford(e, 1) { // any member may run a fence device
 					im.locate(e, r, cmp.Or(s.word, e.attrs["role"]))
 				}
 			}
@@ -38,7 +42,7 @@ func (im *importer) located(e *element) []set {
 	}
 	var s set
 	for _, r := range im.top {
-		if im.resources[r.id()] == r && re.MatchString(r.id()) != inverted {
+		if re.MatchString(r.id()) != inverted {
 			s.members = append(s.members, r)
 		}
 	}
@@ -55,12 +59,12 @@ func (im *importer) locate(e *element, r *resource, role string) {
 		case im.Node(node) == nil:
 			im.lost(e, r, node, unknownNode)
 		default:
-			im.prefer(e, r.inRole(role), node, im.score(e.value("score")))
+			im.prefer(e, r, role, node, im.score(e.value("score")))
 		}
 	}
 	for _, rule := range rules {
 		rule = im.resolve(rule)
-		target, by := r.inRole(cmp.Or(rule.attrs["role"], role)), rule.attrs["score-attribute"]
+		role, by := cmp.Or(rule.attrs["role"], role), rule.attrs["score-attribute"]
 		score := im.score(rule.value("score"))
 		for _, node := range im.NodeNames() {
 			v := im.evaluate(rule, node, 0)
@@ -69,47 +73,68 @@ func (im *importer) locate(e *element, r *resource, role string) {
 			}
 			switch {
 			case v.open != "":
-				im.atRunTime(e, target, v.open, score)
+				im.atRunTime(e, r, role, v.open, score)
 			case v.holds && by != "":
-				im.prefer(e, target, node, im.score(im.attributes[node][by]))
+				im.prefer(e, r, role, node, im.score(im.attributes[node][by]))
 			case v.holds:
-				im.prefer(e, target, node, score)
+				im.prefer(e, r, role, node, score)
 			}
 		}
 	}
 }
 
-func (im *importer) prefer(e *element, r *resource, node string, score int) {
-	u, top := r.home(), r.outermost()
-	switch {
-	case strings.HasPrefix(e.id(), "cli-ban-") || strings.HasPrefix(e.id(), "cli-standby-"):
-		u.banned = append(u.banned, node)
-		im.lost(e, r, r.id()+" not on "+node, leftoverBan)
-		return
-	case strings.HasPrefix(e.id(), "cli-prefer-"):
-		u.moved = true
-		im.lost(e, r, r.id()+" on "+node, leftoverMove)
+func (im *importer) prefer(e *element, r *resource, role, node string, score int) {
+	isBan := strings.HasPrefix(e.id(), "cli-ban-") || strings.HasPrefix(e.id(), "cli-standby-")
+	for _, p := range im.ends(r, role, "collocated", head) {
+		switch {
+		case isBan:
+			p.banned = append(p.banned, node)
+			im.lost(e, r, r.id()+" not on "+node, leftoverBan)
+			continue
+		case strings.HasPrefix(e.id(), "cli-prefer-"):
+			p.moved = true
+			im.lost(e, r, r.id()+" on "+node, leftoverMove)
+		case p.isLeader() && score != -infinity && score != 0:
+			im.lost(e, r, r.id(), promotionPreference)
+		}
+		if p.scores == nil {
+			p.scores = map[string]int{}
+		}
+		p.scores[node] = add(p.scores[node], score)
 	}
-	if u.scores[node] = add(u.scores[node], score); u.allowed[top] == nil {
-		u.allowed[top] = map[string]bool{}
+	if !isBan {
+		r.allow(role, node)
 	}
-	u.allowed[top][node] = true
+}
+
+// allow opens a node to a resource in a cluster that is not symmetric.
+func (r *resource) allow(role, node string) {
+	for _, p := range r.inRole(role) {
+		if p.allowed == nil {
+			p.allowed = map[string]bool{}
+		}
+		p.allowed[node] = true
+	}
 }
 
 // atRunTime handles a rule that cannot be judged now. One that keeps a resource off nodes without a network becomes a
 // resource that watches the network.
-func (im *importer) atRunTime(e *element, r *resource, open string, score int) {
-	u := r.home()
+func (im *importer) atRunTime(e *element, r *resource, role, open string, score int) {
+	parts, what := im.ends(r, role, "collocated", head), r.id()+" by "+open
 	check, aboutNetwork := im.networkCheck(open)
-	switch what := r.id() + " by " + open; {
+	switch {
+	case score > 0 && len(parts) == 1 && im.followEnqueueReplica(e, parts[0], open):
 	case check != nil && score == -infinity:
-		check.Name = foreign.Name(u.tops[0].id() + "-" + open)
-		if !slices.ContainsFunc(u.checks, func(c *v1.Resource) bool { return c.Name == check.Name }) {
-			u.checks = append(u.checks, check)
+		for _, p := range parts {
+			own := proto.CloneOf(check)
+			own.Name = r.id() + "-" + open
+			p.checks = append(p.checks, own)
 		}
 		im.lost(e, r, what, networkRule.With(check.Type))
 	case aboutNetwork:
 		im.lost(e, r, what, lostNetworkRule)
+	case open == "#is_dc" && !slices.ContainsFunc(parts, func(p *resource) bool { return p.many }):
+		im.lost(e, r, what, coordinatorRule)
 	case score == -infinity && !strings.HasPrefix(e.id(), "cli-"):
 		im.lost(e, r, what, mandatoryRule)
 	default:
@@ -137,7 +162,7 @@ func (im *importer) networkCheck(attribute string) (check *v1.Resource, aboutNet
 			return check, true
 		}
 	}
-	return nil, false
+	return nil, attribute == "pingd" // Heartbeat ran that daemon without a resource
 }
 
 // subnetOf finds the network of a service address that has all hosts.

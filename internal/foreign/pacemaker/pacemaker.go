@@ -1,12 +1,14 @@
 // Package pacemaker translates the configuration of Pacemaker: a CIB, or the text of `pcs config` or of crmsh.
 //
-// Pacemaker places single resources by scores, and Holdfast places groups. So [Import] puts what must run together
-// into one group, orders its resources, and works out each group's nodes from scores and rules once. The caller may
-// add corosync.conf to the files, for the nodes' addresses.
+// Pacemaker places single resources by scores, and Holdfast places groups. So [Import] turns groups and constraints
+// into links between parts (links.go), works out each part's nodes from scores and rules once (eligible.go), puts parts
+// that share their fate into one group (units.go), and joins the groups by dependencies (dependencies.go). The caller
+// may add corosync.conf to the files, for the nodes' addresses.
 //
 //	P1  the three forms of one configuration give the same result
 //	P2  a mandatory constraint is kept, or its group is frozen
 //	P3  an OCF agent gets the parameters that it got before
+//	P4  a resource runs where Pacemaker would let it, and whenever Pacemaker would run it; else a finding says so
 package pacemaker
 
 import (
@@ -23,31 +25,61 @@ import (
 
 type importer struct {
 	*foreign.Draft
-	cfg *element
+	// document is all that was read, and cfg its configuration.
+	document, cfg *element
 	// ids are all elements that have one, for id-ref.
 	ids map[string]*element
 	// properties of the cluster, defaults of resources and of operations.
 	properties, defaults, opDefaults values
-	// attributes of each node, for rules.
+	// attributes of each node, and the names of those that have had an effect.
 	attributes map[string]values
+	asked      map[string]bool
 	resources  map[string]*resource
-	// top are the resources outside of groups and clones, and primitives all primitives, in the order of the text.
-	top, primitives []*resource
+	// top are the resources outside of groups and clones, and parts all that can run, in the order of the text.
+	top, primitives, parts []*resource
 	// tags and templates stand for several resources in constraints.
 	tags  map[string][]string
 	types map[string]*v1.ResourceType
-	// relations between groups, in the order in which they were found.
+	// ownAgent has the resources that a bundled type can't run.
+	ownAgent map[string]bool
+	// taken are the names in the result, each after its kind.
+	taken map[string]bool
+
+	mirrors []*mirror
+	// movedVolumeGroups of LVM become disk groups.
+	movedVolumeGroups map[string]bool
+
+	linked      map[link]bool
+	advice      []advice
+	ticketNeeds []ticketNeed
+	units       []*unit
+	// relations between groups: in the order in which they were found, by both groups, and by the parent.
 	relations []*relation
 	related   map[[2]*unit]*relation
+	children  map[*unit][]*relation
 	// pairs of resources that constraints have been expanded to.
 	pairs int
+	// spread counts the groups without a preference.
+	spread int
 }
 
 // Import translates one configuration.
 func Import(files []source.File, o foreign.Options) *foreign.Result {
-	im := &importer{Draft: foreign.NewDraft(files, o), ids: map[string]*element{}, attributes: map[string]values{},
+	ownAgent := map[string]bool{}
+	for {
+		before := len(ownAgent)
+		if r := translate(files, o, ownAgent); len(ownAgent) == before {
+			return r
+		}
+	}
+}
+
+func translate(files []source.File, o foreign.Options, ownAgent map[string]bool) *foreign.Result {
+	im := &importer{Draft: foreign.NewDraft(files, o), ownAgent: ownAgent, ids: map[string]*element{},
+		attributes: map[string]values{}, asked: map[string]bool{"standby": true, "maintenance": true},
 		resources: map[string]*resource{}, tags: map[string][]string{}, types: map[string]*v1.ResourceType{},
-		related: map[[2]*unit]*relation{}}
+		taken: map[string]bool{}, movedVolumeGroups: map[string]bool{}, linked: map[link]bool{},
+		related: map[[2]*unit]*relation{}, children: map[*unit][]*relation{}}
 	r := im.read(files)
 	if im.cfg == nil {
 		return &foreign.Result{Errors: im.Errors}
@@ -57,18 +89,24 @@ func Import(files []source.File, o foreign.Options) *foreign.Result {
 			im.ids[e.id()] = e
 		}
 	})
+	im.reportRest(cmp.Or(im.document, im.cfg))
 	im.cluster(r)
 	im.nodes(r)
 	im.index()
 	im.fencing()
 	im.colocations()
-	for _, p := range im.primitives {
-		im.primitive(p)
-	}
 	im.orders()
+	im.singles()
+	im.agents()
 	im.locations()
-	im.tickets()
+	im.otherConstraints()
+	im.reportNodeAttributes()
+	im.imply()
+	im.eligible()
+	im.makeUnits()
+	im.globalGroups()
 	im.groups()
+	im.reportAdvice()
 	return im.Finish()
 }
 
@@ -77,15 +115,19 @@ func (im *importer) read(files []source.File) *ring {
 	r, seen := &ring{}, false
 	for _, f := range files {
 		text, ok := f.Text(&im.Errors)
+		text = source.Pasted(f.Name, colours.ReplaceAllString(text, ""), &im.Errors, isCommand)
 		switch start := strings.TrimSpace(text); {
 		case !ok:
 			seen = true
 		case corosyncHeading.MatchString(text):
-			r = readCorosync(f.Name, text, &im.Errors)
+			r = im.readCorosync(f.Name, text)
 		case seen:
 			im.Errors.Add(source.Pos{File: f.Name}, "is a second configuration", "name one, and corosync.conf")
 		case strings.HasPrefix(start, "<"):
-			seen, im.cfg = true, readXML(f.Name, text, &im.Errors)
+			seen = true
+			if im.document = readXML(f.Name, text, &im.Errors); im.document != nil {
+				im.cfg = configuration(im.document, &im.Errors)
+			}
 		case pcsHeading.MatchString(text):
 			seen = true
 			im.cfg, im.Lost = readPCS(f.Name, text, &im.Errors)
@@ -109,21 +151,18 @@ func (im *importer) cluster(r *ring) {
 	im.defaults.fallback("resource-stickiness", im.properties["default-resource-stickiness"])
 	im.defaults.fallback("is-managed", im.properties["is-managed-default"])
 	im.opDefaults.fallback("timeout", im.properties["default-action-timeout"])
-	im.Config.Cluster.Name = cmp.Or(r.name, im.properties["cluster-name"].text)
-	im.From(protoyaml.Object("cluster", ""), im.cfg.at)
-	for _, name := range foreign.Keys(im.properties) {
-		v := im.properties[name]
-		t, known := propertyTopics[name+"="+strings.ToLower(v.text)]
-		if !known {
-			t, known = propertyTopics[name]
-		}
-		if !known {
-			t = idleProperty
-		}
-		if t.Severity > 0 {
-			im.Report.Add(v.at, "property", foreign.Setting(name, "=", v.text), t)
+	// Version 3 has renamed these.
+	for _, name := range []string{"enabled", "timeout"} {
+		if v, ok := im.properties["fencing-"+name]; ok {
+			im.properties["stonith-"+name] = v
+			delete(im.properties, "fencing-"+name)
 		}
 	}
+	im.Config.Cluster.Name = cmp.Or(r.name, im.properties["cluster-name"].text)
+	im.From(protoyaml.Object("cluster", ""), im.cfg.at)
+	im.settings("property", im.properties, propertyTopics, unknownProperty)
+	im.settings("resource defaults", im.defaults, metaTopics, unknownMeta)
+	im.settings("operation defaults", im.opDefaults, opDefaultTopics, lostOperationSetting)
 	for _, e := range im.cfg.section("alerts").all("alert") {
 		im.Report.Add(e.at, "alert "+e.id(), "", alert)
 	}
@@ -139,19 +178,19 @@ func (im *importer) cluster(r *ring) {
 }
 
 func (im *importer) nodes(r *ring) {
-	listed := im.cfg.section("nodes").all("node")
-	if len(listed) == 0 { // a script for crmsh has none
+	nodes := im.cfg.section("nodes").all("node")
+	if len(nodes) == 0 { // a script for crmsh has none
 		names := slices.Concat(r.nodes, foreign.Keys(im.Addresses))
 		for _, n := range im.Base.GetNodes() {
 			names = append(names, n.GetName())
 		}
 		for i, name := range names {
 			if slices.Index(names, name) == i {
-				listed = append(listed, newElement(im.cfg.at, "node", "uname", name))
+				nodes = append(nodes, newElement(im.cfg.at, "node", "uname", name))
 			}
 		}
 	}
-	for _, e := range listed {
+	for _, e := range nodes {
 		name := cmp.Or(e.attrs["uname"], e.id())
 		switch {
 		case e.attrs["type"] == "remote" || e.attrs["type"] == "ping":
@@ -181,27 +220,15 @@ func (im *importer) node(e *element, n *v1.Node) {
 	own := im.values(object, "", e.all("instance_attributes"))
 	im.attributes[n.Name] = own
 	own["#uname"], own["#id"], own["#kind"] = value{text: n.Name}, value{text: e.id()}, value{text: "cluster"}
+	own["#cluster-name"] = value{text: im.Config.Cluster.Name}
+	own["#site-name"] = value{text: cmp.Or(own["site-name"].text, im.Config.Cluster.Name)}
 	for _, name := range []string{"standby", "maintenance"} {
 		if v := own[name]; im.truth(v, false) {
 			n.Frozen, n.FrozenReason = true, "imported: it was in "+name
 			im.Report.Add(v.at, object, name+"="+v.text, standby)
 		}
 	}
-	n.Capacity = im.utilization(object, e, nil)
-}
-
-// utilization adds that of a node or a resource to sum, if the cluster places by it.
-func (im *importer) utilization(object string, e *element, sum map[string]int64) map[string]int64 {
-	if cmp.Or(im.properties["placement-strategy"].text, "default") == "default" {
-		return nil
-	}
-	for name, v := range im.values(object, "", e.all("utilization")) {
-		if sum == nil {
-			sum = map[string]int64{}
-		}
-		sum[foreign.Name(name)] += im.number(v)
-	}
-	return sum
+	n.Capacity = im.utilization(object, e.all("utilization"), nil)
 }
 
 // similar is the fix for a name that nothing has.

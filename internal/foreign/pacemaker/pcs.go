@@ -57,13 +57,14 @@ func outline(file, text string) []*block {
 func readPCS(file, text string, errs *source.Errors) (cfg *element, lost bool) {
 	p := &pcs{errs: errs, cfg: newElement(source.Pos{File: file}, "configuration")}
 	for _, b := range outline(file, text) {
-		if prompt.MatchString(b.text) {
+		if strings.HasPrefix(b.text, "#") {
 			continue
 		}
 		label, rest := b.label()
 		switch label = strings.Replace(label, " Set ", " ", 1); label {
 		case "Cluster Name":
 			p.cfg.section("crm_config").add(b.at, "cluster_property_set").pair(b.at, "cluster-name", rest)
+			p.unread(b.below...)
 		case "Corosync Nodes", "Pacemaker Nodes":
 			p.nodes(b)
 		case "Resources", "Stonith Devices":
@@ -90,7 +91,7 @@ func readPCS(file, text string, errs *source.Errors) (cfg *element, lost bool) {
 			p.nodeValues(b, "utilization")
 		case "Alerts", "Tags", "Quorum":
 			p.others(label, b)
-		case "Cluster UUID", "UID/GID", "Warning":
+		case "Cluster UUID", "UID/GID", "Warning": // they say who may reach Corosync, or concern pcs itself
 		default:
 			p.lost = true
 			p.unknown(b, "heading of pcs config")
@@ -99,13 +100,19 @@ func readPCS(file, text string, errs *source.Errors) (cfg *element, lost bool) {
 	return p.cfg, p.lost
 }
 
-// prompt matches what stands around output that was copied from a terminal.
-var prompt = regexp.MustCompile(`^(#|\$ |\[?[\w.-]+@[\w.-]+.*[#$]( |$))`)
-
 func (p *pcs) unknown(b *block, what string) {
 	shown, _, _ := strings.Cut(b.text, "=") // a value may be a password
 	p.errs.Add(b.at, fmt.Sprintf("%q is no %s", source.Clip(shown), what),
 		"keep the indentation that pcs prints, or import what pcs cluster cib prints")
+}
+
+// unread keeps lines for the report.
+func (p *pcs) unread(blocks ...*block) {
+	for _, b := range blocks {
+		label, _ := b.label()
+		shown, _, _ := strings.Cut(label, "=") // a value may be a password
+		p.cfg.add(b.at, "line", "text", shown)
+	}
 }
 
 var remark = regexp.MustCompile(`\s*\(id: ?([^()\s]*)\)`)
@@ -141,9 +148,14 @@ func (p *pcs) nodes(b *block) {
 		p.cfg.section("nodes").children = nil
 	}
 	for _, line := range b.below {
+		if strings.Contains(line.text, "=") {
+			p.unread(line)
+			continue
+		}
 		for name := range strings.FieldsSeq(line.text) {
 			p.node(line.at, name)
 		}
+		p.unread(line.below...)
 	}
 }
 
@@ -175,6 +187,7 @@ func (p *pcs) pairs(set *element, b *block, rest string) {
 		case strings.HasPrefix(label, "No ") && value == "":
 		case !strings.Contains(label, "=") && label != line.text:
 			set.pair(line.at, label, value)
+			p.unread(line.below...)
 		case strings.Contains(label, "="):
 			p.pairs(set, line, line.text)
 		default:
@@ -189,6 +202,9 @@ func (p *pcs) settings(section *element, name string, b *block) {
 		return
 	}
 	for _, set := range b.below {
+		if !strings.HasPrefix(set.text, "Meta Attr") {
+			p.unread(set)
+		}
 		p.pairs(section.add(set.at, name), set, "")
 	}
 }
@@ -202,11 +218,18 @@ func (p *pcs) others(label string, b *block) {
 			p.cfg.section("alerts").add(line.at, "alert", "id", id)
 		case kind == "Device":
 			p.cfg.add(line.at, "quorum_device")
+		case strings.HasPrefix(line.text, "No "):
+			p.unread(line.below...)
 		case label == "Tags" && len(line.below) > 0:
 			tag := p.cfg.section("tags").add(line.at, "tag", "id", line.text)
 			for _, ref := range line.below {
 				tag.add(ref.at, "obj_ref", "id", ref.text)
+				p.unread(ref.below...)
 			}
+		case kind == "Options":
+			p.unread(line.below...)
+		default:
+			p.unread(line)
 		}
 	}
 }
@@ -233,7 +256,8 @@ func (p *pcs) resources(in *element, blocks []*block) {
 			p.pairs(in.add(b.at, setKinds[label]), b, rest)
 		case label == "Operations":
 			p.operations(in.section("operations"), b, rest)
-		case label != "Description" && !strings.HasPrefix(b.text, "NO "):
+		case label == "Description", strings.HasPrefix(b.text, "NO "):
+		default:
 			p.lost = true
 			p.unknown(b, "part of a resource")
 		}
@@ -249,8 +273,14 @@ func (p *pcs) operations(in *element, b *block, rest string) {
 		op := in.add(line.at, "op", "name", strings.TrimSuffix(ws.take().text, ":"))
 		ws.into(op)
 		for _, more := range line.below {
-			ws = p.words(more, more.text)
-			ws.into(op)
+			rest := p.words(more, more.text)
+			if rest.into(op); len(rest) > 0 {
+				p.unread(more)
+			}
+			p.unread(more.below...)
+		}
+		if len(ws) > 0 && !strings.HasSuffix(strings.Fields(line.text)[0], ":") {
+			p.unread(line)
 		}
 	}
 }
@@ -274,6 +304,10 @@ func (p *pcs) levels(blocks []*block) {
 			}
 			p.cfg.section("fencing-topology").add(line.at, "fencing-level",
 				append([]string{"index", m[1], "devices", strings.ReplaceAll(m[2], " ", ",")}, target...)...)
+			p.unread(line.below...)
+		}
+		if len(b.below) == 0 {
+			p.unread(b)
 		}
 	}
 }
@@ -339,6 +373,7 @@ func (p *pcs) oldLocations(blocks []*block, key, resource string) {
 			p.details(e, b.below)
 		} else {
 			e.attrs["node"] = name
+			p.unread(b.below...)
 		}
 	}
 }
@@ -359,11 +394,13 @@ func (p *pcs) details(e *element, blocks []*block) {
 			for _, w := range p.words(b, strings.ReplaceAll(rest, ",", " ")) {
 				e.add(b.at, "resource_ref", "id", w.text)
 			}
+			p.unread(b.below...)
 		default:
 			ws := p.words(b, b.text)
 			if ws.into(e); len(ws) > 0 {
 				p.unknown(b, "part of a constraint")
 			}
+			p.unread(b.below...)
 		}
 	}
 }
@@ -377,14 +414,18 @@ func (p *pcs) rule(in *element, b *block) {
 		label, rest := line.label()
 		ws := p.words(line, rest)
 		switch {
-		case label != "Expression":
+		case label == "Rule" || strings.HasPrefix(label, "Rule ("):
 			p.rule(e, line)
+		case label != "Expression":
+			p.unread(line)
 		case len(ws) == 0:
 			e.add(line.at, "date_expression")
 		case ws.peek().is("resource", "op"):
 			e.add(line.at, "rsc_expression")
 		case !ws.expression(e):
 			p.unknown(line, "expression of a rule")
+		case e.children[len(e.children)-1].name == "expression":
+			p.unread(line.below...)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/foreign"
 )
 
-// A resource is a primitive, group, clone or bundle.
+// A resource is a primitive, group, clone or bundle, or the promoted role of a primitive.
 type resource struct {
 	*element
 	parent  *resource
@@ -18,39 +18,13 @@ type resource struct {
 	// meta attributes of its own and of its template; sources are the two elements.
 	meta    values
 	sources []*element
-	// unit is where it runs, as long as none has been merged into another: see home.
-	unit *unit
-	// leader of a promotable clone stands for its promoted role, as a primitive in a unit of its own.
-	leader *resource
-	// out is what a primitive becomes. One that is not kept only passes its order on.
+	// leader of a primitive in a promotable clone stands for its promoted role, and led is the way back.
+	leader, led *resource
+	// out is what a part becomes: a primitive, a promoted role or a bare container. One that is not kept only passes
+	// its constraints on.
 	out  *v1.Resource
 	keep bool
-}
-
-// A unit is a group in the making: resources that run on the same node.
-type unit struct {
-	merged *unit
-	// tops are the outermost resources in it.
-	tops []*resource
-	// clone runs on many nodes; led is the clone whose promoted role this unit has.
-	clone, led *resource
-	// scores of nodes, and what each top resource has been allowed in a cluster that is not symmetric.
-	scores  map[string]int
-	allowed map[*resource]map[string]bool
-	// moved says that a move by hand has left its scores; banned are nodes that it has ruled out.
-	moved  bool
-	banned []string
-	// checks are resources that stand for rules about the network.
-	checks []*v1.Resource
-	// global: it needs a ticket.
-	global bool
-	// held is why it is frozen.
-	held  string
-	group *v1.Group
-}
-
-func newUnit(top *resource) *unit {
-	return &unit{tops: []*resource{top}, scores: map[string]int{}, allowed: map[*resource]map[string]bool{}}
+	placement
 }
 
 func (r *resource) outermost() *resource {
@@ -60,15 +34,6 @@ func (r *resource) outermost() *resource {
 	return r
 }
 
-// home is the unit of a resource.
-func (r *resource) home() *unit {
-	u := r.outermost().unit
-	for u.merged != nil {
-		u = u.merged
-	}
-	return u
-}
-
 // leaves are the primitives in a resource, in order.
 func (r *resource) leaves() (all []*resource) {
 	if r.out != nil {
@@ -76,6 +41,37 @@ func (r *resource) leaves() (all []*resource) {
 	}
 	for _, m := range r.members {
 		all = append(all, m.leaves()...)
+	}
+	return all
+}
+
+// parts are the leaves, and then their promoted roles.
+func (r *resource) parts() []*resource {
+	all := r.leaves()
+	for _, leaf := range all {
+		if leaf.leader != nil {
+			all = append(all, leaf.leader)
+		}
+	}
+	return all
+}
+
+// promoted says whether a role or an action is about the promoted role.
+func promoted(word string) bool {
+	return slices.Contains([]string{"promoted", "master", "promote", "demote"}, strings.ToLower(word))
+}
+
+func unpromoted(word string) bool {
+	return strings.EqualFold(word, "unpromoted") || strings.EqualFold(word, "slave")
+}
+
+// inRole are the leaves, or their leaders if the role or action asks for that.
+func (r *resource) inRole(word string) []*resource {
+	all := r.leaves()
+	for i, leaf := range all {
+		if leaf.leader != nil && promoted(word) {
+			all[i] = leaf.leader
+		}
 	}
 	return all
 }
@@ -92,6 +88,11 @@ func (r *resource) agent() string {
 	}
 	return e.attrs["class"] + ":" + e.attrs["type"]
 }
+
+// program is the agent without its class and provider.
+func (r *resource) program() string { return r.sources[len(r.sources)-1].attrs["type"] }
+
+func (r *resource) isFenceDevice() bool { return strings.HasPrefix(r.agent(), "stonith:") }
 
 func (r *resource) sets(name string) (sets []*element) {
 	for _, e := range r.sources {
@@ -112,15 +113,22 @@ func (im *importer) meta(r *resource, names ...string) value {
 	return im.defaults[names[0]]
 }
 
-// report notes a finding about a resource. A severe one freezes its group.
+// report notes a finding about a resource. A severe one freezes its groups.
 func (im *importer) report(r *resource, v value, what string, t foreign.Topic) {
 	im.Report.Add(cmp.Or(v.at, r.at), r.object(), what, t)
-	if u := r.home(); t.Severity == foreign.Severe && u.held == "" {
-		u.held = r.object() + " is not complete"
+	if t.Severity == foreign.Severe {
+		r.hold(r.object() + " is not complete")
 	}
 }
 
-// index reads all resources, and gives each outermost one a unit.
+// hold freezes the groups of a resource. The first reason stays.
+func (r *resource) hold(reason string) {
+	for _, p := range r.parts() {
+		p.held = cmp.Or(p.held, reason)
+	}
+}
+
+// index reads all resources.
 func (im *importer) index() {
 	for _, e := range im.cfg.section("resources").children {
 		if e.name == "template" {
@@ -128,6 +136,7 @@ func (im *importer) index() {
 		} else if r := im.resource(e, nil); r != nil {
 			im.top = append(im.top, r)
 			im.roles(r)
+			im.parts = append(im.parts, r.parts()...)
 		}
 	}
 	for _, tag := range im.cfg.section("tags").all("tag") {
@@ -137,10 +146,8 @@ func (im *importer) index() {
 	}
 	for _, id := range foreign.Keys(im.resources) {
 		r := im.resources[id]
-		for _, name := range foreign.Keys(r.meta) {
-			if t, known := metaTopics[name]; t.Severity > 0 || !known {
-				im.report(r, r.meta[name], foreign.Setting(name, "=", r.meta[name].text), cmp.Or(t, idleMeta))
-			}
+		if im.settings(r.object(), r.meta, metaTopics, unknownMeta); r.name == "group" {
+			im.chain(r)
 		}
 	}
 }
@@ -167,9 +174,7 @@ func (im *importer) resource(e *element, parent *resource) *resource {
 		return nil
 	}
 	r := &resource{element: e, parent: parent, sources: []*element{e}}
-	if im.resources[e.id()] = r; parent == nil {
-		r.unit = newUnit(r)
-	}
+	im.resources[e.id()] = r
 	if name := e.attrs["template"]; name != "" {
 		if t := im.ids[name]; t != nil && t.name == "template" {
 			r.sources, im.tags[name] = append(r.sources, t), append(im.tags[name], e.id())
@@ -179,35 +184,56 @@ func (im *importer) resource(e *element, parent *resource) *resource {
 		}
 	}
 	r.meta = im.values(r.object(), "", r.sets("meta_attributes"))
-	if e.name == "primitive" {
-		r.out = &v1.Resource{Name: foreign.Name(e.id())}
-		im.primitives = append(im.primitives, r)
-	}
 	for _, child := range e.all(mayHold[""]...) {
 		if m := im.resource(child, r); m != nil {
 			r.members = append(r.members, m)
 		}
 	}
-	if e.name == "group" {
-		im.chain(r)
+	if e.name == "primitive" {
+		im.primitives = append(im.primitives, r)
+	}
+	if e.name == "primitive" || e.name == "bundle" && len(r.members) == 0 {
+		r.out = &v1.Resource{Name: im.unique("resource", e.id())}
 	}
 	return r
 }
 
-// chain lets each member of a group require the one before it.
-func (im *importer) chain(g *resource) {
-	if v := g.meta["collocated"]; !im.truth(v, true) {
-		im.report(g, v, "collocated="+v.text, notCollocated)
+// unique makes a name that Holdfast takes, and that nothing else of its kind has.
+func (im *importer) unique(kind, id string) string {
+	const room = 56
+	first := cmp.Or(foreign.Name(id), kind)
+	name := first
+	for i := 2; im.taken[kind+" "+name]; i++ {
+		name = fmt.Sprintf("%s-%d", first[:min(len(first), room)], i)
 	}
-	for i := 1; i < len(g.members) && im.truth(g.meta["ordered"], true); i++ {
-		foreign.Require(g.members[i].out, g.members[i-1].out.Name)
+	im.taken[kind+" "+name] = true
+	return name
+}
+
+// chained says whether the members of a group are ordered, or collocated. Those of a clone are always collocated.
+func (im *importer) chained(g *resource, how string) bool {
+	return how == "collocated" && g.parent != nil || im.truth(g.meta[how], true)
+}
+
+// chain spells out a group: each member runs with the one before it, and starts after it.
+func (im *importer) chain(g *resource) {
+	for _, role := range []string{"started", "promoted"} {
+		parts := g.inRole(role)
+		for i := 1; i < len(parts); i++ {
+			if im.chained(g, "collocated") {
+				im.link(g.element, parts[i], im.colocation(parts[i], value{}), parts[i-1])
+			}
+			if im.chained(g, "ordered") {
+				im.link(g.element, parts[i], after, parts[i-1])
+			}
+		}
 	}
 }
 
-// roles makes the unit of a clone a parallel one, and gives a promotable clone a second unit for its leader.
+// roles says which leaves run on many nodes, and gives those of a promotable clone their leaders.
 func (im *importer) roles(r *resource) {
 	if r.name == "bundle" {
-		im.report(r, value{}, "", bundle)
+		im.bundle(r)
 	}
 	if r.name != "clone" && r.name != "master" {
 		return
@@ -215,35 +241,45 @@ func (im *importer) roles(r *resource) {
 	if len(r.members) != 1 && r.attrs["broken"] == "" && !im.Lost {
 		im.Errors.Add(r.at, r.object()+" does not hold exactly one resource", "")
 	}
-	r.unit.clone = r
-	for name, most := range map[string]value{"clone-node-max": r.meta["clone-node-max"],
-		"promoted-max": im.meta(r, "promoted-max", "master-max")} {
-		if most.text != "" && im.number(most) > 1 {
-			im.report(r, most, name+"="+most.text, manyInstances)
+	promotable := r.name == "master" || im.truth(im.meta(r, "promotable"), false)
+	for _, leaf := range r.leaves() {
+		if leaf.many, leaf.most = true, im.meta(r, "clone-max"); promotable {
+			im.addLeader(leaf)
 		}
 	}
-	if v := r.meta["globally-unique"]; im.truth(v, false) {
-		im.report(r, v, "globally-unique="+v.text, manyInstances)
+	perNode, unique := im.meta(r, "clone-node-max"), im.meta(r, "globally-unique")
+	switch {
+	// Without globally-unique, Pacemaker too runs one instance on a node.
+	case perNode.text != "" && im.number(perNode) > 1 && im.truth(unique, true):
+		im.report(r, perNode, "clone-node-max="+perNode.text, manyInstances)
+	case im.truth(unique, false):
+		im.report(r, unique, "globally-unique="+unique.text, uniqueInstances)
 	}
-	if r.name == "master" || im.truth(r.meta["promotable"], false) {
-		e := newElement(r.at, "promoted role of", "id", r.id())
-		r.leader = &resource{element: e, out: &v1.Resource{Name: foreign.Name(r.id() + "-promoted")}, meta: values{}}
-		r.leader.unit = newUnit(r.leader)
-		r.leader.unit.led = r
-		im.top = append(im.top, r.leader)
-		im.relate(r.leader.unit, r.unit, r.element).local = true
+	if v := im.meta(r, "ordered"); im.truth(v, false) {
+		im.report(r, v, "ordered="+v.text, orderedInstances)
+	}
+	if v := im.meta(r, "notify"); im.truth(v, false) && !promotable {
+		im.report(r, v, "notify="+v.text, noNotifications)
 	}
 }
 
-// promoted says whether a role or an action is about the promoted role.
-func promoted(word string) bool {
-	return slices.Contains([]string{"promoted", "master", "promote", "demote"}, strings.ToLower(word))
+func (im *importer) addLeader(leaf *resource) {
+	id := leaf.id()
+	if clone := leaf.outermost(); leaf == clone.leaves()[0] {
+		id = clone.id()
+	}
+	e := newElement(leaf.outermost().at, "promoted role of", "id", id)
+	leaf.leader = &resource{element: e, parent: leaf, led: leaf, sources: []*element{e},
+		out: &v1.Resource{Name: im.unique("resource", id+"-promoted")}}
+	im.link(e, leaf.leader, beside, leaf)
+	im.link(e, leaf.leader, after, leaf)
 }
 
-// inRole is the resource, or its leader if the role or action asks for that.
-func (r *resource) inRole(word string) *resource {
-	if leader := r.outermost().leader; leader != nil && promoted(word) {
-		return leader
+// promotedMax is how many copies of a primitive's clone are promoted.
+func (im *importer) promotedMax(r *resource) (int64, value) {
+	v := im.meta(r.outermost(), "promoted-max", "master-max")
+	if v.text == "" {
+		return 1, v
 	}
-	return r
+	return im.number(v), v
 }

@@ -3,6 +3,7 @@ package pacemaker
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +27,7 @@ func (im *importer) evaluate(rule *element, node string, depth int) verdict {
 	}
 	either := strings.EqualFold(rule.attrs["boolean-op"], "or")
 	out := verdict{holds: !either}
+	var decisive *verdict
 	for _, e := range rule.children {
 		v := verdict{open: "the date"}
 		switch e.name {
@@ -37,15 +39,16 @@ func (im *importer) evaluate(rule *element, node string, depth int) verdict {
 			v.open = "the kind of resource"
 		}
 		if v.open == "" && v.holds == either { // it decides, whatever the others say
-			return v
+			decisive = &v
 		}
 		out.open = cmp.Or(out.open, v.open)
 	}
-	return out
+	return *cmp.Or(decisive, &out)
 }
 
 // permanent says whether the configuration gives some node an attribute. Agents set the others while they run.
 func (im *importer) permanent(name string) bool {
+	im.asked[name] = true
 	for _, own := range im.attributes {
 		if _, has := own[name]; has {
 			return true
@@ -87,7 +90,9 @@ func compareAs(kind, a, b string) int {
 		return slices.CompareFunc(strings.Split(a, "."), strings.Split(b, "."), func(a, b string) int {
 			return compareAs("number", a, b)
 		})
-	case (kind == "number" || kind == "integer") && errA == nil && errB == nil:
+	case kind == "integer" && errA == nil && errB == nil:
+		return cmp.Compare(math.Trunc(x), math.Trunc(y))
+	case kind == "number" && errA == nil && errB == nil:
 		return cmp.Compare(x, y)
 	}
 	return cmp.Compare(strings.ToLower(a), strings.ToLower(b))

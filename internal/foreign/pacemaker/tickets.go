@@ -2,44 +2,49 @@ package pacemaker
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/foreign"
 )
 
-// A ticketNeed is one resource of an rsc_ticket.
+// A ticketNeed is one part of an rsc_ticket.
 type ticketNeed struct {
-	from     *element
-	resource *resource
+	from *element
+	part *resource
 }
 
 func (n ticketNeed) ticket() string { return n.from.attrs["ticket"] }
 
-func (im *importer) ticketNeeds(e *element) (needs []ticketNeed) {
+func (im *importer) ticket(e *element) {
 	for _, s := range im.sets(e, "role", "rsc", "rsc-role") {
 		for _, r := range s.members {
-			needs = append(needs, ticketNeed{e, r.inRole(s.word)})
+			for _, p := range im.ends(r, s.word, "collocated", head) {
+				p.tickets = append(p.tickets, e.attrs["ticket"])
+				im.ticketNeeds = append(im.ticketNeeds, ticketNeed{e, p})
+			}
 		}
 	}
-	return needs
 }
 
 // globalGroups translates tickets. Each global group has a ticket of its own, so groups that shared one would part.
-func (im *importer) globalGroups(needs []ticketNeed) {
+func (im *importer) globalGroups() {
 	unitOf, shared := map[string]*unit{}, map[string]bool{}
-	for _, n := range needs {
-		u := n.resource.home()
-		unitOf[n.ticket()] = cmp.Or(unitOf[n.ticket()], u)
-		shared[n.ticket()] = shared[n.ticket()] || unitOf[n.ticket()] != u
+	for _, n := range im.ticketNeeds {
+		unitOf[n.ticket()] = cmp.Or(unitOf[n.ticket()], n.part.unit)
+		shared[n.ticket()] = shared[n.ticket()] || unitOf[n.ticket()] != n.part.unit
 	}
-	for _, n := range needs {
-		u, what := n.resource.home(), n.resource.id()+" needs ticket "+n.ticket()
+	for _, n := range im.ticketNeeds {
+		what := n.part.id() + " needs ticket " + n.ticket()
+		// The copies of a promoted role would lie at several sites, and so would those of DRBD.
+		promotes := slices.ContainsFunc(n.part.unit.parts, func(p *resource) bool { return p.led != nil })
 		switch {
 		case len(im.Sites) == 0:
-			im.lost(n.from, n.resource, what, ticket)
-		case shared[n.ticket()] || u.led != nil:
-			im.lost(n.from, n.resource, what, sharedTicket)
+			im.lost(n.from, n.part, what, ticket)
+		case shared[n.ticket()] || promotes || !n.part.keep:
+			im.lost(n.from, n.part, what, sharedTicket)
 		default:
-			u.global, u.held = true, cmp.Or(u.held, foreign.AwaitsSite)
+			n.part.global = true
+			n.part.hold(foreign.AwaitsSite)
 			im.Report.Add(n.from.at, "ticket "+n.from.id(), what, foreign.GlobalGroup)
 			im.Report.Add(n.from.at, "ticket "+n.from.id(), what, ticketStays)
 		}

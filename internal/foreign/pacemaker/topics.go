@@ -4,7 +4,10 @@ import "github.com/holdfast-ha/holdfast/internal/foreign"
 
 var note, warning, severe = foreign.Note.Topic, foreign.Warning.Topic, foreign.Severe.Topic
 
-const unfreeze = ". Then run holdfast group unfreeze"
+const (
+	unfreeze = ". Then run holdfast group unfreeze"
+	moveData = "Follow the steps for DRBD in docs/tasks/from-pacemaker.md"
+)
 
 // Each topic says what became of something, what it meant, and what comes nearest.
 var (
@@ -13,8 +16,36 @@ var (
 
 	idleProperty = note("Holdfast does not need this property", "It tuned Pacemaker, or an agent kept a value there",
 		"Nothing to do")
-	idleMeta = note("Holdfast does not know this meta attribute", "It tuned Pacemaker, or was a remark",
-		"Agents do not get it as OCF_RESKEY_CRM_meta_NAME")
+	unknownPart = warning("The importer does not translate this, and leaves it out",
+		"It may come from another version, or tune what Holdfast does in its own way",
+		"Look it up in your version's manual, and for its equivalent in docs/reference/attributes.md")
+	unknownProperty = warning("The importer does not know this property, and leaves it out",
+		"It may come from another version, be misspelled, or be a note of an agent",
+		"Copy an agent's note with holdfast node attribute set (docs/tasks/promotable.md)")
+	unknownMeta = warning("The importer does not know this meta attribute, and leaves it out",
+		"It may come from another version, be misspelled, or be a remark",
+		"If the agent reads it, add the attribute CRM_meta_NAME to the resource and its type")
+	nodeAttribute = warning("This node attribute is left out, and no rule uses it",
+		"An agent or a script may have read it", "If so, copy it with holdfast node attribute set")
+	lostParameter = warning("Holdfast has no use for this parameter here, and leaves it out",
+		"Pacemaker passed it to the agent, or steered the agent by it", "Check that the service works without it")
+	oddParameter = warning("This parameter is left out, because an attribute can't have its name",
+		"The agent got it as a variable", "If the agent reads it, give it another name there and here")
+	lostOperation = warning("Holdfast never runs this operation by itself", "Pacemaker may have run it",
+		"Run it from a timer with holdfast resource action")
+	lostOperationSetting = warning("This setting of an operation is left out",
+		"It delayed or timed the operation, or was passed to the agent",
+		"For a service that needs time after its start, raise onlineWaitLimit or toleranceLimit")
+	monitorWasOff = warning("This monitor was switched off, and now runs. Holdfast acts on its failures",
+		"Pacemaker did not run it", "Set manageFaults: none, or freeze the group")
+	noMonitor = note("Holdfast monitors these resources, which had no recurring monitor",
+		"Pacemaker did not notice when they failed", "Set monitorInterval in their limits")
+	storageMoves = warning("The first fault of this storage moves its group",
+		"Pacemaker restarted it in place, with all that used it", "Set onlineRetryLimit of the group")
+	discovery = warning("Holdfast probes a resource on all nodes of its systemList, and on no others",
+		"It decided on which nodes Pacemaker looked for the resource", "Install the agent on each listed node")
+	throttle = warning("This limit is left out", "It bounded how many actions ran at once",
+		"Set numThreads of the types. Holdfast has no limit for the whole cluster")
 	alert = warning("The alert is left out", "Pacemaker ran this alert agent for its events",
 		"Add a notifier for mail, SNMP, a webhook or a program (docs/tasks/notifiers.md)")
 	acl = warning("Access control lists are left out, so only root can manage the cluster",
@@ -33,7 +64,11 @@ var (
 	mergedGroup = note("These resources are now one group, because they must run on the same node",
 		"Colocation constraints with INFINITY tied them together",
 		"Move them with holdfast group switch. Stop one with holdfast resource offline")
-	leaderGroup = note("The promotable clone is now two groups: one runs the copies, and NAME-leader promotes "+
+	splitGroup = note("The group is now several, because constraints give its members different nodes or needs",
+		"Each member ran with those before it, and those could run without it",
+		"Move them with holdfast group switch --propagate")
+	singleInstance = note("The clone is now a group that fails over", "It had one instance", "Nothing to do")
+	leaderGroup    = note("The promotable clone is now two groups: one runs the copies, and NAME-leader promotes "+
 		"one. It waits until all copies but one have said how current they are",
 		"Pacemaker promoted the best of the instances that it could see",
 		"Move the promoted role with holdfast group switch NAME-leader. MinCandidates: 1 waits for no other copy")
@@ -62,8 +97,10 @@ var (
 	otherFailure = warning("After this failure Holdfast kills the resource and moves its group. It neither fences "+
 		"nor drains the node", "Pacemaker fenced the node, put it in standby, or left the resource stopped",
 		"Set autoFailOver: 0 to stay down. A resource that cannot be stopped blocks its group, and is an event")
-	notCollocated = warning("The members of this group now run on one node", "They could run on different nodes",
-		"Make a group of each")
+	neededUnmanaged = warning("The group is frozen, because others need a resource that is only monitored",
+		"They started only while it ran", "Remove monitorOnly when Holdfast may act"+unfreeze)
+	agentPath = warning("The agent must lie in its provider's directory", "The configuration named it by a path",
+		"Link it into /usr/lib/ocf/resource.d/PROVIDER on every node")
 	postgres = warning("The bundled type PostgreSQL replaces this agent, and sets up the replication itself",
 		"The agent managed streaming replication through Pacemaker",
 		"Compare LeaderHosts and the other attributes with holdfast type show PostgreSQL. Other parameters, such as "+
@@ -79,21 +116,84 @@ var (
 	agentNotes = warning("The agent runs unchanged, but what it has noted in the CIB is not carried over",
 		"Node attributes and cluster properties told it which copy led last, and which ones were up to date",
 		"Before the first start, copy them with holdfast node attribute set (docs/tasks/promotable.md)")
-	needsPacemaker = severe("This agent reads the CIB or promotes several copies. The resource is left "+
-		"out, and its groups are frozen", "Its instances kept their replication in step through the cluster",
+	needsPacemaker = severe("This agent is not supported: %[1]s. The resource is left out, and its groups are frozen",
+		"Its instances kept in step through Pacemaker",
 		"Run one instance on a mirrored disk group (docs/tasks/volumes-cluster.md)"+unfreeze)
+	refusedResource = severe("Holdfast refuses this resource (%[1]s). It is left out, and its group is frozen",
+		"Pacemaker did not check its parameters", "Correct it, and import again")
 	nothingPromoted = severe("No resource of this clone can be promoted. Its groups are frozen",
 		"Pacemaker promoted one instance", "Add a resource of type Leader to the group NAME-leader"+unfreeze)
-	manyInstances = severe("Holdfast runs one instance on each node, and promotes one. The group is frozen",
-		"The clone had several instances on a node, distinct instances, or several promoted ones",
-		"Write a resource for each instance, if you need them"+unfreeze)
+	manyInstances = severe("Holdfast runs one instance on each node. The group is frozen",
+		"The clone had several instances on a node", "Write a resource for each instance, if you need them"+unfreeze)
+	manyPromoted = severe("Holdfast promotes one copy. The groups are frozen", "Pacemaker promoted several",
+		"Check that the service works with one"+unfreeze)
+	uniqueInstances = warning("Each node runs the instance of its own number. The agent is not told that they differ",
+		"The instances were distinct, and one could move to a free node",
+		"If they differ, write a group that fails over for each")
+	orderedInstances = warning("The instances start at the same time", "They started one after another",
+		"Serialize them in a preonline trigger, if they need it")
+	noNotifications = warning("The agent gets no notifications, since the clone is not promotable",
+		"It was told when other instances started and stopped", "Check that the agent works without them")
 	fewerInstances = warning("The clone runs only on its first nodes. No other node replaces a lost one",
 		"Pacemaker kept so many instances on any nodes", "Add nodes to systemList, if it may run on all of them")
-	bundle = severe("The bundle is left out, and its group is frozen", "Pacemaker ran its resource in containers",
+	bundle = severe("The bundle is left out, and its group is frozen. Only an image with shared directories and the "+
+		"node's network becomes a Container, and only from a CIB",
+		"Pacemaker ran an agent inside its containers, or gave each an address, a port or a directory",
 		"Add a resource of type Container (docs/tasks/containers.md)"+unfreeze)
+	bundleImage = warning("The bundle is now a Container. Its image must be in podman's storage on every node",
+		"Docker or podman ran it", "Run podman pull on each node (docs/tasks/containers.md)")
+	lostContainerOption = warning("This option of the container is left out", "It was given to docker or podman",
+		"holdfast type show Container lists what you can set")
+	hostNetwork = warning("The container now uses the node's network, so all its ports are open there",
+		"It had a network of its own", "Close the other ports in the node's firewall")
+
+	mirrored = warning("A mirrored disk group replaces DRBD. You must create it and copy the data before the group "+
+		"starts", "DRBD mirrored a block device between the nodes, and Pacemaker chose the Primary", moveData)
+	unknownVolumes = warning("A mirrored disk group replaces DRBD, but no resource names its device. The group is "+
+		"frozen", "A guest, a volume group or a program used the device by a setting of its own",
+		moveData+". Write the volume's device into that setting"+unfreeze)
+	unknownMirror = severe("No constraint tells to which resource of DRBD this device belongs. Its group is frozen",
+		"It was a device of DRBD", "Write the device of the new volume, and let it require its DiskGroup"+unfreeze)
+	dualPrimary = severe("DRBD with several Primaries and no cluster file system is left out. Its groups are frozen",
+		"Several nodes wrote to the device, as for the live migration of a guest",
+		"Create a shared disk group, and add a CVMVolDg resource (docs/tasks/volumes-cluster.md)"+unfreeze)
+	adoptedGFS2 = warning("Holdfast mounts this GFS2 with its own lock manager. The group is frozen, because two "+
+		"clusters would destroy it", "dlm_controld and Corosync kept its locks",
+		"Prepare the nodes (docs/tasks/gfs2.md), and unmount it on every node of the old cluster"+unfreeze)
+	copiedFileSystem = warning("Holdfast's cluster file system replaces this one. You must copy the files before the "+
+		"group starts", "All nodes mounted it, and locked through Corosync",
+		"Create this volume in a shared disk group, attach it, run mkfs.xfs, copy the files, and detach it "+
+			"(docs/tasks/cluster-fs.md)")
+	lostMountOption = warning("The new mount does not take this option, so it is left out",
+		"It changed how the file system behaves", "See MountOpt in docs/reference/types.md")
+	singleClusterMount = severe("GFS2 or OCFS2 outside of a clone is left out, and its group is frozen",
+		"One node at a time mounted it, through the lock manager",
+		"Mount it on all nodes (docs/tasks/gfs2.md), and let the group depend on that"+unfreeze)
+	lockManager = warning("The lock manager is left out. Holdfast locks only for its own file systems",
+		"GFS2, OCFS2, shared LVM or clustered RAID locked through it", "Check that nothing else uses it")
+	movedLVM = warning("Shared LVM is left out. Only logical volumes with a cluster file system get a replacement",
+		"It activated logical volumes on several nodes", "Move any others to a shared disk group")
+	sharedLVM = severe("Shared LVM needs Corosync. It is left out, and its group is frozen",
+		"It activated logical volumes on several nodes",
+		"Move the data to a shared disk group, and add a CVMVolDg resource (docs/tasks/volumes-cluster.md)"+unfreeze)
 
 	failback = note("The group returns to its first node by itself, at the earliest after five minutes elsewhere",
 		"Its preference outweighed its stickiness, so it returned at once", "Set failback: manual to let it stay")
+	immobile = warning("This group may have no other node to go to. A fault of one resource then stops all of them",
+		"Pacemaker kept those running that did not need the failed one",
+		"Give it another node, or set critical: false on resources that the others can do without")
+	lacksLeftOut = warning("The group does not start by itself, because it needs a resource that could not run",
+		"It stayed down too", "Start it with holdfast group online, and add an autoStartList")
+	shortRoom = warning("When room is short, Holdfast may keep other groups down than Pacemaker did",
+		"Pacemaker placed single resources by their priority, and moved others to make them fit",
+		"Check with holdfast simulate --fail, and set dragPriority")
+	noRoom = warning("The group is disabled on all nodes, and its load is left out: no node has room for all of it",
+		"Pacemaker ran as much of it as there was room for", "Correct load or capacity, and run holdfast group enable")
+	promotionPreference = warning("The preference for the promoted role decides only between copies with equal bids",
+		"Pacemaker added it to the agent's promotion score", "Move the role with holdfast group switch")
+	enqueueReplica = warning("The central services fail over to the node of the enqueue replica, which then leaves. "+
+		"The replica starts only while they run on another node",
+		"The rule brought them to the lock table. The replica could also start alone", "Nothing to do")
 	nowhere = warning("The group is disabled on all nodes", "Its location constraints left no node for it",
 		"Run holdfast group enable with the nodes on which it may run")
 	unknownNode = warning("The constraint names no member of the cluster, and is left out",
@@ -112,17 +212,45 @@ var (
 	mandatoryRule = severe("The rule is left out, because it depends on what changes while the cluster runs. The "+
 		"group is frozen", "It kept the resource off a node at certain times, or by an attribute that an agent sets",
 		"Add a PersistentGenericResource, and set it with holdfast signal set"+unfreeze)
+	coordinatorRule = warning("The rule is left out, so the group may run on any of its nodes",
+		"It tied the resource to the node that coordinated the cluster, which could be any", "Order systemList")
 	advisoryRule = warning("The rule is left out, because it depends on what changes while the cluster runs",
 		"It preferred or avoided nodes at certain times, or by an attribute that an agent sets", "Order systemList")
 	lifetime = warning("The constraint now counts for ever", "It counted only for a time",
 		"Remove it from the file if it has ended, and import again")
-	advisoryColocation = warning("The preference is left out", "The resources preferred to be together, or apart",
-		"Give the groups the same or opposite orders in systemList, or a local or offline dependency")
+	advisoryColocation = warning("The score is left out. A group that preferred another one starts on its node if it "+
+		"can; one that avoided it no longer does", "The resources preferred to be together, or apart",
+		"Order the groups' systemList, or write a local or offline dependency")
 	otherColocation = severe("The colocation is left out, and its group is frozen",
-		"It went by a node attribute or the unpromoted role, or it contradicts another one",
+		"It went by a node attribute, the unpromoted role or the stopped one",
 		"Write a dependency with location: site or remote"+unfreeze)
-	optionalOrder = warning("The later group now waits until the earlier one is online, and then runs on without it",
-		"The order counted only when both started at once", "Remove the soft dependency if it must start alone")
+	contradiction = severe("The colocation contradicts another one. Its group is frozen",
+		"The resources had to run together and apart, so one of them stayed down", "Remove one, and import again")
+	avoidsClone = warning("The group does not list the nodes of the clone that it avoids",
+		"It could take a node on which the clone had failed", "Add such a node to its systemList when you need it")
+	avoidsBlocked = warning("The group may use any of its nodes while the other one is down",
+		"Pacemaker kept a node free for a resource that waited for an order", "Order systemList")
+	joinedPrimaries = warning("These resources now always run together, since a third one needs both",
+		"Pacemaker could place them apart, and the third one then stayed down", "Split the group, if they must part")
+	stopOrder = warning("The order of stops now counts only when both stop at once, and in reverse when both start",
+		"The stop of the first resource also restarted the second", "Write a dependency, if one needs the other")
+	turnedRound = warning("The colocation now binds the other group, since other constraints let that one start later",
+		"Pacemaker placed the resources in one order, and started them in another",
+		"Check with holdfast simulate which group stays down when only one can run")
+	sharedNeed = warning("The whole group now needs this parallel group on its node",
+		"Only some of its resources did, and the others could run without", "Split the group, if they must")
+	shortDrag = warning("A fault of this group may leave it down: it takes along one group that it runs with, "+
+		"and only for a fault of its own",
+		"Pacemaker moved all colocated resources", "Give them the same nodes and orders, so that they are one group")
+	optionalInGroup = warning("Inside a group the order always holds: the later resource requires the earlier one",
+		"The order counted only when both started or stopped at once", "Remove it from requires, if it must run alone")
+	lostOptionalOrder = warning("The optional order is left out: it would keep a resource down, or form a cycle or "+
+		"too long a chain", "It counted when both started or stopped at once",
+		"Add requires or startsAfter, if you need it")
+	orderCycle = severe("This order closes a cycle. It is left out, and its group is frozen",
+		"Pacemaker could start none of these resources", "Remove one of the orders"+unfreeze)
+	idleDependency = warning("Holdfast refuses this dependency (%[1]s). It is left out of a group that has no node",
+		"The constraints left no node for the resource", "Write the dependency before you enable the group")
 	otherOrder = warning("The order is left out", "It ordered only stops, a start after a stop, or kept actions apart",
 		"Resources stop in the reverse order of their start. An offline dependency stops one group for another")
 	allInsteadOfOne = warning("The later resources now wait for all of the earlier ones",
@@ -140,7 +268,7 @@ var (
 		"With booth, the ticket expired, its resources stopped, and another site got it",
 		"Remove booth's resources, and prepare for holdfast site takeover (docs/tasks/sites.md)")
 
-	staysOff = note("Holdfast switches a node off, leaves it off, and does so only for groups that share storage",
+	staysOff = note("Holdfast switches a node off, leaves it off, and does so only for groups that may share storage",
 		"Pacemaker rebooted every lost node", "Set action: reboot on the device, or takeover: power on groups")
 	fencePassword = warning("The device's password is left out. The device works when this file has it",
 		"It stood in the CIB",
@@ -150,6 +278,9 @@ var (
 	otherFencing = warning("This kind of fencing is left out",
 		"SBD, a watchdog or a plugin of Heartbeat reset the node",
 		"Use a watchdog with a lock disk (docs/tasks/quorum.md), or an agent of fence-agents (docs/tasks/fencing.md)")
+	stoppedDevice = warning("The fence device is left out", "It was disabled", "Add it to fenceDevices when it works")
+	refusedDevice = warning("Holdfast refuses this fence device (%[1]s). It is left out, with its levels",
+		"Pacemaker did not check its parameters", "Correct it, and add it to fenceDevices and fenceLevels")
 	guessedPlugs = warning("The device is taken to know the nodes by their names",
 		"Without pcmk_host_list or pcmk_host_map, Pacemaker asked the device", "Check plugs with holdfast fence test")
 	noPlugs = warning("The device names no member of the cluster, and is left out", "It switched other machines",
@@ -161,35 +292,6 @@ var (
 		"It set a node attribute for location rules", "Resources of type NIC or Subnet watch the network")
 )
 
-var propertyTopics = foreign.ByName(map[string]foreign.Topic{
-	"no-quorum-policy=ignore no-quorum-policy=freeze no-quorum-policy=demote": warning(
-		"A node without quorum always stops its groups", "Its resources kept running",
-		"Give a cluster of two nodes a coordination point (docs/tasks/quorum.md)"),
-	"maintenance-mode=true": warning("All groups are frozen", "Pacemaker left all resources alone",
-		"Run holdfast group unfreeze for each when Holdfast may act"),
-	"stop-all-resources=true": warning("No group starts by itself", "Pacemaker kept all resources stopped",
-		"Remove the property from the file, and import again"),
-	"node-health-strategy shutdown-lock=true": warning("The property is left out",
-		"It moved resources off sick nodes, or kept them for a node that reboots",
-		"Use a PersistentGenericResource, or sysDownPolicy of the groups"),
-	"cluster-name dc-version cluster-infrastructure have-watchdog last-lrm-refresh stonith-enabled stonith-timeout " +
-		"symmetric-cluster placement-strategy start-failure-is-fatal maintenance-mode stop-all-resources " +
-		"no-quorum-policy default-resource-stickiness default-action-timeout is-managed-default " +
-		"expected-quorum-votes node-health-strategy=none": silent,
-})
-
-var metaTopics = foreign.ByName(map[string]foreign.Topic{
-	"remote-node": warning("The guest is no longer a node: nothing runs resources inside it",
-		"Pacemaker Remote ran resources in the guest", "Let the guest's own init system start them"),
-	"multiple-active": note("A second instance is always stopped where it should not run",
-		"It said what to do with a resource that was found on two nodes", "Nothing to do"),
-	"clone-min": warning("One instance is enough for what depends on this clone", "It needed so many", ""),
-	"target-role is-managed maintenance priority critical resource-stickiness migration-threshold failure-timeout " +
-		"allow-migrate ordered collocated interleave notify globally-unique promotable clone-max clone-node-max " +
-		"promoted-max master-max promoted-node-max master-node-max description provides requires remote-addr " +
-		"remote-port remote-connect-timeout": silent,
-})
-
 // withoutEqual are agents that work only under Pacemaker.
 var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 	"ocf:pacemaker:ping ocf:pacemaker:pingd ocf:heartbeat:pingd ocf:heartbeat:ethmonitor": ping,
@@ -199,12 +301,7 @@ var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 		"ocf:heartbeat:NodeUtilization ocf:pacemaker:booth-site": warning("The resource is left out",
 		"It fed Pacemaker with attributes, or reported on it",
 		"Use holdfast signal set, notifiers or metrics (docs/tasks/monitoring.md)"),
-	"ocf:pacemaker:controld ocf:pacemaker:o2cb ocf:heartbeat:clvm ocf:heartbeat:lvmlockd": severe(
-		"The lock manager needs Corosync. It is left out, and its group is frozen",
-		"GFS2, OCFS2 or shared LVM locked through it",
-		"Mount the file system on one node at a time, and export it by NFS"+unfreeze),
-	"ocf:linbit:drbd ocf:heartbeat:drbd": severe("DRBD is left out, and its groups are frozen",
-		"It mirrored a block device between the nodes, and Pacemaker chose the Primary",
-		"Create a disk group that mirrors the nodes' own disks, and copy the data (docs/tasks/volumes-cluster.md). "+
-			"Put a DiskGroup resource below the Mount, and remove the dependency on DRBD's group"+unfreeze),
+	"ocf:heartbeat:drbddisk ocf:heartbeat:drbd ocf:linbit:drbd": severe("DRBD outside of a promotable clone "+
+		"is left out, and its group is frozen",
+		"It made this node the Primary", moveData+", and put a DiskGroup resource below the Mount"+unfreeze),
 })

@@ -90,6 +90,9 @@ func (im *importer) score(v value) int {
 	if rest, negative := strings.CutPrefix(digits, "-"); negative {
 		digits, sign = rest, -1
 	}
+	if whole, fraction, _ := strings.Cut(digits, "."); strings.Trim(fraction, "0123456789") == "" {
+		digits = whole // Pacemaker reads up to the point
+	}
 	switch n, _ := strconv.Atoi(digits); { // a number that is too large becomes the largest
 	case v.text == "":
 		return 0
@@ -98,7 +101,8 @@ func (im *importer) score(v value) int {
 	case digits != "" && strings.Trim(digits, "0123456789") == "":
 		return sign * min(n, infinity)
 	}
-	im.Errors.Add(v.at, fmt.Sprintf("%q is no score", source.Clip(v.text)), "write a number, INFINITY or -INFINITY")
+	im.Errors.Add(v.at, fmt.Sprintf("%q is no score", source.Clip(v.text)),
+		cmp.Or(source.Typeset(v.text), "write a number, INFINITY or -INFINITY"))
 	return 0
 }
 
@@ -114,7 +118,11 @@ func add(a, b int) int {
 }
 
 func (im *importer) number(v value) int64 {
-	n, err := strconv.ParseInt(v.text, 10, 32)
+	whole, _, _ := strings.Cut(v.text, ".")
+	if strings.EqualFold(strings.TrimPrefix(whole, "+"), "INFINITY") {
+		return infinity
+	}
+	n, err := strconv.ParseInt(whole, 10, 32)
 	if err != nil || n < 0 {
 		im.Errors.Add(v.at, fmt.Sprintf("%q is no whole number", source.Clip(v.text)), "")
 		return 0
@@ -122,14 +130,15 @@ func (im *importer) number(v value) int64 {
 	return n
 }
 
+func isTrue(text string) bool  { return listed("true yes on y 1", strings.ToLower(text)) }
+func isFalse(text string) bool { return listed("false no off n 0", strings.ToLower(text)) }
+
 func (im *importer) truth(v value, otherwise bool) bool {
-	switch strings.ToLower(v.text) {
-	case "":
+	switch {
+	case v.text == "":
 		return otherwise
-	case "true", "yes", "on", "y", "1":
-		return true
-	case "false", "no", "off", "n", "0":
-		return false
+	case isTrue(v.text), isFalse(v.text):
+		return isTrue(v.text)
 	}
 	im.Errors.Add(v.at, fmt.Sprintf("%q is neither true nor false", source.Clip(v.text)), "")
 	return otherwise
@@ -137,7 +146,7 @@ func (im *importer) truth(v value, otherwise bool) bool {
 
 var (
 	plainTime = regexp.MustCompile(`^(\d{1,9})(?:\.\d*)? *(|s|sec|ms|msec|us|usec|m|min|h|hr)$`)
-	isoTime   = regexp.MustCompile(`^p(?:(\d{1,4})d)?(?:t(?:(\d{1,4})h)?(?:(\d{1,6})m)?(?:(\d{1,8})s)?)?$`)
+	isoTime   = regexp.MustCompile(`^p((?:\d{1,4}[ymwd])*)t?(?:(\d{1,4})h)?(?:(\d{1,6})m)?(?:(\d{1,8})s)?$`)
 	timeUnits = map[string]time.Duration{"": time.Second, "s": time.Second, "sec": time.Second, "ms": time.Millisecond,
 		"msec": time.Millisecond, "us": time.Microsecond, "usec": time.Microsecond, "m": time.Minute,
 		"min": time.Minute, "h": time.Hour, "hr": time.Hour}
@@ -145,16 +154,19 @@ var (
 
 const longestTime = 24 * time.Hour
 
-// duration reads 20, 20s, 2min or PT1M30S, up to a day. None is 0.
+// duration reads 20, 20s, 2min, PT1M30S or P10S, up to a day. None is 0.
 func (im *importer) duration(v value) (d time.Duration) {
-	text := strings.ToLower(v.text)
+	text := strings.ToLower(strings.TrimSpace(v.text))
 	if m := plainTime.FindStringSubmatch(text); m != nil {
 		n, _ := strconv.ParseInt(m[1], 10, 64)
 		return min(time.Duration(n), longestTime/timeUnits[m[2]]) * timeUnits[m[2]]
 	}
 	if m := isoTime.FindStringSubmatch(text); m != nil {
-		for i, unit := range []time.Duration{longestTime, time.Hour, time.Minute, time.Second} {
-			n, _ := strconv.Atoi(m[i+1])
+		if strings.ContainsAny(m[1], "123456789") { // days or more; an M before the T is a month
+			return longestTime
+		}
+		for i, unit := range []time.Duration{time.Hour, time.Minute, time.Second} {
+			n, _ := strconv.Atoi(m[i+2])
 			d += time.Duration(n) * unit
 		}
 	} else if text != "" {

@@ -25,6 +25,15 @@ type control struct {
 	// busy: the customer's functions do something.
 	busy bool
 	at   source.Pos
+
+	file string
+	// taken are the variables of each line that the package has got, and expanded those that others' values use.
+	taken    map[int]map[string]bool
+	expanded map[string]bool
+	// commands are the lines that are no assignments, and stand in no function that is kept.
+	commands []line
+	// template is the line at which the product's own code begins; 0: the script has none.
+	template int
 }
 
 var (
@@ -39,7 +48,8 @@ var (
 
 // readControl follows the assignments outside of functions, as the shell would (S2).
 func readControl(file, text string, errs *source.Errors) *control {
-	c := &control{arrays: map[string]map[int]line{}}
+	c := &control{file: file, arrays: map[string]map[int]line{}, taken: map[int]map[string]bool{},
+		expanded: map[string]bool{}}
 	number, inside, customers := 0, "", false
 	for raw := range strings.Lines(text) {
 		number++
@@ -52,6 +62,9 @@ func readControl(file, text string, errs *source.Errors) *control {
 		if m := function.FindStringSubmatch(raw); m != nil {
 			inside = m[1] + m[2]
 		}
+		if c.template == 0 && templateMainline.MatchString(rest) {
+			c.template = number
+		}
 		if inside == "" {
 			c.assign(at, rest, errs)
 			continue
@@ -59,6 +72,8 @@ func readControl(file, text string, errs *source.Errors) *control {
 		own := strings.HasPrefix(inside, "customer_defined_")
 		if own || customers {
 			c.functions = append(c.functions, raw)
+		} else if function.MatchString(raw) {
+			c.commands = append(c.commands, line{at: at, written: "function", value: inside})
 		}
 		if own && !c.busy && !idleCommand.MatchString(rest) {
 			c.busy, c.at = true, at
@@ -80,6 +95,8 @@ func (c *control) assign(at source.Pos, rest string, errs *source.Errors) {
 		if m == nil {
 			if name, _, _ := strings.Cut(rest, "["); name != rest && ownVariable.MatchString(name) {
 				errs.Add(at, "this assignment to "+name+" cannot be read", `write `+name+`[0]="VALUE", with a number`)
+			} else if rest[0] != '#' && !templateCommand.MatchString(rest) {
+				c.commands = append(c.commands, line{at: at, written: strings.Fields(rest)[0]})
 			}
 			return
 		}
@@ -90,6 +107,7 @@ func (c *control) assign(at source.Pos, rest string, errs *source.Errors) {
 		value := m[3]
 		if !strings.HasPrefix(value, "'") {
 			value = os.Expand(value, func(name string) string {
+				c.expanded[name] = true
 				if l, ok := c.arrays[name][0]; ok && len(l.value) < 4096 {
 					return l.value
 				}
@@ -120,6 +138,10 @@ func (c *control) rows(names ...string) (lines []line) {
 		for pair := range slices.Chunk(names, 2) {
 			if l, ok := c.arrays[pair[0]][i]; ok {
 				l.key = pair[1]
+				if c.taken[l.at.Line] == nil {
+					c.taken[l.at.Line] = map[string]bool{}
+				}
+				c.taken[l.at.Line][l.written] = true
 				lines = append(lines, l)
 			}
 		}
@@ -135,6 +157,7 @@ func (b *builder) legacy() {
 			"copy it beside this file: it has the package's disks, addresses and services")
 		return
 	}
+	b.controls[filepath.Clean(f.Name)] = true
 	text, ok := f.Text(&b.Errors)
 	if !ok {
 		return
@@ -169,6 +192,7 @@ func (b *builder) legacy() {
 	if c.busy {
 		b.customerCommands(c)
 	}
+	b.reportUnread(c)
 }
 
 // controlFile looks beside the package's file first: the files may have been copied from another machine.

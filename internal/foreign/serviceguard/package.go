@@ -45,7 +45,7 @@ var keywords = map[string]func(*builder, line){
 		}[b.word(l, "failover", "multi_node", "system_multi_node")]
 	},
 	"module_name": func(b *builder, l line) {
-		if !strings.HasPrefix(l.value, "sg/") {
+		if namesToolkit(l) {
 			b.report(l, toolkit)
 		}
 	},
@@ -170,6 +170,8 @@ var keywords = map[string]func(*builder, line){
 	},
 }
 
+func namesToolkit(l line) bool { return l.key == "module_name" && !strings.HasPrefix(l.value, "sg/") }
+
 var answers = regexp.MustCompile(`^-[ynpa]$`)
 
 func dependency(p *v1.Package) *v1.PackageDependency   { return last(p.Dependencies) }
@@ -201,6 +203,8 @@ func (im *importer) pkg(lines []line, names map[string]source.Pos) {
 	b.read(lines)
 	if b.runScript.value != "" {
 		b.legacy()
+	} else if b.haltScript.value != "" {
+		b.report(b.haltScript, lostCommand)
 	}
 	b.finish()
 	damaged := func(f protoyaml.Fault) bool {
@@ -231,7 +235,10 @@ func (b *builder) read(lines []line) {
 		case l.value == "" && do != nil: // templates have them so
 		case do != nil:
 			do(b, l)
-		case strings.Contains(l.key, "/") && keyword.MatchString(l.key): // of a module, which has been reported
+		case strings.Contains(l.key, "/") && keyword.MatchString(l.key):
+			if !slices.ContainsFunc(lines, namesToolkit) { // else that has the finding
+				b.report(l, toolkit)
+			}
 		default:
 			b.unknown(b.object, l, foreign.Keys(keywords), packageTopics)
 		}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -41,6 +42,8 @@ type importer struct {
 	hasCluster bool
 	// networks whose prefix length has been guessed: all packages get the same guess.
 	networks []netip.Prefix
+	// controls are the files that packages have named as their control scripts.
+	controls map[string]bool
 }
 
 var (
@@ -57,14 +60,17 @@ func Recognizes(f source.File) bool {
 
 // Import translates the cluster's file, packages, or both. Without the cluster's file the result has packages only.
 func Import(files []source.File, o foreign.Options) *foreign.Result {
-	im := &importer{Draft: foreign.NewDraft(files, o), files: files, weights: map[string]int64{}}
+	im := &importer{Draft: foreign.NewDraft(files, o), files: files, weights: map[string]int64{},
+		controls: map[string]bool{}}
 	var pkgs [][]line
+	var scripts []string
 	for _, f := range files {
 		text, ok := f.Text(&im.Errors)
 		switch {
 		case !ok:
 			im.Lost = true
 		case controlScript.MatchString(text): // its package names it
+			scripts = append(scripts, f.Name)
 		case !definition.MatchString(text):
 			im.Errors.Add(source.Pos{File: f.Name}, "has neither package_name nor CLUSTER_NAME",
 				"name the files that cmgetconf writes, not the binary cmclconfig")
@@ -90,6 +96,11 @@ func Import(files []source.File, o foreign.Options) *foreign.Result {
 	for _, lines := range pkgs {
 		im.pkg(lines, names)
 	}
+	for _, name := range scripts {
+		if !im.controls[filepath.Clean(name)] {
+			im.Report.Add(source.Pos{File: name}, "", "", strayScript)
+		}
+	}
 	r := im.Finish()
 	if !im.hasCluster && o.Base != nil && r.Config != nil {
 		r.Config.Cluster = nil
@@ -100,7 +111,7 @@ func Import(files []source.File, o foreign.Options) *foreign.Result {
 // scan reads the lines of a file. A # outside of quotes begins a comment.
 func scan(file, text string, errs *source.Errors) (lines []line) {
 	number := 0
-	for raw := range strings.Lines(text) {
+	for raw := range strings.Lines(source.Pasted(file, text, errs, nil)) {
 		number++
 		rest := strings.TrimSpace(raw)
 		if rest == "" || rest[0] == '#' {
@@ -151,7 +162,7 @@ func parts(lines []line) (out [][]line) {
 // unknown handles a keyword that has no field. Versions differ, so only a near miss is taken for a typing error.
 func (im *importer) unknown(object string, l line, known []string, topics map[string]foreign.Topic) {
 	if t, ok := topics[l.key]; ok {
-		if t.Severity > 0 && !slices.Contains([]string{"", "no", "0", "off", "none"}, strings.ToLower(l.value)) {
+		if t.Severity > 0 && !isOff(l.value) {
 			im.Report.Add(l.at, object, l.String(), t)
 		}
 		return
@@ -186,7 +197,9 @@ func (im *importer) number(l line, most int64) int64 {
 	n, err := strconv.ParseInt(l.value, 10, 64)
 	if err != nil || n < 0 || n > most {
 		fix := "write digits only, without a unit"
-		if err == nil {
+		if typeset := source.Typeset(l.value); typeset != "" {
+			fix = typeset
+		} else if err == nil {
 			fix = fmt.Sprint("write 0 to ", most)
 		}
 		im.Errors.Add(l.at, fmt.Sprintf("%q is no value of %s", source.Clip(l.value), l.written), fix)

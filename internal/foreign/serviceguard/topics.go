@@ -52,6 +52,16 @@ var (
 		"sg_source_pkg_env", "If it has those lines, remove them, and replace sg_log by echo")
 	unstartedService = warning("The service is left out: no control script has a SERVICE_CMD for it",
 		"A script may have started it with cmrunserv", "Add it under services, with its command")
+	nfsToolkit = severe("The NFS exports are left out, and the package is frozen",
+		"The NFS toolkit exported these directories where the package ran",
+		"Write a group with NFS and Share resources in place of the package (docs/tasks/nfs.md)")
+	unknownVariable = warning("This variable of the control script is left out: nothing that is imported uses it",
+		"A toolkit, another version, or a program that the script started may have read it",
+		"If a program needs it, set it in its command or in an external script")
+	lostCommand = warning("This part of the package's scripts is left out", "It ran when the package started or halted",
+		"Move it into an external script, unless it belongs to Serviceguard's template")
+	strayScript = warning("This control script is left out, because no package names it",
+		"It started and halted a package", "Also name the package's file, which has PACKAGE_NAME and RUN_SCRIPT")
 
 	needsScript = severe("This needs a script that the importer can write. Without it the package is frozen",
 		"%[1]s", "Import again with --scripts DIRECTORY")
@@ -91,8 +101,12 @@ var clusterTopics = foreign.ByName(map[string]foreign.Topic{
 	"generic_resource_name": warning("The cluster's own generic resource is left out",
 		"Serviceguard ran its monitor on all nodes",
 		"Run the monitor as a service of a multi-node package, and let it call holdfast signal set"),
+	"root_disk_monitor": warning("Nothing watches the root disk", "A node whose root disk failed left the cluster",
+		"Give guard a watchdog (docs/tasks/fencing.md)"),
+	"load_balancing": warning("Packages start by their own policies", "Serviceguard placed them by the nodes' load",
+		"Set failoverPolicy: min_package_node"),
 	"auto_start_timeout network_polling_interval heartbeat_interval network_failure_detection " +
-		"network_auto_failback max_configured_packages forced_pr_disable root_disk_monitor load_balancing": noEffect,
+		"network_auto_failback max_configured_packages forced_pr_disable": noEffect,
 	"hostname_address_family qs_addr qs_polling_interval qs_timeout_extension first_cluster_lock_pv " +
 		"second_cluster_lock_pv site_name network_interface subnet polling_target volume_group ops_volume_group " +
 		"user_host user_role generic_resource_type generic_resource_cmd generic_resource_scope " +
@@ -106,14 +120,16 @@ var packageTopics = foreign.ByName(map[string]foreign.Topic{
 		"Add a notifier with groups: (docs/tasks/notifiers.md)"),
 	"script_log_file": note("Output of scripts and services goes to the log of each resource",
 		"The package had a log file of its own", "See docs/tasks/logs.md"),
-	"fs_umount_opt": note("Options of umount are left out", "They were given to the umount command",
+	"fs_umount_opt": warning("Options of umount are left out", "They were given to the umount command",
 		"Holdfast ends the processes that use the file system, and tries again"),
 	"kill_processes_accessing_raw_devices": warning("Processes that were started outside the package are not "+
 		"killed for using its volumes", "They were, at a halt", "Kill them in an external script"),
 	"local_lan_failover_allowed net_switching_enabled": note("Addresses do not move to a standby card",
 		"HP-UX switched cards by itself", "Use a bond"),
+	"service_halt_on_maintenance": warning("The service goes on running in maintenance", "It was halted then",
+		"Stop it with holdfast resource offline"),
 	"module_version package_description operation_sequence log_level user_host user_role vgchange_cmd " +
 		"cvm_activation_cmd vxvol_cmd vxvm_dg_retry deactivation_retry_count enable_threaded_vgchange " +
 		"concurrent_vgchange_operations concurrent_fsck_operations concurrent_mount_and_umount_operations " +
-		"resource_polling_interval resource_start resource_up_value service_halt_on_maintenance": silent,
+		"resource_polling_interval resource_start resource_up_value": silent,
 })

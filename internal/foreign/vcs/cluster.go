@@ -90,6 +90,11 @@ func (im *importer) sites() {
 		if o.Kind != "site" {
 			continue
 		}
+		for _, a := range o.Attrs {
+			if a.Name != "SystemList" && a.Name != "Preference" {
+				im.Report.Add(a.At, "site "+o.Name, shown(a), unknownAttribute)
+			}
+		}
 		list, _ := o.Find("SystemList")
 		for _, name := range list.Words() {
 			if im.system(list.At, name) {

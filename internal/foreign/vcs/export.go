@@ -28,6 +28,8 @@ type exporter struct {
 	// theirs are the product's names of bundled types; defined are the types that the file defines.
 	theirs  map[string]string
 	defined map[string]bool
+	// fences: the cluster's UseFence stands for the takeover of its groups.
+	fences bool
 }
 
 // Export returns a configuration as main.cf, for cf.Write, and a report of what that cannot say.
@@ -95,6 +97,9 @@ func (e *exporter) cluster() {
 	if cl.GetMeasureLoad() {
 		o.Attrs = append(o.Attrs, scalar("Statistics", "Enabled"))
 	}
+	if e.fences = usesFence(e.cfg); e.fences {
+		o.Attrs = append(o.Attrs, scalar("UseFence", "SCSI3"))
+	}
 	if len(cl.GetTriggersEnabled()) > 0 {
 		e.report.Add(source.Pos{}, "cluster", "triggersEnabled", notExported)
 	}
@@ -134,7 +139,10 @@ func (e *exporter) group(g *v1.Group) {
 	list := numbered("SystemList", g.GetSystemList())
 	out.Attrs = append([]cf.Attr{list}, e.attrs(g, object, "systemList", "resources", "dependsOn", "hybrid",
 		"disabledNodes", "frozenReason", "preOnlineVeto", "triggerArguments", "triggerPath", "externalStateChange",
-		"sysDownPolicy", "clusterList", "clusterFailOverPolicy")...)
+		"sysDownPolicy", "clusterList", "clusterFailOverPolicy", "takeover")...)
+	if g.GetTakeover() != v1.Takeover_TAKEOVER_UNSPECIFIED && !e.fences {
+		e.report.Add(source.Pos{}, object, "takeover", notExported)
+	}
 	out.Attrs = append(out.Attrs, e.globalAttrs(g)...)
 	out.Attrs = append(out.Attrs, e.groupExtras(g)...)
 	for _, d := range g.GetDependsOn() {

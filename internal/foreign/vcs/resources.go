@@ -28,6 +28,11 @@ func (im *importer) resource(g *v1.Group, o *cf.Object) (r *v1.Resource, keep bo
 		return r, false
 	}
 	r.Type = t.Name
+	for _, a := range o.Attrs {
+		if a.System != "" && !slices.Contains(g.SystemList, a.System) && len(g.SystemList) > 0 {
+			im.Report.Add(a.At, object, shown(a), otherSystem)
+		}
+	}
 	if t.Bundled {
 		im.typeLimits(r, m, im.types[o.Kind])
 	}
@@ -73,7 +78,10 @@ func (im *importer) common(r *v1.Resource, object string, a cf.Attr) bool {
 		return true
 	case "IMF":
 		for _, item := range a.Items {
-			im.set(r.Limits, object, cf.Attr{At: a.At, Name: "IMF " + item.Word, Value: cf.Scalar(item.To)})
+			key := cf.Attr{At: a.At, Name: "IMF " + item.Word, Value: cf.Scalar(item.To)}
+			if !im.set(r.Limits, object, key) {
+				im.Report.Add(a.At, object, shown(key), unknownAttribute)
+			}
 		}
 		return true
 	}
@@ -93,11 +101,20 @@ func (im *importer) typeLimits(r *v1.Resource, m mapping, def *cf.Type) {
 		return
 	}
 	for _, d := range def.Decls {
-		if d.Static && len(d.Items) > 0 {
-			im.set(r.Limits, "type "+def.Name, d.Attr)
+		if !d.Static || len(d.Items) == 0 || im.set(r.Limits, "type "+def.Name, d.Attr) {
+			continue
+		}
+		if !slices.Contains(agentSettings, d.Name) && d.Word() != "0" && d.Word() != "" {
+			im.Report.Add(d.At, "type "+def.Name, shown(d.Attr), lostTypeSetting)
 		}
 	}
 }
+
+// agentSettings are static attributes that describe the product's own agent, which Holdfast replaces.
+var agentSettings = strings.Fields(`ArgList Operations SupportedActions SupportedOperations RegList IMF IMFRegList
+	AgentFile AgentDirectory AgentClass AgentPriority AgentReplyTimeout AgentStartTimeout AgentFailedOn ScriptClass
+	ScriptPriority EPClass EPPriority OnlineClass OnlinePriority NumThreads AEPTimeout LogDbg LogFileSize LogViaHalog
+	MonitorStatsParam FireDrill ContainerOpts AdvDbg SourceFile TypeOwner IntentionalOffline`)
 
 // typeOf decides what runs a resource. Without a type it is left out, and that has been said.
 func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType) {
@@ -109,6 +126,8 @@ func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType
 		lack = noLocks
 	case isConnector(o):
 		lack = connector
+	case isAttachDaemon(o):
+		lack = attachDaemon
 	case o.Kind == "CFSMount" && mountsThePast(o):
 		lack = cfsCheckpoint
 	case known && m.to == "":
@@ -141,6 +160,15 @@ func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType
 		im.Hold(g.Name, "resource "+o.Name+" is missing")
 	}
 	return m, nil
+}
+
+// isAttachDaemon recognises VxVM's vxattachd, which runs as a process of the group cvm.
+func isAttachDaemon(o *cf.Object) bool {
+	program, _ := o.Find("PathName")
+	arguments, _ := o.Find("Arguments")
+	words := strings.Fields(program.Word() + " " + arguments.Word())
+	return strings.HasPrefix(o.Kind, "Process") &&
+		slices.ContainsFunc(words, func(word string) bool { return path.Base(word) == "vxattachd" })
 }
 
 // agentDirectory is where a type says that its agent is, or where one is found; else empty.
@@ -187,6 +215,9 @@ func (im *importer) ownType(def *cf.Type) *v1.ResourceType {
 	for _, n := range notes {
 		if strings.Contains(n, "ArgList") {
 			im.Report.Add(def.At, object, "", argumentLost.With(n))
+		} else if name, _, _ := strings.Cut(n, " "); strings.Contains(n, "is left out") &&
+			!slices.Contains(agentSettings, name) {
+			im.Report.Add(def.At, object, "", typeSettingLost.With(n))
 		} else {
 			im.Report.Add(def.At, object, "", typeRemark.With(n))
 		}
@@ -317,7 +348,7 @@ func (c *conversion) leftOver(m mapping, a cf.Attr) {
 			fix = "did you mean " + s + "?"
 		}
 		c.Errors.Add(a.At, fmt.Sprintf("type %s has no attribute %s", def.Name, a.Name), fix)
-	case a.Word() == "" || declared && (d.Temp || slices.Equal(d.Items, a.Items)):
+	case a.Word() == "" && len(a.Items) < 2 || declared && (d.Temp || slices.Equal(d.Items, a.Items)):
 	case slices.Contains(known, a.Name):
 		c.report(a, idleAttribute)
 	default:

@@ -28,6 +28,14 @@ var (
 		"Join the clusters with holdfast site join (docs/tasks/sites.md)")
 	connector = note("The wide-area connector is left out: each cluster's leader does its work",
 		"It connected the clusters of the Global Cluster Option", "Nothing to do")
+	attachDaemon = note("VxVM's vxattachd is left out: vold attaches disks that return",
+		"It reattached plexes and sites", "Nothing to do")
+	otherSystem = note("This value is left out, because the group does not run on that system",
+		"It would have counted there", "Write nodeAttributes when you add the node to systemList")
+	lostTypeSetting = warning("This static attribute is left out, as Holdfast has an agent of its own for the type",
+		"It changed how VCS treats all resources of the type", "See the limits in docs/reference/attributes.md")
+	typeSettingLost = warning("%[1]s", "It changed how VCS treats all resources of the type",
+		"See the limits in docs/reference/attributes.md")
 	noAutomaticTakeover = warning("The group moves by itself only while its site answers, because it does not start "+
 		"by itself", "With Auto, another cluster took the group over when its cluster had faulted",
 		"Give it an autoStartList, and clusterFailOverPolicy auto (docs/tasks/sites-takeover.md)")
