@@ -163,7 +163,8 @@ func (im *importer) isImplied(r *relation, d *v1.GroupDependency) bool {
 		return false
 	}
 	return slices.ContainsFunc(im.children[r.parent], func(other *relation) bool {
-		return other != r && other.is(k) && im.comesAfter(other.child, r.child, k, map[*unit]bool{r.parent: true})
+		leads := func(from, to *unit) bool { return im.comesAfter(from, to, k, map[*unit]bool{r.parent: true}) }
+		return other.is(k) && leads(other.child, r.child) && !leads(r.child, other.child)
 	})
 }
 

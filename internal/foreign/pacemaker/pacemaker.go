@@ -14,6 +14,7 @@ package pacemaker
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -110,12 +111,16 @@ func translate(files []source.File, o foreign.Options, ownAgent map[string]bool)
 	return im.Finish()
 }
 
+// printsCIB matches the command above a CIB in a guide. XML has no such comments.
+var printsCIB = regexp.MustCompile(`(?m)^# *(cibadmin|pcs +cluster +cib|cat)( .*)?$`)
+
 // read tells the files apart by their content.
 func (im *importer) read(files []source.File) *ring {
 	r, seen := &ring{}, false
 	for _, f := range files {
 		text, ok := f.Text(&im.Errors)
-		text = source.Pasted(f.Name, colours.ReplaceAllString(text, ""), &im.Errors, isCommand)
+		text = printsCIB.ReplaceAllString(colours.ReplaceAllString(text, ""), "")
+		text = source.Pasted(f.Name, text, &im.Errors, isCommand)
 		switch start := strings.TrimSpace(text); {
 		case !ok:
 			seen = true
