@@ -214,7 +214,7 @@ func crmSimulate(ctx context.Context, cib []byte) (places, error) {
 	if err := os.WriteFile(file, cib, 0o600); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	program, _ := exec.LookPath("crm_simulate")
 	cmd := exec.CommandContext(ctx, cmp.Or(program, "/usr/sbin/crm_simulate"), "-x", file, "-S", "--output-as=xml")

@@ -20,8 +20,11 @@ var (
 	countOnly = flag.Bool("count-only", false, "import the suite without asking crm_simulate")
 )
 
-// crashReproducers were written to crash a scheduler.
-var crashReproducers = []string{"797", "use-after-free-merge"}
+// crashReproducers were written to crash a scheduler, or crash Debian's.
+var crashReproducers = []string{"797", "force-anon-clone-max", "use-after-free-merge"}
+
+// misjudged is a test for a fault that Debian's Pacemaker 2.1.5 still has. The suite expects what Holdfast does.
+const misjudged = "primitive-with-unrunnable-group.xml"
 
 // standIn matches the agents that the suite uses in place of a service.
 var standIn = regexp.MustCompile(`(?i)dummy|stateful|apache|delay|^ping|^remote$`)
@@ -87,7 +90,7 @@ func judgeFile(t *testing.T, file string) []string {
 	case c.result.Report.Worst() == foreign.Severe:
 		t.Logf("severe, real agents %v: %s", real, severeEffects(c))
 		outcomes = append(outcomes, "severe")
-	case *countOnly:
+	case *countOnly || filepath.Base(file) == misjudged:
 		return outcomes
 	default:
 		return append(outcomes, "compared", verdict(t, c))

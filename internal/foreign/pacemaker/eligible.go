@@ -40,14 +40,9 @@ func (im *importer) keepApart(l *link) {
 	}
 }
 
-// disabled says whether Pacemaker kept a part down. A group or clone that is stopped stops all in it.
+// disabled says whether Pacemaker kept a part down. Its own target-role counts before its group's.
 func (im *importer) disabled(r *resource) bool {
 	v, name := im.meta(r, "target-role"), "target-role"
-	for in := r; in != nil; in = in.parent {
-		if own := in.meta["target-role"]; strings.EqualFold(own.text, "Stopped") {
-			v = own
-		}
-	}
 	switch most, promotedMax := im.promotedMax(r); {
 	case strings.EqualFold(v.text, "Stopped"), r.led != nil && unpromoted(v.text):
 	case r.led != nil && most == 0:
