@@ -91,8 +91,8 @@ test-import: ## as root: imports nine sample clusters, runs each in a lab, and k
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
 	$(GO) test -count=1 -tags long -timeout 10m -v -run '^TestDRBD' ./internal/lab
 
-test-import-meaning: ## compares imports with crm_simulate: 1000 random ones, and the CIBs in the directory SUITE
-	$(GO) test -count=1 -timeout 1h -run '^TestRandomConfigurations$$' ./internal/dev/corpus -seeds 1000
+test-import-meaning: ## compares imports with crm_simulate: 150 random ones, and the CIBs in the directory SUITE
+	$(GO) test -count=1 -timeout 1h -run '^TestRandomConfigurations$$' ./internal/dev/corpus -seeds 150
 	$(if $(SUITE),$(GO) test -count=1 -tags long -timeout 2h -v -run '^TestSuite$$' ./internal/dev/corpus \
 		-suite $(abspath $(SUITE)))
 

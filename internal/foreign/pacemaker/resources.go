@@ -149,6 +149,10 @@ func (im *importer) index() {
 		if im.settings(r.object(), r.meta, metaTopics, unknownMeta); r.name == "group" {
 			im.chain(r)
 		}
+		if host := im.resources[r.meta["container"].text]; host != nil {
+			im.linkAll(r.element, r.leaves(), with, host.leaves())
+			im.linkAll(r.element, r.leaves(), after, host.leaves())
+		}
 	}
 }
 

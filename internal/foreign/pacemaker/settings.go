@@ -47,6 +47,8 @@ var propertyTopics = foreign.ByName(map[string]foreign.Topic{
 var metaTopics = foreign.ByName(map[string]foreign.Topic{
 	"remote-node": warning("The guest is no longer a node: nothing runs resources inside it",
 		"Pacemaker Remote ran resources in the guest", "Let the guest's own init system start them"),
+	"container": warning("The resource runs with its container and after it, and its fault restarts only itself",
+		"Pacemaker restarted the container too", "Set restartLimit: 0 and the group's onlineRetryLimit"),
 	"multiple-active": warning("A second instance is always stopped, and the first one goes on",
 		"Pacemaker left both alone, or stopped both", "Enable the trigger violation to hear of it"),
 	"clone-min": warning("One instance is enough for what depends on this clone", "It needed so many",
