@@ -126,12 +126,15 @@ func TestRecipesAfterADiskThatIsTaken(t *testing.T) {
 func TestRecipesLeaveOutNoKeptCopy(t *testing.T) {
 	r := newServiceLab(t)
 	r.must(os.WriteFile(filepath.Join(r.home, "local.yaml"),
-		[]byte("kind: Recipe\nname: local\nstorage: local\ngroups: [{name: '${name}'}]\n"), 0o600))
-	const create = "holdfast service create ./local.yaml notes --dir /run/notes --node n1 --node n2"
+		[]byte("kind: Recipe\nname: local\nstorage: local\naddress: required\nports: ['7000']\n"+
+			"groups: [{name: '${name}'}]\n"), 0o600))
+	const create = "holdfast service create ./local.yaml notes --dir /run/notes --node n1 --node n2 " +
+		"--address 10.77.1.150/24"
+	r.shell("n2", "busybox httpd -p 127.0.0.1:7000 -h /run")
 	r.shell("n3", "mkdir -p /run/notes/data /run/notes/.holdfast; echo notes local >/run/notes/.holdfast/name")
-	r.refuses("n1", create+" --yes", "n3: it has kept data of this service")
+	r.refuses("n1", create+" --yes", "n3: it has kept data of this service", "n2: another program listens on port 7000")
 	r.shell("n1", "mkdir -p /run/notes/data /run/notes/.holdfast; echo notes local >/run/notes/.holdfast/name")
 	_, err := r.Kill("n3")
 	r.must(err)
-	r.refuses("n1", create+" </dev/null", "n3 does not answer and may have newer ones")
+	r.refuses("n1", create+" --yes", "n3: it does not answer, and may have newer data")
 }

@@ -26,6 +26,7 @@ func TestGuestKnowsTheFormatOrRefuses(t *testing.T) {
 		{"a.img", "image vhdx", notRaw},
 		{"a.img", "image vdi", notRaw},
 		{"a.img", "image qed", notRaw},
+		{"a.qcow2", "yes | head -c 1M >b; qemu-img convert -O qcow2 b a.qcow2; truncate -s 600K", "is damaged"},
 		{"a.img.gz", "echo | gzip >", "is compressed"},
 		{"a.ova", "touch", "is an archive"},
 	} {

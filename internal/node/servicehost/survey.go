@@ -100,8 +100,12 @@ func (s survey) address(ctx context.Context) {
 	if s.Card, s.AddressHolder, err = network.Vacancy(ctx, p.Addr()); err != nil {
 		s.problem("%v", err)
 	}
+	listensAt := p.Addr()
+	if s.q.GetStorage() == recipe.Local { // a copy runs on each node, and listens at all of its addresses
+		listensAt = netip.IPv4Unspecified()
+	}
 	for _, port := range s.q.GetPorts() {
-		if busy(ctx, netip.AddrPortFrom(p.Addr(), uint16(port))) {
+		if busy(ctx, netip.AddrPortFrom(listensAt, uint16(port))) {
 			s.BusyPorts = append(s.BusyPorts, port)
 		}
 	}

@@ -44,6 +44,9 @@ checks:
         echo "$from is no raw disk: give it the suffix of its format, or convert it with qemu-img"; exit 1 ;;
     esac
     qemu-img info -f "$format" "$from" >/dev/null
+    # The status 2 means damage. Other ones mean wasted space, or a format without a check.
+    qemu-img check -q -f "$format" "$from" >/dev/null 2>&1 || [ $? != 2 ] ||
+      { echo "$from is damaged or cut off: qemu-img check says more"; exit 1; }
     echo "$format"
 - name: from_size
   title: the size of the image is known
