@@ -1,4 +1,5 @@
-// Each page with 2 and with 50 groups, healthy and during faults. TestConsolePages in internal/lab makes two real nodes.
+// Each page with 2 and with 50 groups, healthy and during faults.
+// TestConsolePages in internal/lab makes two real nodes.
 // With SCREENSHOTS it keeps a picture of each, at desktop and at phone width.
 import assert from "node:assert/strict";
 import { acting, lab, on } from "./acting.js";

@@ -382,10 +382,12 @@ func TestQuorumConditions(t *testing.T) {
 	}{
 		"no points, three nodes": {members: 3, verdict: "healthy: all 3 nodes up, 1 of 1 group online; quorum survives the loss of any one node"},
 		"no points, two nodes": {members: 2, codes: "no-coordination-points",
-			verdict: "healthy: all 2 nodes up, 1 of 1 group online; but at risk: the next node failure stops all groups: the other one can't tell who is left"},
+			verdict: "healthy: all 2 nodes up, 1 of 1 group online; but at risk: " +
+				"the next node failure stops all groups: the other one can't tell who is left"},
 		"two nodes and an arbiter": {members: 2, points: three[:1], verdict: "healthy: all 2 nodes up, 1 of 1 group online; quorum survives the loss of either node"},
 		"just gone": {members: 2, points: three[:1], change: []func(*api.Local){away("a", 9*time.Second)},
-			verdict: "healthy: all 2 nodes up, 1 of 1 group online; but at risk: the next node failure stops all groups: the other one can't tell who is left"},
+			verdict: "healthy: all 2 nodes up, 1 of 1 group online; but at risk: " +
+				"the next node failure stops all groups: the other one can't tell who is left"},
 		"gone": {members: 2, points: three[:1], change: []func(*api.Local){away("a", 10*time.Second)}, codes: "point-unreachable no-arbitration",
 			verdict: "degraded: the coordination point a can't be used; the next node failure stops all groups: the other one can't tell who is left"},
 		"one of three gone": {members: 2, points: three, change: []func(*api.Local){away("b", time.Minute)}, codes: "point-unreachable",

@@ -103,7 +103,7 @@ func (c *creation) checkName() {
 			c.Name, differs)
 		c.existing = groups // what it uses is not in its own way
 	case slices.ContainsFunc(groups, (*v1.Group).GetFrozen):
-		c.fail("", "service %s exists and is frozen, so no node would take it over: run holdfast group unfreeze", c.Name)
+		c.fail("", "service %s is frozen, so no node would take it over: run holdfast group unfreeze", c.Name)
 		c.existing = groups
 	default:
 		c.pass("service %s exists; its groups, size and data stay as they are", c.Name)

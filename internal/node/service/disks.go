@@ -152,8 +152,8 @@ func (c *creation) checkOtherCopies(ctx context.Context) {
 			c.fail(node, "it has kept data of this service, which may be the newest: add --node %s, or remove %s there",
 				node, c.Dir)
 		case err != nil && keepsData:
-			c.fail(node, "it does not answer, and may have newer data of this service: start it, or remove it from the "+
-				"cluster")
+			c.fail(node, "it does not answer, and may have newer data of this service: start it, or remove it "+
+				"from the cluster")
 		}
 	}
 }

@@ -138,7 +138,8 @@ func (v vold) volumesOf(ctx context.Context, group string) (all []*v1.SurveyedVo
 	list, err := call(ctx, v.volumes.List, &v1.ListVolumesRequest{Group: group})
 	for _, volume := range list.GetVolumes() {
 		if volume.GetRole() != "cache" {
-			all = append(all, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags(), Size: volume.GetSize()})
+			all = append(all, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags(),
+				Size: volume.GetSize()})
 		}
 	}
 	return all, err
