@@ -133,8 +133,9 @@ func TestRecipesLeaveOutNoKeptCopy(t *testing.T) {
 	r.shell("n2", "busybox httpd -p 127.0.0.1:7000 -h /run")
 	r.shell("n3", "mkdir -p /run/notes/data /run/notes/.holdfast; echo notes local >/run/notes/.holdfast/name")
 	r.refuses("n1", create+" --yes", "n3: it has kept data of this service", "n2: another program listens on port 7000")
-	r.shell("n1", "mkdir -p /run/notes/data /run/notes/.holdfast; echo notes local >/run/notes/.holdfast/name")
 	_, err := r.Kill("n3")
 	r.must(err)
+	r.refuses("n1", create+" --yes", "this one starts without them")
+	r.shell("n1", "mkdir -p /run/notes/data /run/notes/.holdfast; echo notes local >/run/notes/.holdfast/name")
 	r.refuses("n1", create+" --yes", "n3: it does not answer, and may have newer data")
 }

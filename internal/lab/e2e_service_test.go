@@ -127,6 +127,7 @@ func TestServiceByRecipe(t *testing.T) {
 	r.must(r.Start("n1"))
 	r.await(settled(r.Nodes()))
 	r.shell("n1", install)
+	r.says("n2", "holdfast service delete notes --erase --dry-run -o json | grep 'remove the service notes' >asked")
 	r.refuses("n2", "holdfast service delete notes --erase </dev/null", "remove the service notes, and destroy")
 	r.says("n2", "holdfast service delete notes --erase --yes")
 
@@ -139,4 +140,8 @@ func TestServiceByRecipe(t *testing.T) {
 	r.refuses("n3", "holdfast service delete notes --erase --yes", "there is no service notes")
 	r.says("n3", again+" --from $PWD/old", "notes runs on n1")
 	r.says("n1", "cmp old/notes /run/notes/data/notes")
+
+	t.Log("a yes for the earlier service does not cover this one")
+	r.refuses("n2", "holdfast service delete notes --erase --dry-run -o json | grep 'remove the service notes' | "+
+		"cmp - asked", "differ")
 }

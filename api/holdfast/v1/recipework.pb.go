@@ -193,7 +193,9 @@ type SurveyResponse struct {
 	// Files and directories at from.
 	FromFiles int64 `protobuf:"varint,19,opt,name=from_files,json=fromFiles,proto3" json:"from_files,omitempty"`
 	// The first symbolic link there that leads elsewhere in a copy; empty: none.
-	FromLink      string `protobuf:"bytes,20,opt,name=from_link,json=fromLink,proto3" json:"from_link,omitempty"`
+	FromLink string `protobuf:"bytes,20,opt,name=from_link,json=fromLink,proto3" json:"from_link,omitempty"`
+	// When the directory was marked as this service's, in milliseconds since 1970.
+	MarkedMs      int64 `protobuf:"varint,21,opt,name=marked_ms,json=markedMs,proto3" json:"marked_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -366,6 +368,13 @@ func (x *SurveyResponse) GetFromLink() string {
 		return x.FromLink
 	}
 	return ""
+}
+
+func (x *SurveyResponse) GetMarkedMs() int64 {
+	if x != nil {
+		return x.MarkedMs
+	}
+	return 0
 }
 
 type SurveyedDisk struct {
@@ -678,13 +687,13 @@ func (x *WorkRequest) GetAwaitMirror() bool {
 	return false
 }
 
-func (x *WorkRequest) GetDestroy() bool {
+func (x *WorkRequest) GetDestroy() string {
 	if x != nil {
 		if x, ok := x.Step.(*WorkRequest_Destroy); ok {
 			return x.Destroy
 		}
 	}
-	return false
+	return ""
 }
 
 func (x *WorkRequest) GetRelease() string {
@@ -741,8 +750,8 @@ type WorkRequest_AwaitMirror struct {
 }
 
 type WorkRequest_Destroy struct {
-	// Check that the disk group is the service's own, and destroy it.
-	Destroy bool `protobuf:"varint,11,opt,name=destroy,proto3,oneof"`
+	// Check that the disk group with this identity is the service's own, and destroy it.
+	Destroy string `protobuf:"bytes,11,opt,name=destroy,proto3,oneof"`
 }
 
 type WorkRequest_Release struct {
@@ -1137,7 +1146,7 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\astorage\x18\f \x01(\x0e2\x1a.holdfast.v1.RecipeStorageR\astorage\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbf\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\x06\n" +
 	"\x0eSurveyResponse\x12\x1a\n" +
 	"\bproblems\x18\x01 \x03(\tR\bproblems\x12/\n" +
 	"\x05disks\x18\x02 \x03(\v2\x19.holdfast.v1.SurveyedDiskR\x05disks\x12<\n" +
@@ -1163,7 +1172,8 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\avolumes\x18\x12 \x03(\v2\x1b.holdfast.v1.SurveyedVolumeR\avolumes\x12\x1d\n" +
 	"\n" +
 	"from_files\x18\x13 \x01(\x03R\tfromFiles\x12\x1b\n" +
-	"\tfrom_link\x18\x14 \x01(\tR\bfromLink\x1a8\n" +
+	"\tfrom_link\x18\x14 \x01(\tR\bfromLink\x12\x1b\n" +
+	"\tmarked_ms\x18\x15 \x01(\x03R\bmarkedMs\x1a8\n" +
 	"\n" +
 	"UsersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1199,7 +1209,7 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x06deport\x18\t \x01(\bH\x00R\x06deport\x12#\n" +
 	"\fawait_mirror\x18\n" +
 	" \x01(\bH\x00R\vawaitMirror\x12\x1a\n" +
-	"\adestroy\x18\v \x01(\bH\x00R\adestroy\x12\x1a\n" +
+	"\adestroy\x18\v \x01(\tH\x00R\adestroy\x12\x1a\n" +
 	"\arelease\x18\f \x01(\tH\x00R\arelease\x12\x1d\n" +
 	"\terase_dir\x18\r \x01(\tH\x00R\beraseDir\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +

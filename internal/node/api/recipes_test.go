@@ -59,14 +59,14 @@ func TestARunNeedsEachQuestionAgreed(t *testing.T) {
 	}
 }
 
-// surveyed is a node whose machines all have nothing to report, and must not be changed.
+// surveyed is a node whose machines all see one disk group, and must not be changed.
 type surveyed struct {
 	*apifake.Node
 	t *testing.T
 }
 
 func (surveyed) Survey(context.Context, *v1.SurveyRequest) *v1.SurveyResponse {
-	return &v1.SurveyResponse{}
+	return &v1.SurveyResponse{DiskGroups: []string{"1"}}
 }
 
 func (n surveyed) Work(_ context.Context, q *v1.WorkRequest, _ func(*v1.WorkResponse)) error {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
@@ -167,7 +168,9 @@ func (d *deletion) addErasure(ctx context.Context, cfg *v1.Configuration) {
 		if found[node] != nil && found[node].GetDataRecipe() != d.recipe {
 			d.fail(node, "%s is not marked as the directory of %s: leave out --erase", d.dir, d.name)
 		}
-		d.ask("erase all that is in %s on %s", d.dir, node)
+		// With the time, a yes does not cover a new service of the same name.
+		made := time.UnixMilli(found[node].GetMarkedMs()).UTC().Format(time.DateTime)
+		d.ask("erase all that is in %s on %s, which the service has had since %s UTC", d.dir, node, made)
 		commands = append(commands, command(node, "rm", "-r", d.dir))
 	}
 	d.afterFailure += ". What is left of its data is in " + d.dir
@@ -187,43 +190,53 @@ func (d *deletion) checkUsers(cfg *v1.Configuration) {
 	}
 }
 
-func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
-	master := d.nodes[0]
-	if d.groups == nil {
-		seesIt := func(node string) bool { return len(found[node].GetDiskGroups()) > 0 }
-		i := slices.IndexFunc(d.nodes, seesIt)
-		if i < 0 {
-			d.fail("", "there is no service %s, and no disk group with its data: holdfast service list", d.name)
-			return
-		}
-		master = d.nodes[i]
-		d.nodes = slices.DeleteFunc(d.nodes, func(node string) bool { return !seesIt(node) })
-	}
+// findDiskGroup returns the identity of the service's disk group, and the nodes that see it. Its master comes first.
+func (d *deletion) findDiskGroup(found map[string]*v1.SurveyResponse) (id string, nodes []string) {
 	for _, node := range d.nodes {
-		if !found[node].GetImported() {
-			continue
+		for _, seen := range found[node].GetDiskGroups() {
+			if id != "" && seen != id {
+				d.fail(node, "there are two disk groups %s: choose one with holdfast dg list and dg destroy", d.name)
+			}
+			id = seen
 		}
-		master = node
-		if err := recipe.OwnsAlone(d.name, d.recipe, found[node].GetVolumes()); err != nil {
+		switch {
+		case found[node].GetImported():
+			nodes = slices.Insert(nodes, 0, node)
+		case len(found[node].GetDiskGroups()) > 0:
+			nodes = append(nodes, node)
+		}
+	}
+	return id, nodes
+}
+
+func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
+	id, nodes := d.findDiskGroup(found)
+	switch {
+	case id == "" && d.groups == nil:
+		d.fail("", "there is no service %s, and no disk group with its data: holdfast service list", d.name)
+		return
+	case id == "":
+		d.fail("", "no node sees the disk group %s: start the group cvm, or leave out --erase", d.name)
+		return
+	}
+	for _, node := range nodes {
+		if err := recipe.OwnsAlone(d.name, d.recipe, found[node].GetVolumes()); found[node].GetImported() && err != nil {
 			d.fail("", "%v", err)
 		}
 	}
-	// The two questions differ, so that a yes to the first does not cover a service that has come back since.
+	// A yes covers only the question that was asked: not a service that has come back since, and no other data.
 	if d.groups == nil {
 		d.run.Message = "the disk group " + d.name + " is destroyed"
-		d.ask("destroy the disk group %s with all its data, which no service uses now", d.name)
+		d.ask("destroy the disk group %s (%s) with all its data, which no service uses now", d.name, id)
 	} else {
-		d.ask("remove the service %s, and destroy the disk group %[1]s with all its data", d.name)
+		d.ask("remove the service %s, and destroy the disk group %[1]s (%s) with all its data", d.name, id)
 	}
 	d.afterFailure += ", and holdfast dg list whether its data are"
-	destroyed := recipe.Values{}
-	release := func(ctx context.Context, report func(*v1.WorkResponse)) error {
-		q := &v1.WorkRequest{Step: &v1.WorkRequest_Release{Release: destroyed["group"]}}
-		return d.onEach(d.nodes, q, nil)(ctx, report)
-	}
+	master := nodes[0]
 	d.add("destroy the disk group "+d.name,
-		d.on(master, &v1.WorkRequest{Step: &v1.WorkRequest_Destroy{Destroy: true}}, destroyed),
+		d.on(master, &v1.WorkRequest{Step: &v1.WorkRequest_Destroy{Destroy: id}}, nil),
 		command(master, "holdfast", "dg", "import", d.name),
 		command(master, "holdfast", "dg", "destroy", d.name, "--force"))
-	d.add("release its disks", release, strings.Join(d.nodes, ",")+"# holdfast disk clear PATH")
+	d.add("release its disks", d.onEach(nodes, &v1.WorkRequest{Step: &v1.WorkRequest_Release{Release: id}}, nil),
+		strings.Join(nodes, ",")+"# holdfast disk clear PATH")
 }

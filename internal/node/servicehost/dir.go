@@ -69,6 +69,9 @@ func (s survey) dir() {
 		err = fmt.Errorf("something is mounted at %s", dir)
 	case s.q.GetStorage() == recipe.Local && service == s.q.GetService():
 		s.DataRecipe, s.HasData = recipeName, exists(filepath.Join(dir, recipe.DataDir))
+		if mark, err := os.Stat(ownFile(dir, ownerFile)); err == nil {
+			s.MarkedMs = mark.ModTime().UnixMilli()
+		}
 	default:
 		err = vacant(dir)
 	}

@@ -69,7 +69,7 @@ func (h Host) Work(ctx context.Context, q *v1.WorkRequest, report func(*v1.WorkR
 	}
 	// A deletion's steps follow the removal of the group at once, and this node may not have heard of that yet.
 	var patience time.Duration
-	if q.GetScript() != "" || q.GetDestroy() || q.GetRelease() != "" || q.GetEraseDir() != "" {
+	if q.GetScript() != "" || q.GetDestroy() != "" || q.GetRelease() != "" || q.GetEraseDir() != "" {
 		patience = lagPatience
 	}
 	if err := h.withoutGroup(ctx, j.service, patience); err != nil {
@@ -109,7 +109,7 @@ func (j *job) change(ctx context.Context, q *v1.WorkRequest) error {
 	case *v1.WorkRequest_Deport:
 		return j.deport(ctx)
 	case *v1.WorkRequest_Destroy:
-		return j.destroy(ctx)
+		return j.destroy(ctx, step.Destroy)
 	case *v1.WorkRequest_Release:
 		return j.release(ctx, step.Release)
 	case *v1.WorkRequest_EraseDir:

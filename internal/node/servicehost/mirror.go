@@ -119,17 +119,20 @@ func (j *job) awaitMirror(ctx context.Context) error {
 	}
 }
 
-// destroy the service's disk group, unless that has anything else.
-func (j *job) destroy(ctx context.Context) error {
+// destroy the service's disk group, unless that has anything else, or another identity than id.
+func (j *job) destroy(ctx context.Context, id string) error {
 	g, err := j.imported(ctx)
 	wasDeported := g == nil
 	if wasDeported && err == nil {
-		if err = commit(ctx, j.groups.Import, &v1.ImportDiskGroupRequest{Group: j.service, Shared: true}); err == nil {
+		if err = commit(ctx, j.groups.Import, &v1.ImportDiskGroupRequest{Group: id, Shared: true}); err == nil {
 			g, err = j.imported(ctx)
 		}
 	}
 	if err != nil {
 		return err
+	}
+	if g.GetId() != id {
+		return fmt.Errorf("somebody has made another disk group %s meanwhile", j.service)
 	}
 	volumes, err := j.volumesOf(ctx, j.service)
 	if err != nil {
@@ -146,6 +149,5 @@ func (j *job) destroy(ctx context.Context) error {
 		}
 		return err
 	}
-	j.report(&v1.WorkResponse{Values: map[string]string{"group": g.GetId()}})
 	return commit(ctx, j.groups.Destroy, &v1.DestroyDiskGroupRequest{Name: j.service, Force: true})
 }
