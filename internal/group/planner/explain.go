@@ -147,6 +147,8 @@ func (w *work) summary() string {
 	switch {
 	case h != nil && (!h.member || h.fence != nil):
 		return w.notClear(h) + ", and " + g + " ran there"
+	case h != nil && h.takes(send):
+		return fmt.Sprintf("%s is migrating from %s to %s", g, h.node, h.migration().GetPeer())
 	case h != nil && w.complete(h):
 		return g + " is online on " + h.node
 	case h != nil && w.leftAlone(h):

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -21,6 +22,9 @@ func TestGuestsAnywhere(t *testing.T) {
 				w.operate(&v1.Operation{Kind: opMigrate, Group: "vm", Node: rapid.SampledFrom(w.nodes).Draw(rt, "to")})
 			}
 			w.happen()
+			if strings.HasPrefix(Explain(w.s, w.env, "vm").GetSummary(), "vm is migrating from") {
+				seen["explained"]++
+			}
 		}
 		w.calm()
 		w.heal()
@@ -46,7 +50,7 @@ func TestGuestsAnywhere(t *testing.T) {
 			seen[what]++
 		}
 	})
-	for _, k := range []string{done.String(), failed.String(), "sent", "stayed", "arrived", "evict"} {
+	for _, k := range []string{done.String(), failed.String(), "sent", "stayed", "arrived", "evict", "explained"} {
 		if seen[k] == 0 {
 			t.Errorf("never seen: %s", k)
 		}
