@@ -24,7 +24,11 @@ func StorageOf(ctx context.Context, vold *http.Client) (s servicemap.Storage) {
 	got := func(what string, err error) bool {
 		// A node without vold has no volumes, and an older vold has neither snapshots nor paths.
 		if err != nil && !errors.Is(err, fs.ErrNotExist) && connect.CodeOf(err) != connect.CodeUnimplemented {
-			s.Gaps = append(s.Gaps, fmt.Sprintf("the map lacks %s: %v", what, err))
+			why := err.Error()
+			if answer, ok := errors.AsType[*connect.Error](err); ok {
+				why = answer.Message()
+			}
+			s.Gaps = append(s.Gaps, fmt.Sprintf("the map lacks %s: %s", what, why))
 		}
 		return err == nil
 	}
