@@ -50,6 +50,11 @@ func (a *applier) cancelEvacuation(op *v1.Operation) {
 			if book.GetCause() != "" && book.GetActive() == "" {
 				book.Cause = "an administrator cancelled the evacuation of " + op.GetNode() + ", which had stopped it"
 			}
+			if book.GetParting() != "" && book.GetOperation() == 0 && !book.GetHeldOffline() {
+				// It still runs, and only waits for the groups that require it. The planner finds any other reason
+				// to stop it again.
+				book.Parting, book.PartingMs, book.Waiting, book.Cause, book.Online = "", 0, "", "", true
+			}
 			_ = a.cancelMigration(group) // it may have ended, or be too far
 		}
 	}

@@ -175,6 +175,7 @@ func (w *world) say(node, group string) {
 		w.endWaits(group)
 	case 10:
 		w.operate(&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_EVACUATE, Node: node})
+		w.perhapsCancel()
 	}
 }
 

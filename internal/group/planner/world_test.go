@@ -432,7 +432,14 @@ func (w *world) ask() {
 		op.Group, op.Node, op.Evacuate = "", rapid.SampledFrom(w.nodes).Draw(w.t, "node"), rapid.Bool().Draw(w.t, "evacuate")
 	}
 	w.operate(op)
-	if op.Kind == opSwitch && rapid.IntRange(0, 2).Draw(w.t, "cancel") == 2 {
+	if op.Kind == opSwitch {
+		w.perhapsCancel()
+	}
+}
+
+// perhapsCancel takes back the newest operation, at once or a little later.
+func (w *world) perhapsCancel() {
+	if rapid.IntRange(0, 2).Draw(w.t, "cancel") == 2 {
 		cancel := &statepb.CancelOperation{Id: w.s.GetNextOperation()}
 		w.round(rapid.IntRange(0, 2).Draw(w.t, "rounds before the cancel"))
 		w.must(&statepb.Command{Change: &statepb.Command_CancelOperation{CancelOperation: cancel}})
