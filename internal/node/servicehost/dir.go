@@ -67,6 +67,8 @@ func (s survey) dir() {
 	case s.q.GetStorage() == recipe.Files && mountedAt(recipe.Device(s.q.GetService()), dir):
 	case s.q.GetStorage() == recipe.Files && isMountPoint(dir):
 		err = fmt.Errorf("something is mounted at %s", dir)
+	case s.q.GetStorage() == recipe.Local && isShared(nearest(dir)):
+		err = fmt.Errorf("%s is on a network or cluster file system, but each node needs a copy of its own", dir)
 	case s.q.GetStorage() == recipe.Local && service == s.q.GetService():
 		s.DataRecipe, s.HasData = recipeName, exists(filepath.Join(dir, recipe.DataDir))
 		if mark, err := os.Stat(ownFile(dir, ownerFile)); err == nil {
@@ -79,6 +81,19 @@ func (s survey) dir() {
 		s.problem("%v: choose another directory with --dir", err)
 	}
 	s.Room = freeBytes(nearest(dir))
+}
+
+// sharedTypes are the file systems that other machines may write too. Holdfast's own one is among those of FUSE.
+var sharedTypes = []uint32{
+	unix.NFS_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC, unix.SMB2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC,
+	unix.OCFS2_SUPER_MAGIC, gfs2Magic, unix.FUSE_SUPER_MAGIC,
+}
+
+const gfs2Magic = 0x01161970
+
+func isShared(path string) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(path, &st) == nil && slices.Contains(sharedTypes, uint32(st.Type))
 }
 
 func isMountPoint(dir string) bool {
