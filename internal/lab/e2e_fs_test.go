@@ -275,6 +275,8 @@ func TestClusterFSCommands(t *testing.T) {
 		"create data/x --size 300M --mount " + point:                  "mounts something else",
 		"create data/x --size 300M --mount /srv/x --nodes n9":         "n9",
 		"create data/x --size 300M --mount /srv/x --options relatime": "has an option",
+		"create data/x --size 300M --mount /etc":                      "n3: /etc is not empty",
+		"create data/x --size 300M --mount /etc --dry-run":            "n3: /etc is not empty",
 		"check data/home":     "is mounted on",
 		"delete data/home":    "is mounted on",
 		"grow data/home 400M": "never shrinks",
@@ -373,6 +375,11 @@ func TestClusterFSCommands(t *testing.T) {
 	s.holdfast("n2", "volume detach data/home --here")
 	s.must(os.WriteFile(point+"/in-the-way", nil, 0o600))
 	s.refused("n1", "is not empty", fs+"create data/home --adopt --mount "+point)
+	s.must(os.Remove(point + "/in-the-way"))
+	s.holdfast("n1", "fs create data/home --adopt --mount "+point)
+	s.holdfast("n1", "fs unmount data/home")
+	s.must(os.WriteFile(point+"/in-the-way", nil, 0o600))
+	s.refused("n1", "is not empty", fs+"mount data/home")
 	s.must(os.Remove(point + "/in-the-way"))
 	s.holdfast("n1", "fs mount data/home")
 	s.sh("n3", "grep kept kept")

@@ -53,6 +53,9 @@ const (
 	MachineServiceDaemonLogProcedure = "/holdfast.v1.MachineService/DaemonLog"
 	// MachineServiceUsageProcedure is the fully-qualified name of the MachineService's Usage RPC.
 	MachineServiceUsageProcedure = "/holdfast.v1.MachineService/Usage"
+	// MachineServiceCheckMountPointProcedure is the fully-qualified name of the MachineService's
+	// CheckMountPoint RPC.
+	MachineServiceCheckMountPointProcedure = "/holdfast.v1.MachineService/CheckMountPoint"
 	// MachineServiceOpenGuestProcedure is the fully-qualified name of the MachineService's OpenGuest
 	// RPC.
 	MachineServiceOpenGuestProcedure = "/holdfast.v1.MachineService/OpenGuest"
@@ -80,6 +83,8 @@ type MachineServiceClient interface {
 	DaemonLog(context.Context, *connect.Request[DaemonLogRequest]) (*connect.Response[DaemonLogResponse], error)
 	// Usage measures processors and memory for a quarter of a second.
 	Usage(context.Context, *connect.Request[UsageRequest]) (*connect.Response[UsageResponse], error)
+	// CheckMountPoint says whether a cluster file system could be mounted at a directory.
+	CheckMountPoint(context.Context, *connect.Request[CheckMountPointRequest]) (*connect.Response[CheckMountPointResponse], error)
 	// OpenGuest connects to the screen or the serial port of a VirtualMachine. It takes the serial port from whoever
 	// has opened it before. A connection that nobody reads ends after half a minute.
 	OpenGuest(context.Context, *connect.Request[OpenGuestRequest]) (*connect.Response[OpenGuestResponse], error)
@@ -146,6 +151,13 @@ func NewMachineServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		checkMountPoint: connect.NewClient[CheckMountPointRequest, CheckMountPointResponse](
+			httpClient,
+			baseURL+MachineServiceCheckMountPointProcedure,
+			connect.WithSchema(machineServiceMethods.ByName("CheckMountPoint")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
 		openGuest: connect.NewClient[OpenGuestRequest, OpenGuestResponse](
 			httpClient,
 			baseURL+MachineServiceOpenGuestProcedure,
@@ -176,6 +188,7 @@ type machineServiceClient struct {
 	resourceLog      *connect.Client[ResourceLogRequest, ResourceLogResponse]
 	daemonLog        *connect.Client[DaemonLogRequest, DaemonLogResponse]
 	usage            *connect.Client[UsageRequest, UsageResponse]
+	checkMountPoint  *connect.Client[CheckMountPointRequest, CheckMountPointResponse]
 	openGuest        *connect.Client[OpenGuestRequest, OpenGuestResponse]
 	readGuest        *connect.Client[ReadGuestRequest, ReadGuestResponse]
 	writeGuest       *connect.Client[WriteGuestRequest, WriteGuestResponse]
@@ -216,6 +229,11 @@ func (c *machineServiceClient) Usage(ctx context.Context, req *connect.Request[U
 	return c.usage.CallUnary(ctx, req)
 }
 
+// CheckMountPoint calls holdfast.v1.MachineService.CheckMountPoint.
+func (c *machineServiceClient) CheckMountPoint(ctx context.Context, req *connect.Request[CheckMountPointRequest]) (*connect.Response[CheckMountPointResponse], error) {
+	return c.checkMountPoint.CallUnary(ctx, req)
+}
+
 // OpenGuest calls holdfast.v1.MachineService.OpenGuest.
 func (c *machineServiceClient) OpenGuest(ctx context.Context, req *connect.Request[OpenGuestRequest]) (*connect.Response[OpenGuestResponse], error) {
 	return c.openGuest.CallUnary(ctx, req)
@@ -247,6 +265,8 @@ type MachineServiceHandler interface {
 	DaemonLog(context.Context, *connect.Request[DaemonLogRequest]) (*connect.Response[DaemonLogResponse], error)
 	// Usage measures processors and memory for a quarter of a second.
 	Usage(context.Context, *connect.Request[UsageRequest]) (*connect.Response[UsageResponse], error)
+	// CheckMountPoint says whether a cluster file system could be mounted at a directory.
+	CheckMountPoint(context.Context, *connect.Request[CheckMountPointRequest]) (*connect.Response[CheckMountPointResponse], error)
 	// OpenGuest connects to the screen or the serial port of a VirtualMachine. It takes the serial port from whoever
 	// has opened it before. A connection that nobody reads ends after half a minute.
 	OpenGuest(context.Context, *connect.Request[OpenGuestRequest]) (*connect.Response[OpenGuestResponse], error)
@@ -309,6 +329,13 @@ func NewMachineServiceHandler(svc MachineServiceHandler, opts ...connect.Handler
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	machineServiceCheckMountPointHandler := connect.NewUnaryHandler(
+		MachineServiceCheckMountPointProcedure,
+		svc.CheckMountPoint,
+		connect.WithSchema(machineServiceMethods.ByName("CheckMountPoint")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
 	machineServiceOpenGuestHandler := connect.NewUnaryHandler(
 		MachineServiceOpenGuestProcedure,
 		svc.OpenGuest,
@@ -343,6 +370,8 @@ func NewMachineServiceHandler(svc MachineServiceHandler, opts ...connect.Handler
 			machineServiceDaemonLogHandler.ServeHTTP(w, r)
 		case MachineServiceUsageProcedure:
 			machineServiceUsageHandler.ServeHTTP(w, r)
+		case MachineServiceCheckMountPointProcedure:
+			machineServiceCheckMountPointHandler.ServeHTTP(w, r)
 		case MachineServiceOpenGuestProcedure:
 			machineServiceOpenGuestHandler.ServeHTTP(w, r)
 		case MachineServiceReadGuestProcedure:
@@ -384,6 +413,10 @@ func (UnimplementedMachineServiceHandler) DaemonLog(context.Context, *connect.Re
 
 func (UnimplementedMachineServiceHandler) Usage(context.Context, *connect.Request[UsageRequest]) (*connect.Response[UsageResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.MachineService.Usage is not implemented"))
+}
+
+func (UnimplementedMachineServiceHandler) CheckMountPoint(context.Context, *connect.Request[CheckMountPointRequest]) (*connect.Response[CheckMountPointResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.MachineService.CheckMountPoint is not implemented"))
 }
 
 func (UnimplementedMachineServiceHandler) OpenGuest(context.Context, *connect.Request[OpenGuestRequest]) (*connect.Response[OpenGuestResponse], error) {

@@ -610,6 +610,95 @@ func (x *DaemonLogResponse) GetText() string {
 	return ""
 }
 
+type CheckMountPointRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckMountPointRequest) Reset() {
+	*x = CheckMountPointRequest{}
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckMountPointRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckMountPointRequest) ProtoMessage() {}
+
+func (x *CheckMountPointRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckMountPointRequest.ProtoReflect.Descriptor instead.
+func (*CheckMountPointRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *CheckMountPointRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+type CheckMountPointResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What is in the way; empty: nothing.
+	Problem       string `protobuf:"bytes,1,opt,name=problem,proto3" json:"problem,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckMountPointResponse) Reset() {
+	*x = CheckMountPointResponse{}
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckMountPointResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckMountPointResponse) ProtoMessage() {}
+
+func (x *CheckMountPointResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckMountPointResponse.ProtoReflect.Descriptor instead.
+func (*CheckMountPointResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *CheckMountPointResponse) GetProblem() string {
+	if x != nil {
+		return x.Problem
+	}
+	return ""
+}
+
 type UsageRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -618,7 +707,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -630,7 +719,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -643,7 +732,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{15}
 }
 
 type UsageResponse struct {
@@ -662,7 +751,7 @@ type UsageResponse struct {
 
 func (x *UsageResponse) Reset() {
 	*x = UsageResponse{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +763,7 @@ func (x *UsageResponse) String() string {
 func (*UsageResponse) ProtoMessage() {}
 
 func (x *UsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +776,7 @@ func (x *UsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageResponse.ProtoReflect.Descriptor instead.
 func (*UsageResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *UsageResponse) GetProcessors() uint32 {
@@ -739,7 +828,7 @@ type GuestUsage struct {
 
 func (x *GuestUsage) Reset() {
 	*x = GuestUsage{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -751,7 +840,7 @@ func (x *GuestUsage) String() string {
 func (*GuestUsage) ProtoMessage() {}
 
 func (x *GuestUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -764,7 +853,7 @@ func (x *GuestUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestUsage.ProtoReflect.Descriptor instead.
 func (*GuestUsage) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GuestUsage) GetGroup() string {
@@ -807,7 +896,7 @@ type OpenGuestRequest struct {
 
 func (x *OpenGuestRequest) Reset() {
 	*x = OpenGuestRequest{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +908,7 @@ func (x *OpenGuestRequest) String() string {
 func (*OpenGuestRequest) ProtoMessage() {}
 
 func (x *OpenGuestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +921,7 @@ func (x *OpenGuestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenGuestRequest.ProtoReflect.Descriptor instead.
 func (*OpenGuestRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *OpenGuestRequest) GetGroup() string {
@@ -865,7 +954,7 @@ type OpenGuestResponse struct {
 
 func (x *OpenGuestResponse) Reset() {
 	*x = OpenGuestResponse{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +966,7 @@ func (x *OpenGuestResponse) String() string {
 func (*OpenGuestResponse) ProtoMessage() {}
 
 func (x *OpenGuestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +979,7 @@ func (x *OpenGuestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenGuestResponse.ProtoReflect.Descriptor instead.
 func (*OpenGuestResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OpenGuestResponse) GetToken() string {
@@ -910,7 +999,7 @@ type ReadGuestRequest struct {
 
 func (x *ReadGuestRequest) Reset() {
 	*x = ReadGuestRequest{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -922,7 +1011,7 @@ func (x *ReadGuestRequest) String() string {
 func (*ReadGuestRequest) ProtoMessage() {}
 
 func (x *ReadGuestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -935,7 +1024,7 @@ func (x *ReadGuestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadGuestRequest.ProtoReflect.Descriptor instead.
 func (*ReadGuestRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReadGuestRequest) GetGroup() string {
@@ -963,7 +1052,7 @@ type ReadGuestResponse struct {
 
 func (x *ReadGuestResponse) Reset() {
 	*x = ReadGuestResponse{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1064,7 @@ func (x *ReadGuestResponse) String() string {
 func (*ReadGuestResponse) ProtoMessage() {}
 
 func (x *ReadGuestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1077,7 @@ func (x *ReadGuestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadGuestResponse.ProtoReflect.Descriptor instead.
 func (*ReadGuestResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReadGuestResponse) GetData() []byte {
@@ -1018,7 +1107,7 @@ type WriteGuestRequest struct {
 
 func (x *WriteGuestRequest) Reset() {
 	*x = WriteGuestRequest{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1030,7 +1119,7 @@ func (x *WriteGuestRequest) String() string {
 func (*WriteGuestRequest) ProtoMessage() {}
 
 func (x *WriteGuestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1043,7 +1132,7 @@ func (x *WriteGuestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteGuestRequest.ProtoReflect.Descriptor instead.
 func (*WriteGuestRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *WriteGuestRequest) GetGroup() string {
@@ -1082,7 +1171,7 @@ type WriteGuestResponse struct {
 
 func (x *WriteGuestResponse) Reset() {
 	*x = WriteGuestResponse{}
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1183,7 @@ func (x *WriteGuestResponse) String() string {
 func (*WriteGuestResponse) ProtoMessage() {}
 
 func (x *WriteGuestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_machine_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_machine_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1196,7 @@ func (x *WriteGuestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteGuestResponse.ProtoReflect.Descriptor instead.
 func (*WriteGuestResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{21}
+	return file_api_holdfast_v1_machine_proto_rawDescGZIP(), []int{23}
 }
 
 var File_api_holdfast_v1_machine_proto protoreflect.FileDescriptor
@@ -1142,7 +1231,11 @@ const file_api_holdfast_v1_machine_proto_rawDesc = "" +
 	"\x04text\x18\x01 \x01(\tR\x04text\"\x12\n" +
 	"\x10DaemonLogRequest\"'\n" +
 	"\x11DaemonLogResponse\x12\x12\n" +
-	"\x04text\x18\x01 \x01(\tR\x04text\"\x0e\n" +
+	"\x04text\x18\x01 \x01(\tR\x04text\",\n" +
+	"\x16CheckMountPointRequest\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\"3\n" +
+	"\x17CheckMountPointResponse\x12\x18\n" +
+	"\aproblem\x18\x01 \x01(\tR\aproblem\"\x0e\n" +
 	"\fUsageRequest\"\xad\x01\n" +
 	"\rUsageResponse\x12\x1e\n" +
 	"\n" +
@@ -1177,7 +1270,7 @@ const file_api_holdfast_v1_machine_proto_rawDesc = "" +
 	"\x05token\x18\x02 \x01(\tB\x03\x80\x01\x01R\x05token\x12\x17\n" +
 	"\x04data\x18\x03 \x01(\fB\x03\x80\x01\x01R\x04data\x12\x14\n" +
 	"\x05close\x18\x04 \x01(\bR\x05close\"\x14\n" +
-	"\x12WriteGuestResponse2\xce\x06\n" +
+	"\x12WriteGuestResponse2\xb1\a\n" +
 	"\x0eMachineService\x12^\n" +
 	"\x0ePreviewCommand\x12\".holdfast.v1.PreviewCommandRequest\x1a#.holdfast.v1.PreviewCommandResponse\"\x03\x90\x02\x01\x12S\n" +
 	"\fStartCommand\x12 .holdfast.v1.StartCommandRequest\x1a!.holdfast.v1.StartCommandResponse\x12R\n" +
@@ -1186,7 +1279,8 @@ const file_api_holdfast_v1_machine_proto_rawDesc = "" +
 	"\x10InterruptCommand\x12$.holdfast.v1.InterruptCommandRequest\x1a%.holdfast.v1.InterruptCommandResponse\x12U\n" +
 	"\vResourceLog\x12\x1f.holdfast.v1.ResourceLogRequest\x1a .holdfast.v1.ResourceLogResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\tDaemonLog\x12\x1d.holdfast.v1.DaemonLogRequest\x1a\x1e.holdfast.v1.DaemonLogResponse\"\x03\x90\x02\x01\x12C\n" +
-	"\x05Usage\x12\x19.holdfast.v1.UsageRequest\x1a\x1a.holdfast.v1.UsageResponse\"\x03\x90\x02\x01\x12J\n" +
+	"\x05Usage\x12\x19.holdfast.v1.UsageRequest\x1a\x1a.holdfast.v1.UsageResponse\"\x03\x90\x02\x01\x12a\n" +
+	"\x0fCheckMountPoint\x12#.holdfast.v1.CheckMountPointRequest\x1a$.holdfast.v1.CheckMountPointResponse\"\x03\x90\x02\x01\x12J\n" +
 	"\tOpenGuest\x12\x1d.holdfast.v1.OpenGuestRequest\x1a\x1e.holdfast.v1.OpenGuestResponse\x12J\n" +
 	"\tReadGuest\x12\x1d.holdfast.v1.ReadGuestRequest\x1a\x1e.holdfast.v1.ReadGuestResponse\x12M\n" +
 	"\n" +
@@ -1204,7 +1298,7 @@ func file_api_holdfast_v1_machine_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_machine_proto_rawDescData
 }
 
-var file_api_holdfast_v1_machine_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_api_holdfast_v1_machine_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_api_holdfast_v1_machine_proto_goTypes = []any{
 	(*CommandResult)(nil),            // 0: holdfast.v1.CommandResult
 	(*PreviewCommandRequest)(nil),    // 1: holdfast.v1.PreviewCommandRequest
@@ -1219,42 +1313,46 @@ var file_api_holdfast_v1_machine_proto_goTypes = []any{
 	(*ResourceLogResponse)(nil),      // 10: holdfast.v1.ResourceLogResponse
 	(*DaemonLogRequest)(nil),         // 11: holdfast.v1.DaemonLogRequest
 	(*DaemonLogResponse)(nil),        // 12: holdfast.v1.DaemonLogResponse
-	(*UsageRequest)(nil),             // 13: holdfast.v1.UsageRequest
-	(*UsageResponse)(nil),            // 14: holdfast.v1.UsageResponse
-	(*GuestUsage)(nil),               // 15: holdfast.v1.GuestUsage
-	(*OpenGuestRequest)(nil),         // 16: holdfast.v1.OpenGuestRequest
-	(*OpenGuestResponse)(nil),        // 17: holdfast.v1.OpenGuestResponse
-	(*ReadGuestRequest)(nil),         // 18: holdfast.v1.ReadGuestRequest
-	(*ReadGuestResponse)(nil),        // 19: holdfast.v1.ReadGuestResponse
-	(*WriteGuestRequest)(nil),        // 20: holdfast.v1.WriteGuestRequest
-	(*WriteGuestResponse)(nil),       // 21: holdfast.v1.WriteGuestResponse
+	(*CheckMountPointRequest)(nil),   // 13: holdfast.v1.CheckMountPointRequest
+	(*CheckMountPointResponse)(nil),  // 14: holdfast.v1.CheckMountPointResponse
+	(*UsageRequest)(nil),             // 15: holdfast.v1.UsageRequest
+	(*UsageResponse)(nil),            // 16: holdfast.v1.UsageResponse
+	(*GuestUsage)(nil),               // 17: holdfast.v1.GuestUsage
+	(*OpenGuestRequest)(nil),         // 18: holdfast.v1.OpenGuestRequest
+	(*OpenGuestResponse)(nil),        // 19: holdfast.v1.OpenGuestResponse
+	(*ReadGuestRequest)(nil),         // 20: holdfast.v1.ReadGuestRequest
+	(*ReadGuestResponse)(nil),        // 21: holdfast.v1.ReadGuestResponse
+	(*WriteGuestRequest)(nil),        // 22: holdfast.v1.WriteGuestRequest
+	(*WriteGuestResponse)(nil),       // 23: holdfast.v1.WriteGuestResponse
 }
 var file_api_holdfast_v1_machine_proto_depIdxs = []int32{
 	0,  // 0: holdfast.v1.PreviewCommandResponse.result:type_name -> holdfast.v1.CommandResult
 	0,  // 1: holdfast.v1.GetCommandResponse.result:type_name -> holdfast.v1.CommandResult
-	15, // 2: holdfast.v1.UsageResponse.guests:type_name -> holdfast.v1.GuestUsage
+	17, // 2: holdfast.v1.UsageResponse.guests:type_name -> holdfast.v1.GuestUsage
 	1,  // 3: holdfast.v1.MachineService.PreviewCommand:input_type -> holdfast.v1.PreviewCommandRequest
 	3,  // 4: holdfast.v1.MachineService.StartCommand:input_type -> holdfast.v1.StartCommandRequest
 	5,  // 5: holdfast.v1.MachineService.GetCommand:input_type -> holdfast.v1.GetCommandRequest
 	7,  // 6: holdfast.v1.MachineService.InterruptCommand:input_type -> holdfast.v1.InterruptCommandRequest
 	9,  // 7: holdfast.v1.MachineService.ResourceLog:input_type -> holdfast.v1.ResourceLogRequest
 	11, // 8: holdfast.v1.MachineService.DaemonLog:input_type -> holdfast.v1.DaemonLogRequest
-	13, // 9: holdfast.v1.MachineService.Usage:input_type -> holdfast.v1.UsageRequest
-	16, // 10: holdfast.v1.MachineService.OpenGuest:input_type -> holdfast.v1.OpenGuestRequest
-	18, // 11: holdfast.v1.MachineService.ReadGuest:input_type -> holdfast.v1.ReadGuestRequest
-	20, // 12: holdfast.v1.MachineService.WriteGuest:input_type -> holdfast.v1.WriteGuestRequest
-	2,  // 13: holdfast.v1.MachineService.PreviewCommand:output_type -> holdfast.v1.PreviewCommandResponse
-	4,  // 14: holdfast.v1.MachineService.StartCommand:output_type -> holdfast.v1.StartCommandResponse
-	6,  // 15: holdfast.v1.MachineService.GetCommand:output_type -> holdfast.v1.GetCommandResponse
-	8,  // 16: holdfast.v1.MachineService.InterruptCommand:output_type -> holdfast.v1.InterruptCommandResponse
-	10, // 17: holdfast.v1.MachineService.ResourceLog:output_type -> holdfast.v1.ResourceLogResponse
-	12, // 18: holdfast.v1.MachineService.DaemonLog:output_type -> holdfast.v1.DaemonLogResponse
-	14, // 19: holdfast.v1.MachineService.Usage:output_type -> holdfast.v1.UsageResponse
-	17, // 20: holdfast.v1.MachineService.OpenGuest:output_type -> holdfast.v1.OpenGuestResponse
-	19, // 21: holdfast.v1.MachineService.ReadGuest:output_type -> holdfast.v1.ReadGuestResponse
-	21, // 22: holdfast.v1.MachineService.WriteGuest:output_type -> holdfast.v1.WriteGuestResponse
-	13, // [13:23] is the sub-list for method output_type
-	3,  // [3:13] is the sub-list for method input_type
+	15, // 9: holdfast.v1.MachineService.Usage:input_type -> holdfast.v1.UsageRequest
+	13, // 10: holdfast.v1.MachineService.CheckMountPoint:input_type -> holdfast.v1.CheckMountPointRequest
+	18, // 11: holdfast.v1.MachineService.OpenGuest:input_type -> holdfast.v1.OpenGuestRequest
+	20, // 12: holdfast.v1.MachineService.ReadGuest:input_type -> holdfast.v1.ReadGuestRequest
+	22, // 13: holdfast.v1.MachineService.WriteGuest:input_type -> holdfast.v1.WriteGuestRequest
+	2,  // 14: holdfast.v1.MachineService.PreviewCommand:output_type -> holdfast.v1.PreviewCommandResponse
+	4,  // 15: holdfast.v1.MachineService.StartCommand:output_type -> holdfast.v1.StartCommandResponse
+	6,  // 16: holdfast.v1.MachineService.GetCommand:output_type -> holdfast.v1.GetCommandResponse
+	8,  // 17: holdfast.v1.MachineService.InterruptCommand:output_type -> holdfast.v1.InterruptCommandResponse
+	10, // 18: holdfast.v1.MachineService.ResourceLog:output_type -> holdfast.v1.ResourceLogResponse
+	12, // 19: holdfast.v1.MachineService.DaemonLog:output_type -> holdfast.v1.DaemonLogResponse
+	16, // 20: holdfast.v1.MachineService.Usage:output_type -> holdfast.v1.UsageResponse
+	14, // 21: holdfast.v1.MachineService.CheckMountPoint:output_type -> holdfast.v1.CheckMountPointResponse
+	19, // 22: holdfast.v1.MachineService.OpenGuest:output_type -> holdfast.v1.OpenGuestResponse
+	21, // 23: holdfast.v1.MachineService.ReadGuest:output_type -> holdfast.v1.ReadGuestResponse
+	23, // 24: holdfast.v1.MachineService.WriteGuest:output_type -> holdfast.v1.WriteGuestResponse
+	14, // [14:25] is the sub-list for method output_type
+	3,  // [3:14] is the sub-list for method input_type
 	3,  // [3:3] is the sub-list for extension type_name
 	3,  // [3:3] is the sub-list for extension extendee
 	0,  // [0:3] is the sub-list for field type_name
@@ -1271,7 +1369,7 @@ func file_api_holdfast_v1_machine_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_machine_proto_rawDesc), len(file_api_holdfast_v1_machine_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -94,6 +94,9 @@ func (k *creation) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := k.checkMountPoint(ctx); err != nil {
+		return err
+	}
 	if k.dryRun {
 		return k.rehearse(ctx)
 	}

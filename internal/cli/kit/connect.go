@@ -62,6 +62,7 @@ type Client struct {
 	Lockspaces v1.LockspaceServiceClient
 	Global     v1.GlobalServiceClient
 	Recipes    v1.RecipeServiceClient
+	Machine    v1.MachineServiceClient
 }
 
 // Dial makes clients for the address that was asked for. It connects with the
@@ -100,6 +101,7 @@ func (a *App) Dial() (*Client, error) {
 		Lockspaces: v1.NewLockspaceServiceClient(h, base),
 		Global:     v1.NewGlobalServiceClient(h, base),
 		Recipes:    v1.NewRecipeServiceClient(h, base),
+		Machine:    v1.NewMachineServiceClient(h, base),
 	}, nil
 }
 

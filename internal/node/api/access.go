@@ -119,6 +119,7 @@ var permissions = map[string]permission{
 	"MachineService/StartCommand":     {administrator, cluster},
 	"MachineService/GetCommand":       {administrator, cluster},
 	"MachineService/InterruptCommand": {administrator, cluster},
+	"MachineService/CheckMountPoint":  {administrator, cluster},
 	"MachineService/Usage":            {guest, cluster},
 	// Logs may hold secrets that Holdfast does not recognize.
 	"MachineService/DaemonLog":   {administrator, cluster},

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/agents/systemd"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
 // What CFSMount and GFS2Mount have in common: each is one node's mount of a file system that all nodes write.
@@ -92,6 +93,16 @@ func (m clusterMount) run(ctx context.Context, c agent.Call, entries mountEntrie
 		return host.Failed(err)
 	}
 	return agent.Result{}
+}
+
+// CheckClusterMountPoint judges a directory of this machine as a mount would.
+func CheckClusterMountPoint(point string) error {
+	all, err := mounts.Read(mounts.Own)
+	if err != nil {
+		return err
+	}
+	m := clusterMount{fileSystem: fileSystem{point: point}}
+	return m.checkPoint(mountFinding{stack: at(all, point)})
 }
 
 // checkPoint refuses a mount that would hide something.
