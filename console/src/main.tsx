@@ -25,6 +25,7 @@ async function start() {
   const ticket = given?.get("ticket");
   const problem = ticket ? await signIn({ ticket }) : (given?.get("problem") ?? "");
   if (problem === undefined) return;
+  document.body.replaceChildren();
   // A used ticket does not end the session that it has begun.
   if (!token()) return showSignIn(problem);
   whenEnded(showSignIn);

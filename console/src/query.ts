@@ -3,6 +3,7 @@ import { type CallOptions, Code } from "@connectrpc/connect";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { type Api, onNode, type Problem, problemOf } from "./api";
 import { live, members, useLive } from "./live";
+import { t } from "./text";
 
 export interface Query<T> {
   data?: T;
@@ -52,6 +53,8 @@ export function useQuery<T>(key: string, ask: (api: Api, o: CallOptions) => Prom
           again = problem.unanswered;
           if (again) unanswered(problem);
           else if (!signal.aborted) setResult({ key, problem });
+          // Each refusal is an event, and that would wake the next question.
+          if (problem.code === Code.PermissionDenied) over.abort();
         }
         clearTimeout(slow);
         await pause(Math.max(restMs, performance.now() - began));
@@ -71,7 +74,8 @@ const nodePatienceMs = 4000;
 /** Asks the volume manager of each member. Gaps name the nodes that have one, or may have, and did not answer. */
 export async function askAll<T>(o: CallOptions, ask: (o: CallOptions, node: string) => Promise<T>) {
   const answers: { node: string; answer: T }[] = [];
-  const gaps: string[] = [];
+  const away = (live.status?.nodes ?? []).map((node) => node.name).filter((node) => !members().includes(node));
+  const gaps = away.length > 0 ? [t.connection.notAsked(away)] : [];
   const all = members().map((node) => ({ node, asked: ask(onNode(node, { ...o, timeoutMs: nodePatienceMs }), node) }));
   await Promise.allSettled(all.map(({ asked }) => asked));
   for (const { node, asked } of all) {

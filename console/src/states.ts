@@ -16,9 +16,15 @@ const table = (states: Record<number, State>) => (value: number) => states[value
 /** A state that may have changed since. */
 export const lastKnown = (state: State): State => (state === unknown ? state : ["unknown", s.was(state[1])]);
 
-/** A state from the cluster's log. Without a quorum, the answering node knows only what runs on itself. */
-export const known = (state: State, node?: string): State =>
-  hasQuorum() || (node !== undefined && node === live.status?.source?.node) ? state : lastKnown(state);
+/**
+ * A state from the cluster's log. Without a quorum, the answering node knows only what runs on itself. That serves
+ * nobody then, so it is not green.
+ */
+export function known(state: State, node?: string): State {
+  if (hasQuorum()) return state;
+  if (node === undefined || node !== live.status?.source?.node) return lastKnown(state);
+  return state[0] === "good" ? ["warn", s.withoutQuorum(state[1])] : state;
+}
 
 const healthState = table({
   [Health.HEALTHY]: ["good", s.healthy],

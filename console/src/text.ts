@@ -71,6 +71,7 @@ export const t = {
     paused: "Paused",
     silent: "Silent",
     noQuorum: "No quorum",
+    withoutQuorum: (state: string) => `${state}, no quorum`,
     atRisk: "At risk",
     was: (word: string) => `Was ${word.toLowerCase()}`,
   },
@@ -128,6 +129,7 @@ export const t = {
     lostSince: (time: string) => `The connection is lost. This page shows the cluster as of ${time}. Trying all nodes…`,
     handedOver: (from: string, to: string) => `${from} could not go on serving this page, so ${to} has taken over.`,
     unreachable: "The node does not answer.",
+    notAsked: (nodes: string[]) => `This page lacks what only ${nodes.join(", ")} can tell: no contact.`,
     older: "The node runs an older release, which lacks this.",
     uncertain: "The connection broke, so the change may or may not have been made. See the events.",
   },
@@ -201,6 +203,7 @@ export const t = {
     left: (time: string) => `${time} left`,
     at: "Imported on",
     elsewhere: "Not imported",
+    noneKnown: "The nodes that answer see no disk group. Others may have some.",
     summary: (disks: number, volumes: number, free: string, size: string) =>
       `${count(disks, "disk")}, ${count(volumes, "volume")}, ${free} of ${size} free`,
     throughput: "Bytes per second",
@@ -238,6 +241,7 @@ export const t = {
       abort: ["Abort", (id: string) => `Abort ${id}`],
     },
     notes: {
+      removeDisk: "The disk leaves its disk group as soon as it is empty.",
       createGroup: "Add the disks of other nodes on the disk group's page.",
       replaceDisk: "Volumes stay in use. The command refuses if one of them would lose its last copy.",
       snapshot: "A mounted file system is frozen for a moment.",
@@ -279,6 +283,7 @@ export const t = {
   },
 
   replicas: {
+    noneKnown: "The nodes that answer have no replica. Others may have some.",
     title: "Replicas",
     empty: "Nothing is replicated to another site. The volumes of a paired disk group offer that.",
     sites: "Sites",
@@ -489,6 +494,7 @@ export const t = {
     undo: "Undo…",
     node: "Node",
     best: "The best one",
+    propagate: "Also the groups that a dependency ties to it (--propagate)",
     working: "Working…",
     done: "Done.",
     actions: "Actions",

@@ -82,10 +82,11 @@ step("a disk is replaced, and another one is removed", async () => {
     fields,
     preview: "data/db would be copied to data02",
     picture: "replace-disk",
+    type: "data/data02",
   });
   await sees(group("data02"), "d1b");
   await finish("Add disk", { fields: { "Node with the device": "n3", Device: await device("d3") } });
-  await finish("Remove", { within: group("data02") });
+  await finish("Remove", { within: group("data02"), type: "data/data02" });
   await group("data02").waitFor({ state: "detached" });
 });
 

@@ -52,7 +52,8 @@ step("a switch has a preview, needs a reason, and can be undone", async () => {
 });
 
 step("the other actions of a group", async () => {
-  await act("Take offline", { type: "shop", preview: "nowhere" });
+  const fields = { "Also the groups": true };
+  await act("Take offline", { type: "shop", fields, preview: "nowhere", command: "offline shop --propagate" });
   await undo("Bring online");
   await close();
   await act("Disable", { node: "n2" });
@@ -178,9 +179,16 @@ step("the configuration shows faults and differences first", async () => {
   await undo("Apply");
   await close();
   assert.match(await on("n1", "export"), /name: extra.*tiger/s);
-  await editor.fill(`${await editor.inputValue()}\n`);
+  await editor.fill(text.replace("owner: sales", "owner: support"));
   await on("n1", "group", "freeze", "extra");
+  await go(page, "quorum");
+  await editor.waitFor({ state: "detached" });
+  await go(page, "config");
   await sees(page, "Somebody has changed the configuration");
+  await button(page, "Review the changes").click();
+  await sees(dialog, "Somebody has changed the configuration");
+  assert(await button(dialog, "Apply").isDisabled());
+  await button(dialog, "Cancel").click();
   await button(page, "Discard").click();
 });
 

@@ -50,6 +50,10 @@ for (const groups of [2, 50]) {
   step(`${groups} groups, no quorum`, async () => {
     await lab("cut", "n2");
     await sees(page.locator(".verdict"), /no quorum/);
+    await sees(page.locator(".matrix"), "Online, no quorum");
+    await go(page, "replicas");
+    await sees(page, "This page lacks what only n2 can tell");
+    await sees(page, "Others may have some");
     await visitAll(`${groups}-alone`);
     await lab("heal", "n2");
     await sees(page.locator(".verdict"), `${groups} of ${groups} groups online`);

@@ -63,10 +63,12 @@ test("speed", async () => {
   report("from the proposal of a change to its frame", delays);
 
   const paints = [];
+  const overviews = [];
   const storageState = await page.context().storageState();
   for (let i = 0; i < 5; i++) {
     const fresh = await open(page.url(), { storageState });
     await sees(fresh, "What runs where");
+    overviews.push(await fresh.evaluate(() => performance.now()));
     paints.push(
       await fresh.evaluate(
         () =>
@@ -80,6 +82,7 @@ test("speed", async () => {
     await fresh.context().close();
   }
   report("first paint, with an empty cache", paints);
+  report("the overview with the cluster's state", overviews);
 
   await go(page, "map");
   console.log(`with a viewer of the map: ${await cost()} %`);

@@ -5,9 +5,10 @@ import type { Api } from "../api";
 import { type Configuration, type Operation, OperationKind, OperationState, Role } from "../gen/objects_pb";
 import * as pb from "../gen/services_pb";
 import { live, may } from "../live";
+import { Notice } from "../parts/basics";
 import { Diff, Drill, Simulation } from "../parts/reports";
 import { t } from "../text";
-import { type Action, ended, flag, only, type Progress, type Run, type Values } from "./action";
+import { type Action, ended, type Field, flag, only, type Progress, type Run, type Values } from "./action";
 
 type Step = NonNullable<MessageInitShape<typeof pb.SimulateStepSchema>["step"]>;
 
@@ -19,10 +20,15 @@ const nodeField = (nodes: string[]) => () => [
   { key: "node", label: a.node, optional: true, options: nodes.map((n) => [n, n || a.best] as const) },
 ];
 
-const simulated = (step: (node: string) => Step): Pick<Action, "preview" | "urgent"> => ({
+/** It takes along the groups that a dependency ties to this one. */
+const propagateField: Field = { key: "propagate", label: a.propagate, tick: true };
+const propagates = (v: Values) => v("propagate") !== "";
+const propagateFlag = (v: Values) => (propagates(v) ? ["--propagate"] : []);
+
+const simulated = (step: (node: string, propagate: boolean) => Step): Pick<Action, "preview" | "urgent"> => ({
   urgent: true,
   preview: async (api, v, o) => ({
-    view: <Simulation of={await api.simulate.simulate({ steps: [{ step: step(v("node")) }] }, o)} />,
+    view: <Simulation of={await api.simulate.simulate({ steps: [{ step: step(v("node"), propagates(v)) }] }, o)} />,
   }),
 });
 
@@ -49,7 +55,7 @@ export const operated = (begun?: Operation, at = (o: CallOptions) => o): Run => 
     if (begun?.state !== OperationState.RUNNING) return outcomeOf(begun);
     const { operation: op, progress } = await api.operations.get({ id: begun.id }, at(o));
     if (op?.state !== OperationState.RUNNING) return outcomeOf(op);
-    const cancelNote = cancelNotes[op.kind];
+    const cancelNote = op.propagate ? undefined : cancelNotes[op.kind];
     const cancel = (to: Api, how: CallOptions) => to.operations.cancel({ id: op.id, group: op.group }, how);
     return { state: "running", text: progress, ...(cancelNote && { cancel, cancelNote }) };
   },
@@ -83,11 +89,11 @@ function online(group: string, nodes: string[]): Action {
   return {
     words: a.online,
     name: group,
-    fields: nodeField(nodes),
-    ...simulated((node) => ({ case: "online", value: { group, node } })),
-    command: (v) => ["group", "online", group, ...flag("node", v("node"))],
+    fields: () => [...nodeField(nodes)(), propagateField],
+    ...simulated((node, propagate) => ({ case: "online", value: { group, node, propagate } })),
+    command: (v) => ["group", "online", group, ...flag("node", v("node")), ...propagateFlag(v)],
     run: calls(
-      (api, v, o) => api.groups.online({ group, node: v("node") }, o),
+      (api, v, o) => api.groups.online({ group, node: v("node"), propagate: propagates(v) }, o),
       (v) => offline(group, v("node")),
     ),
   };
@@ -100,10 +106,11 @@ function offline(group: string, node = ""): Action {
     name: group,
     note: a.notes.offline,
     dangerous: true,
-    ...simulated(() => ({ case: "offline", value: { group, node } })),
-    command: () => ["group", "offline", group, ...flag("node", node)],
+    fields: () => [propagateField],
+    ...simulated((_, propagate) => ({ case: "offline", value: { group, node, propagate } })),
+    command: (v) => ["group", "offline", group, ...flag("node", node), ...propagateFlag(v)],
     run: calls(
-      (api, _, o) => api.groups.offline({ group, node }, o),
+      (api, v, o) => api.groups.offline({ group, node, propagate: propagates(v) }, o),
       () => online(group, [was]),
     ),
   };
@@ -114,12 +121,15 @@ function move(how: "switch" | "migrate", group: string, nodes: string[]): Action
   return {
     words: a[how],
     name: group,
-    fields: nodeField(nodes),
+    fields: () => [...nodeField(nodes)(), ...(how === "switch" ? [propagateField] : [])],
     note: how === "switch" ? a.notes.switch : undefined,
-    ...simulated((node) => ({ case: how, value: { group, node } })),
-    command: (v) => ["group", how, group, ...flag("to", v("node"))],
+    ...simulated((node, propagate) => ({ case: how, value: { group, node, propagate } })),
+    command: (v) => ["group", how, group, ...flag("to", v("node")), ...propagateFlag(v)],
     run: calls(
-      (api, v, o) => api.groups[how]({ group, node: v("node") }, o),
+      (api, v, o) =>
+        how === "switch"
+          ? api.groups.switch({ group, node: v("node"), propagate: propagates(v) }, o)
+          : api.groups.migrate({ group, node: v("node") }, o),
       was ? () => move(how, group, [was]) : undefined,
     ),
   };
@@ -294,14 +304,21 @@ export async function apply(
     name: live.status?.cluster ?? "",
     changes: diff.changes.length,
     dangerous: diff.changes.some((c) => c.kind === pb.ChangeKind.REMOVED),
-    preview: async (api, _, o) => ({
-      view: (
-        <>
-          <Diff of={diff} />
-          <Simulation of={await api.simulate.simulate({ steps: [{ step: { case: "apply", value: request } }] }, o)} />
-        </>
-      ),
-    }),
+    async preview(api, _, o) {
+      // The differences would show the other person's work as something to remove.
+      if ((live.status?.configRevision ?? 0n) > baseRevision) {
+        return { view: <Notice tone="bad">{t.config.stale}</Notice>, refused: true };
+      }
+      const effects = await api.simulate.simulate({ steps: [{ step: { case: "apply", value: request } }] }, o);
+      return {
+        view: (
+          <>
+            <Diff of={diff} />
+            <Simulation of={effects} />
+          </>
+        ),
+      };
+    },
     command: () => ["apply", "-f", "FILE", `--base-revision=${baseRevision}`, ...(prune ? ["--prune"] : [])],
     async run(api, _, o) {
       const { configRevision } = await api.config.apply(request, o);

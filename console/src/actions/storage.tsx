@@ -136,6 +136,7 @@ export function diskActions(at: Place, disk: DiskInfo): Action[] {
       words: a.replaceDisk,
       name,
       note: t.storage.notes.replaceDisk,
+      dangerous: true,
       fields: () => deviceFields(nodesOf(at)),
       node: (v) => v("node"),
       command: (v) => ["dg", "replace-disk", at.group, disk.name, v("path"), "--init"],
@@ -144,6 +145,8 @@ export function diskActions(at: Place, disk: DiskInfo): Action[] {
     commanded({
       words: a.removeDisk,
       name,
+      note: t.storage.notes.removeDisk,
+      dangerous: true,
       node: () => at.node,
       command: () => ["disk", "evacuate", name, "--remove"],
       work: tasksOf(at),

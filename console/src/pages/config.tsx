@@ -19,6 +19,9 @@ interface Draft {
   revision: bigint;
 }
 
+/** Drafts outlast a visit to another page. The key is the group; "" is everything. */
+const drafts = new Map<string, Draft | undefined>();
+
 async function parse(text: string): Promise<Configuration> {
   return (await live.api.documents.parse({ text })).documents ?? create(ConfigurationSchema);
 }
@@ -58,7 +61,11 @@ export function Config({ name, status }: { name: string; status: StatusResponse 
     },
     600_000,
   );
-  const [draft, setDraft] = useState<Draft>();
+  const [draft, showDraft] = useState(drafts.get(name));
+  function setDraft(next?: Draft) {
+    drafts.set(name, next);
+    showDraft(next);
+  }
   const [result, setResult] = useState<Problem | "unchanged">();
   const writable = may(Role.ADMINISTRATOR, name);
 

@@ -85,7 +85,7 @@ export function Replicas() {
             <Gaps of={gaps} />
             {replicas.length === 0 && (
               <div class="card">
-                <Quiet>{t.replicas.empty}</Quiet>
+                <Quiet>{gaps.length > 0 ? t.replicas.noneKnown : t.replicas.empty}</Quiet>
               </div>
             )}
             {replicas.map(({ node, info }) => (

@@ -65,7 +65,7 @@ export function Storage() {
             <Gaps of={gaps} />
             <Card title={t.storage.groups}>
               {groups.length === 0 ? (
-                <Quiet>{t.storage.empty}</Quiet>
+                <Quiet>{gaps.length > 0 ? t.storage.noneKnown : t.storage.empty}</Quiet>
               ) : (
                 <Table
                   label={t.storage.groups}

@@ -3,7 +3,7 @@ import type { CallOptions } from "@connectrpc/connect";
 import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import { type Action, commandLine, type Field, type Progress, type Run, type Values } from "../actions/action";
 import { type Problem, problemOf, withReason } from "../api";
-import { live, useLive } from "../live";
+import { hasQuorum, live, useLive } from "../live";
 import { pause, useQuery } from "../query";
 import { t } from "../text";
 import { Answer, Notice, Quiet, Refusal } from "./basics";
@@ -166,6 +166,7 @@ export function Dialog({ action }: { action: Action }) {
   const foreseen = preview.problem ? action.urgent : preview.data !== undefined && !preview.data?.refused;
   const ready =
     connected &&
+    (action.local || hasQuorum()) &&
     !sent &&
     complete &&
     foreseen &&

@@ -18,7 +18,7 @@ func (a *App) cancelCommand(number func(string) (uint64, error)) *cobra.Command 
 
 A switched group that has begun to stop starts again on its old node. Once it starts on
 the new one, it is too late. A migrating guest keeps running where it is. An evacuation
-moves no further group, and brings none back.`,
+moves no further group, and brings none back. A switch with --propagate can't be cancelled.`,
 		Args: Args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: a.WithClient(func(ctx context.Context, c *Client, args []string) error {
 			id, err := number(args[0])
