@@ -47,7 +47,9 @@ var programs = []need{
 	{"fence_dummy", "fence-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
 	{"crm_simulate", "pacemaker-cli-utils"}, // judges imports
-	{"modprobe", "kmod"},                    // of the agent Filesystem
+	{"xmllint", "libxml2-utils"},
+	{"ha_cluster_exporter", "prometheus-hacluster-exporter"},
+	{"modprobe", "kmod"}, // of the agent Filesystem
 	{"snmptrapd", "snmptrapd"},
 	{"promtool", "prometheus"},
 	{"smilint", "smitools"},
@@ -157,6 +159,11 @@ func aptOnce(ctx context.Context, args []string) error {
 	// Services of packages stay off: the tests start what they need themselves.
 	restore := keepServicesOff()
 	defer restore()
+	undo, err := keepServicesDisabled("/")
+	if err != nil {
+		return fmt.Errorf("keep new services from starting at boot: %w", err)
+	}
+	defer undo()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Env = append(os.Environ(), "DEBIAN_FRONTEND=noninteractive", "LC_ALL=C")
 	out, err := cmd.CombinedOutput()
@@ -183,4 +190,22 @@ func keepServicesOff() func() {
 			fmt.Fprintln(os.Stderr, "testrun:", err)
 		}
 	}
+}
+
+// keepServicesDisabled keeps the units of new packages from starting at boot, which policy-rc.d does not. Debian
+// enables them by systemd's presets, and only at the first installation: older units stay as they are.
+func keepServicesDisabled(root string) (undo func(), err error) {
+	// Below /run, a preset that a killed run has left behind ends with the next boot.
+	preset := filepath.Join(root, "run/systemd/system-preset/00-holdfast-test.preset")
+	if err := os.MkdirAll(filepath.Dir(preset), 0o755); err != nil {
+		return nil, err
+	}
+	if err := os.WriteFile(preset, []byte("disable *\n"), 0o644); err != nil {
+		return nil, err
+	}
+	return func() {
+		if err := os.Remove(preset); err != nil {
+			fmt.Fprintln(os.Stderr, "testrun:", err)
+		}
+	}, nil
 }

@@ -3,6 +3,9 @@ package main
 import (
 	"context"
 	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -53,5 +56,35 @@ func TestMissingProgramWithoutApt(t *testing.T) {
 	err := install(t.Context(), []need{{"no-such-program", "spin"}})
 	if err == nil || !strings.HasSuffix(err.Error(), "--no-install-recommends spin") {
 		t.Errorf("got %v, want the command that installs it", err)
+	}
+}
+
+func TestNewServicesDoNotStartAtBoot(t *testing.T) {
+	root := t.TempDir()
+	unit := filepath.Join(root, "etc/systemd/system/corosync.service")
+	if err := os.MkdirAll(filepath.Dir(unit), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(unit, []byte("[Install]\nWantedBy=multi-user.target\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	// enables does what deb-systemd-helper does for a new package.
+	enables := func() bool {
+		preset := exec.Command("systemctl", "--root="+root, "--preset-mode=enable-only", "preset", "corosync.service")
+		if out, err := preset.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		_, err := os.Lstat(filepath.Join(filepath.Dir(unit), "multi-user.target.wants/corosync.service"))
+		return err == nil
+	}
+	undo, err := keepServicesDisabled(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if enables() {
+		t.Error("a package of the tests enables its unit")
+	}
+	if undo(); !enables() {
+		t.Error("later packages no longer enable their units")
 	}
 }
