@@ -97,6 +97,12 @@ var scenes = map[string]func(*statepb.State, *api.Local){
 		st.Clones = map[string]*statepb.Clone{"watcher": {Group: "watch", Copies: map[string]*statepb.Copy{
 			"n1": {Role: statepb.Copy_ROLE_FOLLOWER}, "n2": {Role: statepb.Copy_ROLE_LEADER}}}}
 	},
+	"n3 is silent": func(_ *statepb.State, l *api.Local) { silence(l, "n3") },
+	"n2 is silent": func(_ *statepb.State, l *api.Local) { silence(l, "n2") },
+	"watcher fails on n2": func(st *statepb.State, _ *api.Local) {
+		apifake.Runs(st, "watch", "n1")
+		st.GroupStatus["watch"].Nodes["n2"].Resources["watcher"].State = v1.ResourceState_RESOURCE_STATE_FAULTED
+	},
 	"watch is offline": func(st *statepb.State, _ *api.Local) { apifake.Runs(st, "watch") },
 	"mail is probed":   func(st *statepb.State, _ *api.Local) { apifake.Runs(st, "mail") },
 	"web is starting": func(st *statepb.State, _ *api.Local) {
@@ -140,6 +146,7 @@ func (s *compatSite) follow(t *testing.T, line string) string {
 	for change := range strings.Lines(config.Render(config.Diff(before, s.configuration()))) {
 		s.told.WriteString("→ " + change)
 	}
+	printed = timeOfOutput.ReplaceAllString(printed, "${1}NOW")
 	return strings.ReplaceAll(s.told.String()+printed, dir, "$DIR")
 }
 

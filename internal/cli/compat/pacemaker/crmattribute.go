@@ -218,7 +218,13 @@ func crmResourceTool() tool.Command {
 			return onTarget(run)(x)
 		})
 	}
-	return tool.Command{Name: "crm_resource", Short: "Keep a resource away from a node", Native: "group", Getopt: true,
-		Aliases: map[string]string{"--ban": "-B", "--clear": "-U", "--resource": "-r", "--node": "-N", "--quiet": "-Q"},
-		Forms:   []tool.Form{form("-B", "group disable", crmBan), form("-U", "group enable", crmUnban)}}
+	return tool.Command{Name: "crm_resource", Short: "Find a resource, or keep it away from a node", Native: "group",
+		Getopt: true,
+		Aliases: map[string]string{"--ban": "-B", "--clear": "-U", "--locate": "-W", "--resource": "-r", "--node": "-N",
+			"--quiet": "-Q"},
+		Forms: []tool.Form{
+			form("-B", "group disable", crmBan),
+			form("-U", "group enable", crmUnban),
+			tool.NewForm("-W -r ID [-Q]", "resource list", withCrmStatuses(crmLocate)),
+		}}
 }

@@ -2,7 +2,6 @@ package pacemaker
 
 import (
 	"cmp"
-	"encoding/xml"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,11 +17,12 @@ import (
 func crmMon() tool.Command {
 	return tool.Command{Name: "crm_mon", Short: "Show the state of the cluster", Native: "status", Getopt: true,
 		Aliases: map[string]string{"--one-shot": "-1", "--inactive": "-r", "--failcounts": "-f", "--as-xml": "-X",
-			"--show-node-attributes": "-A", "--group-by-node": "-n", "--interval": "-i"},
-		Forms: []tool.Form{tool.NewForm("[-1] [-r] [-f] [-A] [-n] [-X] [--output-as FORMAT] [-i SECONDS]", "status",
-			crmMonitor)},
+			"--show-node-attributes": "-A", "--group-by-node": "-n", "--interval": "-i", "--simple-status": "-s"},
+		Forms: []tool.Form{
+			tool.NewForm("[-1] [-r] [-f] [-A] [-n] [-X] [--output-as FORMAT] [-i SECONDS]", "status", crmMonitor),
+			tool.NewForm("-s [-1]", "status --check", crmCheck),
+		},
 		Instead: map[string]string{
-			"-s": "holdfast status --check prints one line for a monitoring system",
 			"-d": "notifiers send events: holdfast notifier --help",
 			"-E": "notifiers send events: holdfast notifier --help",
 		}}
@@ -67,8 +67,15 @@ type crmResource struct {
 	Blocked bool      `xml:"blocked,attr"`
 	Managed bool      `xml:"managed,attr"`
 	Failed  bool      `xml:"failed,attr"`
+	Ignored bool      `xml:"failure_ignored,attr"`
 	Running int       `xml:"nodes_running_on,attr"`
-	Nodes   []crmName `xml:"node"`
+	Nodes   []crmHost `xml:"node"`
+}
+
+// A crmHost is the node of an active resource.
+type crmHost struct {
+	crmName
+	Cached bool `xml:"cached,attr"`
 }
 
 type crmName struct {
@@ -98,7 +105,7 @@ func crmResourceOf(v *tool.View, g *v1.GroupInfo, info *v1.ResourceInfo, node st
 		r.Role = kit.Either(promoted != nil, "Unpromoted", "Started")
 	}
 	if r.Active = r.Role != "Stopped"; r.Active {
-		r.Running, r.Nodes = 1, []crmName{crmNameOf(v, node)}
+		r.Running, r.Nodes = 1, []crmHost{{crmNameOf(v, node), true}}
 	}
 	if g.GetHeldOffline() || slices.ContainsFunc(g.GetHolds(), func(h *v1.Hold) bool {
 		return h.GetKind() == v1.HoldKind_HOLD_KIND_RESOURCE_OFFLINE && h.GetResource() == name
@@ -152,10 +159,15 @@ func crmPlaces(g *v1.GroupInfo) (nodes []string) {
 
 func crmInstances(v *tool.View) (all []crmResource) {
 	for _, g := range v.GetGroups() {
-		for _, node := range crmPlaces(g) {
-			for _, r := range v.ResourcesOf(g.GetName()) {
-				all = append(all, crmResourceOf(v, g, r, node))
-			}
+		all = append(all, crmInstancesOf(v, g)...)
+	}
+	return all
+}
+
+func crmInstancesOf(v *tool.View, g *v1.GroupInfo) (all []crmResource) {
+	for _, node := range crmPlaces(g) {
+		for _, r := range v.ResourcesOf(g.GetName()) {
+			all = append(all, crmResourceOf(v, g, r, node))
 		}
 	}
 	return all
@@ -305,112 +317,4 @@ func crmFailCounts(x *tool.Call, v *tool.View, only string) (any bool) {
 		}
 	}
 	return any
-}
-
-// The parts of Pacemaker's XML that Holdfast has facts for.
-type (
-	CrmResult struct {
-		XMLName xml.Name `xml:"pacemaker-result"`
-		Summary struct {
-			Stack struct {
-				Type string `xml:"type,attr"`
-			} `xml:"stack"`
-			Leader struct {
-				Present bool   `xml:"present,attr"`
-				Name    string `xml:"name,attr,omitempty"`
-				Quorum  bool   `xml:"with_quorum,attr"`
-			} `xml:"current_dc"`
-			Nodes     crmNumber `xml:"nodes_configured"`
-			Resources crmNumber `xml:"resources_configured"`
-		} `xml:"summary"`
-		Nodes    []crmNode    `xml:"nodes>node"`
-		Groups   []crmGroup   `xml:"resources>group"`
-		Clones   []crmClone   `xml:"resources>clone"`
-		Failures []crmFailure `xml:"failures>failure"`
-		Status   struct {
-			Code    int    `xml:"code,attr"`
-			Message string `xml:"message,attr"`
-		} `xml:"status"`
-	}
-	crmNumber struct {
-		Number int `xml:"number,attr"`
-	}
-	crmNode struct {
-		crmName
-		Online      bool   `xml:"online,attr"`
-		Standby     bool   `xml:"standby,attr"`
-		Maintenance bool   `xml:"maintenance,attr"`
-		Pending     bool   `xml:"pending,attr"`
-		Unclean     bool   `xml:"unclean,attr"`
-		Shutdown    bool   `xml:"shutdown,attr"`
-		Leader      bool   `xml:"is_dc,attr"`
-		Running     int    `xml:"resources_running,attr"`
-		Type        string `xml:"type,attr"`
-	}
-	crmGroup struct {
-		ID        string        `xml:"id,attr"`
-		Number    int           `xml:"number_resources,attr"`
-		Managed   bool          `xml:"managed,attr"`
-		Disabled  bool          `xml:"disabled,attr"`
-		Resources []crmResource `xml:"resource"`
-	}
-	crmClone struct {
-		ID         string        `xml:"id,attr"`
-		Promotable bool          `xml:"multi_state,attr"`
-		Managed    bool          `xml:"managed,attr"`
-		Disabled   bool          `xml:"disabled,attr"`
-		Resources  []crmResource `xml:"resource"`
-	}
-	crmFailure struct {
-		Key    string `xml:"op_key,attr"`
-		Node   string `xml:"node,attr"`
-		Status string `xml:"exitstatus,attr"`
-		Reason string `xml:"exitreason,attr"`
-	}
-)
-
-func crmXML(x *tool.Call, v *tool.View) error {
-	var m CrmResult
-	s, instances := &m.Summary, crmInstances(v)
-	s.Stack.Type, m.Status.Message = "holdfast", "OK"
-	s.Nodes.Number, s.Resources.Number = len(v.GetNodes()), len(instances)
-	s.Leader.Name, s.Leader.Quorum = v.GetSource().GetLeader(), v.GetSource().GetQuorum()
-	s.Leader.Present = s.Leader.Name != ""
-	for _, n := range v.GetNodes() {
-		state := crmNodeState(n)
-		node := crmNode{crmName: crmNameOf(v, n.GetName()), Online: kit.IsMember(n) && kit.IsHeard(n),
-			Standby: n.GetFrozen(),
-			Pending: state == "pending", Unclean: strings.HasPrefix(state, "UNCLEAN"), Leader: n.GetLeader(),
-			Shutdown: n.GetPhase() == v1.NodePhase_NODE_PHASE_LEAVING, Type: "member"}
-		for _, r := range instances {
-			if slices.Contains(r.Nodes, node.crmName) {
-				node.Running++
-			}
-		}
-		m.Nodes = append(m.Nodes, node)
-	}
-	for _, g := range v.GetGroups() {
-		var resources []crmResource
-		for _, node := range crmPlaces(g) {
-			for _, r := range v.ResourcesOf(g.GetName()) {
-				resources = append(resources, crmResourceOf(v, g, r, node))
-			}
-		}
-		if kit.Several(g) {
-			m.Clones = append(m.Clones, crmClone{g.GetName(), crmPromotable(v, g.GetName()) != nil, !g.GetFrozen(),
-				g.GetHeldOffline(), resources})
-		} else {
-			m.Groups = append(m.Groups, crmGroup{g.GetName(), len(resources), !g.GetFrozen(), g.GetHeldOffline(),
-				resources})
-		}
-	}
-	for _, f := range v.GetFailed() {
-		m.Failures = append(m.Failures,
-			crmFailure{f.GetResource(), f.GetNode(), groupcmd.ResourceState(f.GetStatus()), f.GetStatus().GetMessage()})
-	}
-	text, err := xml.MarshalIndent(m, "", "  ")
-	if err == nil {
-		x.Printf("%s", text)
-	}
-	return err
 }

@@ -50,7 +50,19 @@ func pcs() tool.Command {
 			tool.NewForm("cluster start [NODE...] [--all]", "", crmStartNodes),
 			tool.NewForm("cluster stop [NODE...] [--all]", "node stop", tool.WithView(crmStopNodes)),
 			tool.NewForm("property set maintenance-mode=BOOLEAN", "group freeze", tool.WithView(crmMaintenanceMode)),
+			tool.NewForm("--version", "version", pcsVersion),
+			tool.NewForm("cluster cib [scope=SECTION] [--config]", "export", tool.WithView(pcsCIB)),
+			textOrJSON("cluster config", "cluster show", tool.WithView(pcsClusterConfig), clusterJSON),
+			tool.NewForm("property", "cluster show", tool.WithView(pcsProperties)),
+			textOrJSON("property config [NAME]", "cluster show", tool.WithView(pcsProperties), propertiesJSON),
+			tool.NewForm("property show [NAME]", "cluster show", tool.WithView(pcsProperties)),
+			tool.NewForm("node attribute [NODE]", "node attribute list", tool.WithView(pcsNodeAttributes)),
+			textOrJSON("resource config [ID]", "resource show", tool.WithView(pcsResourceConfig), resourcesJSON),
+			tool.NewForm("resource defaults", "type show", tool.WithView(pcsDefaults)),
+			tool.NewForm("resource op defaults", "type show", tool.WithView(pcsDefaults)),
 			aloud("constraint", "group dependencies"),
+			textOrJSON("constraint config", "group dependencies", aloud("", "group dependencies").Run, constraintsJSON),
+			textOrJSON("stonith config", "fence list", aloud("", "fence list").Run, stonithJSON),
 			aloud("quorum status", "quorum show"),
 			aloud("stonith status", "fence list"),
 			aloud("stonith history", "fence history"),
@@ -61,6 +73,7 @@ func pcs() tool.Command {
 			"cib-push": crmConfigure, "constraint": crmConfigure, "-f": crmConfigure, "fence": crmFence,
 			"setup": "holdfast setup makes a cluster", "auth": "holdfast setup makes a cluster",
 			"maintenance": crmMaintenance, "debug-start": "holdfast group drill checks what a start would need",
+			"attribute": "holdfast node attribute set changes one", "defaults": crmConfigure,
 			"stonith":  "holdfast fence list shows the devices, and holdfast apply changes them",
 			"property": "holdfast cluster show lists the settings, and holdfast cluster set changes them"}}
 }
@@ -191,9 +204,23 @@ func crmUnstandby(x *tool.Call, v *tool.View) error {
 	return err
 }
 
+// maintenanceMode is a property of the cluster, and the reason of the freezes that stand for it.
+const maintenanceMode = "maintenance-mode"
+
+// inMaintenanceMode: a group that was thawed or added since then ends it, because the cluster acts on that one.
+func inMaintenanceMode(v *tool.View) (on bool) {
+	for _, g := range v.GetGroups() {
+		if !g.GetFrozen() {
+			return false
+		}
+		on = on || tool.Hold(g.GetHolds(), v1.HoldKind_HOLD_KIND_FROZEN, "").GetReason() == maintenanceMode
+	}
+	return on
+}
+
 // crmMaintenanceMode freezes all groups. Its end thaws only those that it has frozen itself.
 func crmMaintenanceMode(x *tool.Call, v *tool.View) (err error) {
-	const mode = "maintenance-mode"
+	const mode = maintenanceMode
 	key, value, _ := strings.Cut(strings.ToLower(x.Operand(0)), "=")
 	on, known := map[string]bool{"true": true, "on": true, "yes": true, "1": true,
 		"false": false, "off": false, "no": false, "0": false, "": false}[value]

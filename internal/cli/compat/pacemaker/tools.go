@@ -6,5 +6,6 @@ import "github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 func Tools() []tool.Command {
 	return []tool.Command{
 		crmMon(), pcs(), crm(), crmAttribute(), crmMaster(), attrdUpdater(), crmNodeTool(), crmResourceTool(),
+		cibadmin(),
 	}
 }

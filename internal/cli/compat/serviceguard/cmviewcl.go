@@ -16,10 +16,9 @@ import (
 func cmviewcl() tool.Command {
 	return tool.Command{Name: "cmviewcl", Short: "Show the cluster, its nodes and its packages", Native: "package list",
 		Getopt: true,
-		Forms: []tool.Form{tool.NewForm("[-v] [-f FORMAT] [-l KIND] [-c CLUSTER] [-n NODE]... [-p PACKAGE]...",
-			"package list",
-			tool.Shows(cmView))},
-		Instead: map[string]string{"-s": "cmgetconf and holdfast export print the configuration"}}
+		Forms: []tool.Form{tool.NewForm(
+			"[-v] [-f FORMAT] [-s SECTION] [-l KIND] [-c CLUSTER] [-n NODE]... [-p PACKAGE]...",
+			"package list", tool.Shows(cmView))}}
 }
 
 // A cmReport is one run of cmviewcl.
@@ -40,6 +39,8 @@ func cmView(x *tool.Call, v *tool.View) error {
 		return kit.Usage("-f %s: use table or line", x.Value("-f")).Then("holdfast package list -o json prints JSON")
 	case !slices.Contains([]string{"", "cluster", "node", "package"}, kind):
 		return kit.Usage("-l %s: use cluster, node or package", kind).Then("holdfast dg list shows disk groups")
+	case x.Has("-s") && (x.Value("-s") != "config" || x.Value("-f") != "line"):
+		return kit.Usage("-s %s: write -f line -s config", x.Value("-s")).Then("cmgetconf prints the configuration")
 	case !tool.Chosen(x.Options["-c"], v.GetCluster()):
 		return kit.NotThere("cluster", x.Value("-c"), []string{v.GetCluster()})
 	}
@@ -80,8 +81,10 @@ func (r *cmReport) clusterStatus() string {
 	return kit.Either(r.v.GetSource().GetQuorum(), "up", "unknown")
 }
 
-func cmNodeState(n *v1.NodeInfo) (status, state string) {
+func cmNodeState(v *tool.View, n *v1.NodeInfo) (status, state string) {
 	switch {
+	case v.OutOfSight(n.GetName()):
+		return "unknown", "unknown"
 	case kit.IsMember(n):
 		return "up", kit.Either(n.GetSuspected(), "reforming", "running")
 	case n.GetPhase() == v1.NodePhase_NODE_PHASE_JOINING:
@@ -178,7 +181,7 @@ func (r *cmReport) tables() {
 }
 
 func (r *cmReport) nodeTable(n *v1.NodeInfo) {
-	status, state := cmNodeState(n)
+	status, state := cmNodeState(r.v, n)
 	r.Printf("  %-14s %-12s %s", n.GetName(), status, state)
 	if !r.Has("-v") {
 		return
@@ -260,11 +263,16 @@ func (r *cmReport) itemTable(g *v1.GroupInfo, node string) {
 	}
 }
 
+// cmStatusAttributes are those that -s config leaves out.
+var cmStatusAttributes = []string{"status", "state", "coordinator", "autorun", "owner", "switching", "restart_count"}
+
 // lines prints object:name|attribute=value. As in Serviceguard, the one object that -p or -n names has no prefix.
 func (r *cmReport) lines() {
 	put := func(prefix string, pairs ...string) {
 		for pair := range slices.Chunk(pairs, 2) {
-			r.Printf("%s%s=%s", prefix, pair[0], pair[1])
+			if !r.Has("-s") || !slices.Contains(cmStatusAttributes, pair[0]) {
+				r.Printf("%s%s=%s", prefix, pair[0], pair[1])
+			}
 		}
 	}
 	if r.cluster {
@@ -275,7 +283,7 @@ func (r *cmReport) lines() {
 	}
 	for _, n := range r.nodes {
 		prefix := kit.Either(len(r.Options["-n"]) == 1 && len(r.packages) == 0, "", "node:"+n.GetName()+"|")
-		status, state := cmNodeState(n)
+		status, state := cmNodeState(r.v, n)
 		put(prefix, "name", n.GetName(), "status", status, "state", state)
 		if !r.Has("-v") {
 			continue

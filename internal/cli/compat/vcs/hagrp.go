@@ -18,7 +18,7 @@ func hagrp() tool.Command {
 		Forms: []tool.Form{
 			atAnyCluster(tool.NewForm("-state [GROUP...] [-sys SYSTEM...]", "group list", tool.Shows(k.state))),
 			atAnyCluster(tool.NewForm("-list [CONDITION...]", "group list", tool.Shows(k.list))),
-			atAnyCluster(tool.NewForm("-display [GROUP...] [-attribute ATTRIBUTE...] [-sys SYSTEM...]", "group show",
+			atAnyCluster(tool.NewForm("-display [GROUP...] [-attribute ATTRIBUTE...]... [-sys SYSTEM...]", "group show",
 				tool.Shows(k.display))),
 			atAnyCluster(tool.NewForm("-value GROUP ATTRIBUTE [SYSTEM] [-sys SYSTEM]", "group show",
 				tool.Shows(k.value))),

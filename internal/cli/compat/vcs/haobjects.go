@@ -156,7 +156,7 @@ func haSystems(v *tool.View) (all []*haObject) {
 			links = append(links, l.GetName(), kit.Either(kit.LinkIsUp(n, i), "UP", "DOWN"))
 		}
 		maps.Copy(o.global, map[string]string{
-			"SysName": n.GetName(), "SysState": haSystemState(n), "NodeId": strconv.Itoa(id), "Site": n.GetSite(),
+			"SysName": n.GetName(), "SysState": haSystemState(v, n), "NodeId": strconv.Itoa(id), "Site": n.GetSite(),
 			"Frozen": haBool(cfg.GetFrozen()), "TFrozen": haBool(n.GetFrozen() && !cfg.GetFrozen()),
 			"LinkHbStatus": strings.Join(links, "\t"),
 		})
@@ -165,7 +165,10 @@ func haSystems(v *tool.View) (all []*haObject) {
 	return all
 }
 
-func haSystemState(n *v1.NodeInfo) string {
+func haSystemState(v *tool.View, n *v1.NodeInfo) string {
+	if v.OutOfSight(n.GetName()) {
+		return "UNKNOWN"
+	}
 	return cmp.Or(map[v1.NodePhase]string{
 		v1.NodePhase_NODE_PHASE_DOWN: "EXITED", v1.NodePhase_NODE_PHASE_JOINING: "REMOTE_BUILD",
 		v1.NodePhase_NODE_PHASE_RUNNING: "RUNNING", v1.NodePhase_NODE_PHASE_LEAVING: "LEAVING",

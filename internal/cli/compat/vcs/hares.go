@@ -24,7 +24,7 @@ func hares() tool.Command {
 		Forms: []tool.Form{
 			atAnyCluster(tool.NewForm("-state [RESOURCE...] [-sys SYSTEM...]", "resource list", tool.Shows(k.state))),
 			atAnyCluster(tool.NewForm("-list [CONDITION...]", "resource list", tool.Shows(k.list))),
-			atAnyCluster(tool.NewForm("-display [RESOURCE...] [-attribute ATTRIBUTE...] [-group GROUP...] "+
+			atAnyCluster(tool.NewForm("-display [RESOURCE...] [-attribute ATTRIBUTE...]... [-group GROUP...] "+
 				"[-type TYPE...] [-sys SYSTEM...]", "resource show", tool.Shows(k.display))),
 			atAnyCluster(tool.NewForm("-value RESOURCE ATTRIBUTE [SYSTEM] [-sys SYSTEM]", "resource show",
 				tool.Shows(k.value))),

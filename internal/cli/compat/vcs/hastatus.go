@@ -24,7 +24,7 @@ func hastatus() tool.Command {
 func haSummary(x *tool.Call, v *tool.View) error {
 	x.Printf("\n-- SYSTEM STATE\n-- %-20s %-20s %s\n", "System", "State", "Frozen")
 	for _, n := range v.GetNodes() {
-		x.Printf("A  %-20s %-20s %s", n.GetName(), haSystemState(n), haBool(n.GetFrozen()))
+		x.Printf("A  %-20s %-20s %s", n.GetName(), haSystemState(v, n), haBool(n.GetFrozen()))
 	}
 	const groupRow, resourceRow = "%-15s %-20s %-10s %-15s %s", "%-15s %-20s %-20s %-20s %s"
 	sections := map[string][]string{}
@@ -114,7 +114,7 @@ func haFollow(x *tool.Call) error {
 		}
 		tell("", "", "", v.GetSource().GetNote())
 		for _, n := range v.GetNodes() {
-			tell("", "", n.GetName(), haSystemState(n))
+			tell("", "", n.GetName(), haSystemState(v, n))
 		}
 		for _, g := range v.GetGroups() {
 			if !tool.Chosen(x.Options["-group"], g.GetName()) {

@@ -15,7 +15,7 @@ func hasys() tool.Command {
 		Forms: []tool.Form{
 			atAnyCluster(tool.NewForm("-state [SYSTEM...]", "node list", tool.Shows(k.state))),
 			atAnyCluster(tool.NewForm("-list [CONDITION...]", "node list", tool.Shows(k.list))),
-			atAnyCluster(tool.NewForm("-display [SYSTEM...] [-attribute ATTRIBUTE...]", "node show",
+			atAnyCluster(tool.NewForm("-display [SYSTEM...] [-attribute ATTRIBUTE...]...", "node show",
 				tool.Shows(k.display))),
 			atAnyCluster(tool.NewForm("-value SYSTEM ATTRIBUTE", "node show", tool.Shows(k.value))),
 			atAnyCluster(tool.NewForm("-wait SYSTEM ATTRIBUTE VALUE [-time SECONDS]", "node show", k.wait)),
@@ -67,7 +67,7 @@ func hatype() tool.Command {
 	return tool.Command{Name: "hatype", Short: "Show and change resource types", Native: "type",
 		Forms: []tool.Form{
 			tool.NewForm("-list [CONDITION...]", "type list", tool.Shows(k.list)),
-			tool.NewForm("-display [TYPE...] [-attribute ATTRIBUTE...]", "type show", tool.Shows(k.display)),
+			tool.NewForm("-display [TYPE...] [-attribute ATTRIBUTE...]...", "type show", tool.Shows(k.display)),
 			tool.NewForm("-value TYPE ATTRIBUTE", "type show", tool.Shows(k.value)),
 			tool.NewForm("-resources TYPE", "resource list", tool.Shows(func(x *tool.Call, v *tool.View) error {
 				for _, r := range v.Resources {
@@ -111,7 +111,7 @@ func haclus() tool.Command {
 	states := tool.Shows(func(x *tool.Call, v *tool.View) error { return all.table(x, v, []string{"ClusState"}) })
 	return tool.Command{Name: "haclus", Short: "Show and change the cluster", Native: "cluster",
 		Forms: []tool.Form{
-			tool.NewForm("-display [-attribute ATTRIBUTE...]", "cluster show", tool.Shows(k.display)),
+			atAnyCluster(tool.NewForm("-display [-attribute ATTRIBUTE...]...", "cluster show", tool.Shows(k.display))),
 			atAnyCluster(tool.NewForm("-value ATTRIBUTE", "cluster show", tool.Shows(k.value))),
 			tool.NewForm("-wait ATTRIBUTE VALUE [-time SECONDS]", "status", k.wait),
 			tool.NewForm("-list", "cluster show", tool.Shows(all.list)),
