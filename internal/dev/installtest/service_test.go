@@ -138,4 +138,8 @@ func TestRecipes(t *testing.T) {
 	if original := s.n1.run("cat /var/lib/notes/starts; systemctl show -P Restart notes"); original != "n1\nalways" {
 		t.Errorf("the original data, and the unit's own setting: %q", original)
 	}
+
+	t.Log("block devices are free after an erasure, and take a new service")
+	s.n3.run("holdfast service delete shop --erase --yes")
+	s.n3.run(database, "shop runs on n1, and n2 can take it over")
 }

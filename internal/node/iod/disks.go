@@ -68,6 +68,9 @@ func (d *daemon) CloseDisks(
 ) (*connect.Response[iodpb.CloseDisksResponse], error) {
 	closed := make(chan error, 1)
 	if err := d.in(func() error {
+		if q.Msg.Unshare {
+			d.Path.Unshare(q.Msg.Ids)
+		}
 		d.Path.Close(q.Msg.Ids, func(err error) { closed <- err })
 		return nil
 	}); err != nil {

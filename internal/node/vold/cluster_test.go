@@ -525,6 +525,49 @@ func TestDiskIsNotTakenAway(t *testing.T) {
 	do(n1, n1.groups.AddDisk, &v1.AddDiskRequest{Group: "data", Disks: []string{"n2:" + disk}})
 }
 
+// TestSharedDeviceIsFreed: iod holds a shared block device exclusively, which files do not show.
+func TestSharedDeviceIsFreed(t *testing.T) {
+	_, all := nodes(t, "n1", "n2")
+	n1, n2 := all["n1"], all["n2"]
+	if os.Geteuid() != 0 {
+		t.Skip("block devices need root")
+	}
+	disk := n2.tool("losetup", "--find", "--show", n2.files("image")[0])
+	t.Cleanup(func() { n2.tool("losetup", "--detach", disk) })
+	n2.sees(disk)
+	share := &v1.ShareDisksRequest{Paths: []string{disk}}
+	initDisk := &v1.InitDiskRequest{Paths: []string{disk}, Force: true}
+	create := &v1.CreateDiskGroupRequest{Name: "data", Shared: true,
+		Disks: []string{filepath.Join(n1.dir, "disk"), "n2:" + disk}}
+	mustBeFree := func() {
+		t.Helper()
+		f, err := os.OpenFile(disk, os.O_RDWR|os.O_EXCL, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Close()
+	}
+	do(n2, n2.disks.Init, initDisk)
+	do(n2, n2.disks.Share, share)
+	do(n2, n2.disks.Share, &v1.ShareDisksRequest{Paths: []string{disk}, Stop: true})
+	mustBeFree()
+
+	t.Log("it is prepared anew while it is shared, and a refused change leaves it shared")
+	do(n2, n2.disks.Share, share)
+	do(n2, n2.disks.Init, initDisk)
+	do(n1, n1.groups.Create, create)
+	refuses(n2, "", n2.disks.Init, initDisk)
+	do(n1, n1.groups.Deport, &v1.DeportDiskGroupRequest{Name: "data"})
+	refuses(n2, "--force", n2.disks.Clear, &v1.ClearDiskRequest{Path: disk})
+	if g := do(n1, n1.groups.Import, &v1.ImportDiskGroupRequest{Group: "data"}).GetGroup(); g.GetDisksMissing() > 0 {
+		t.Errorf("a disk is missing: %v", g)
+	}
+
+	do(n1, n1.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "data", Disk: "data02"})
+	do(n2, n2.disks.Clear, &v1.ClearDiskRequest{Path: disk})
+	mustBeFree()
+}
+
 // TestDisksJoinLater: what is added to a shared group is served to the other nodes, whichever of them was asked.
 func TestDisksJoinLater(t *testing.T) {
 	_, all := nodes(t, "n1", "n2")

@@ -84,6 +84,9 @@ func (m *machine) Remember(paths []string, known bool) error {
 	files := slices.Clone(m.Named)
 	m.loop.Outside(func() {
 		for _, path := range paths {
+			if known && slices.Contains(files, path) {
+				continue
+			}
 			files = slices.DeleteFunc(files, func(f string) bool { return f == path })
 			if info, err := os.Stat(path); known && (err == nil && info.Mode().IsRegular() || remote.IsURI(path)) {
 				files = append(files, path)

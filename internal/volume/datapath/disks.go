@@ -34,6 +34,8 @@ type Own struct {
 	Returned int
 	// replaced by another device. The kernel would answer with I/O errors, which would count against the disk.
 	replaced bool
+	// unshared: the gate stays, but the disk is no longer kept open for other nodes.
+	unshared bool
 }
 
 // NewOwn disk, on which an import stood last.
@@ -79,6 +81,7 @@ func (o *Own) Gate() *remote.Gate { return o.gate }
 
 // Share the disk with other nodes.
 func (o *Own) Share() {
+	o.unshared = false
 	if o.gate == nil {
 		o.gate = remote.NewGate(o.loop, o.Disk, o.last)
 	}
@@ -130,7 +133,7 @@ func Enter(disk Disk, asked *iodpb.Disk) error {
 // Shared disks of this machine stay open for other nodes.
 func Shared(disk Disk) bool {
 	own := OwnOf(disk)
-	return own != nil && own.gate != nil
+	return own != nil && own.gate != nil && !own.unshared
 }
 
 // common disks, and volumes, are there for as long as the node has its lease.

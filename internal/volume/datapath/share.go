@@ -64,6 +64,21 @@ func (p *Path) Share(asked []*iodpb.Disk, done func(error)) {
 	})
 }
 
+// Unshare disks that no volume uses here, and puts other nodes out. The next Close then frees the devices.
+func (p *Path) Unshare(ids [][]byte) {
+	for _, b := range ids {
+		id, err := IDOf(b)
+		if err != nil || !Shared(p.Disks[id]) || p.user(id) != nil {
+			continue // Close says why
+		}
+		own := OwnOf(p.Disks[id])
+		own.Leave()
+		own.gate.Keep(func(string) bool { return false })
+		own.unshared = true
+		p.shared = slices.DeleteFunc(p.shared, func(other target.ID) bool { return other == id })
+	}
+}
+
 // SharedDisks are those that other nodes may use.
 func (p *Path) SharedDisks() (list []*remote.Shared) {
 	for _, id := range p.shared {

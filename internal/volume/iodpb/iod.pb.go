@@ -1073,8 +1073,10 @@ func (x *DiskState) GetCounters() *Counters {
 }
 
 type CloseDisksRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Ids           [][]byte               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Ids   [][]byte               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
+	// Also take them from other nodes, until the next ShareRequest names them.
+	Unshare       bool `protobuf:"varint,2,opt,name=unshare,proto3" json:"unshare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1114,6 +1116,13 @@ func (x *CloseDisksRequest) GetIds() [][]byte {
 		return x.Ids
 	}
 	return nil
+}
+
+func (x *CloseDisksRequest) GetUnshare() bool {
+	if x != nil {
+		return x.Unshare
+	}
+	return false
 }
 
 type CloseDisksResponse struct {
@@ -5145,9 +5154,10 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x1d\n" +
 	"\n" +
 	"block_size\x18\x05 \x01(\rR\tblockSize\x125\n" +
-	"\bcounters\x18\x06 \x01(\v2\x19.holdfast.iod.v1.CountersR\bcounters\"%\n" +
+	"\bcounters\x18\x06 \x01(\v2\x19.holdfast.iod.v1.CountersR\bcounters\"?\n" +
 	"\x11CloseDisksRequest\x12\x10\n" +
-	"\x03ids\x18\x01 \x03(\fR\x03ids\"\x14\n" +
+	"\x03ids\x18\x01 \x03(\fR\x03ids\x12\x18\n" +
+	"\aunshare\x18\x02 \x01(\bR\aunshare\"\x14\n" +
 	"\x12CloseDisksResponse\"%\n" +
 	"\rRevokeRequest\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\fR\x05disks\"\x10\n" +

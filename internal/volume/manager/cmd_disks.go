@@ -138,7 +138,7 @@ func (m *Manager) prepare(
 	if !filepath.IsAbs(path) && !remote.IsURI(path) {
 		return nil, badPath(path)
 	}
-	d, err := m.set.Alter(ctx, path, func() (*session.Device, error) {
+	d, err := m.cluster.alter(ctx, path, func() (*session.Device, error) {
 		if r := rehearsalOf(ctx); r != nil {
 			return r.prepare(m.Tools, path, private)
 		}
@@ -201,7 +201,8 @@ func (s diskService) Clear(ctx context.Context, q *v1.ClearDiskRequest) (*v1.Cle
 	if err := s.cluster.checkUnused(ctx, q.Path); err != nil {
 		return nil, err
 	}
-	_, err := s.set.Alter(ctx, q.Path, func() (*session.Device, error) { return nil, s.Tools.Clear(q.Path, q.Force) })
+	wipe := func() (*session.Device, error) { return nil, s.Tools.Clear(q.Path, q.Force) }
+	_, err := s.cluster.alter(ctx, q.Path, wipe)
 	if err == nil && s.cluster.shares(q.Path) {
 		err = s.cluster.share(ctx, []string{q.Path}, false)
 	}
@@ -218,7 +219,7 @@ func (s diskService) Identify(ctx context.Context, q *v1.IdentifyDiskRequest) (*
 	if err := s.set.Scan(ctx).Copied(q.Path); err != nil {
 		return nil, refused("%v", err)
 	}
-	d, err := s.set.Alter(ctx, q.Path, func() (*session.Device, error) { return s.Tools.Identify(q.Path) })
+	d, err := s.cluster.alter(ctx, q.Path, func() (*session.Device, error) { return s.Tools.Identify(q.Path) })
 	if err != nil {
 		return nil, refused("%v", err)
 	}
@@ -248,7 +249,7 @@ func (s diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.Sh
 		paths = append(paths, path)
 	}
 	if q.Stop {
-		return &v1.ShareDisksResponse{}, s.cluster.share(ctx, paths, false)
+		return &v1.ShareDisksResponse{}, s.cluster.unshare(ctx, paths)
 	}
 	return &v1.ShareDisksResponse{}, s.cluster.shareOrUndo(ctx, paths)
 }

@@ -119,6 +119,44 @@ func (c *cluster) share(ctx context.Context, paths []string, shared bool) error 
 	return c.serve(ctx)
 }
 
+// closeShared has iod let go of a shared disk. It holds a block device exclusively, and nothing else can change that.
+func (c *cluster) closeShared(ctx context.Context, path string) error {
+	q := &iodpb.CloseDisksRequest{Unshare: true}
+	for _, d := range c.m.set.LookAt(ctx, []string{path}) {
+		if d.Err == nil {
+			q.Ids = append(q.Ids, d.Disk[:])
+		}
+	}
+	return tell(ctx, c.m.iod, q)
+}
+
+// unshare disks for good, and free their devices. The caller has m.admin.
+func (c *cluster) unshare(ctx context.Context, paths []string) error {
+	open := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !c.shares(path) })
+	err := c.share(ctx, paths, false)
+	for _, path := range open {
+		err = errors.Join(err, c.closeShared(ctx, path))
+	}
+	return err
+}
+
+// alter the header of a disk. One that is shared, and that no node uses, is closed meanwhile. The caller has m.admin.
+func (c *cluster) alter(
+	ctx context.Context, path string, work func() (*session.Device, error),
+) (*session.Device, error) {
+	if !slices.Contains(c.m.Shared, path) || rehearses(ctx) || c.checkUnused(ctx, path) != nil {
+		return c.m.set.Alter(ctx, path, work)
+	}
+	defer func() {
+		c.offered = nil
+		_ = c.m.warnOnce(c.serve(c.m.life), "a disk is not shared again", "path", path)
+	}()
+	if err := c.closeShared(ctx, path); err != nil {
+		return nil, err
+	}
+	return c.m.set.Alter(ctx, path, work)
+}
+
 // shareOrUndo keeps no disk that iod can't open among the shared ones: all later sharing would fail for it.
 func (c *cluster) shareOrUndo(ctx context.Context, paths []string) error {
 	added := slices.DeleteFunc(slices.Clone(paths), c.shares)

@@ -82,6 +82,9 @@ func (d *iod) handle(q proto.Message, answer func(proto.Message, error)) error {
 	case *iodpb.OpenDisksRequest:
 		d.path.OpenAll(q.Disks, func(all []*iodpb.DiskState) { answer(&iodpb.OpenDisksResponse{Disks: all}, nil) })
 	case *iodpb.CloseDisksRequest:
+		if q.Unshare {
+			d.path.Unshare(q.Ids)
+		}
 		d.path.Close(q.Ids, done)
 	case *iodpb.ShareRequest:
 		d.nodes = q.Nodes
