@@ -195,7 +195,9 @@ type SurveyResponse struct {
 	// The first symbolic link there that leads elsewhere in a copy; empty: none.
 	FromLink string `protobuf:"bytes,20,opt,name=from_link,json=fromLink,proto3" json:"from_link,omitempty"`
 	// When the directory was marked as this service's, in milliseconds since 1970.
-	MarkedMs      int64 `protobuf:"varint,21,opt,name=marked_ms,json=markedMs,proto3" json:"marked_ms,omitempty"`
+	MarkedMs int64 `protobuf:"varint,21,opt,name=marked_ms,json=markedMs,proto3" json:"marked_ms,omitempty"`
+	// The disk group that is imported here lacks a disk.
+	LacksDisk     bool `protobuf:"varint,22,opt,name=lacks_disk,json=lacksDisk,proto3" json:"lacks_disk,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -375,6 +377,13 @@ func (x *SurveyResponse) GetMarkedMs() int64 {
 		return x.MarkedMs
 	}
 	return 0
+}
+
+func (x *SurveyResponse) GetLacksDisk() bool {
+	if x != nil {
+		return x.LacksDisk
+	}
+	return false
 }
 
 type SurveyedDisk struct {
@@ -1146,7 +1155,7 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\astorage\x18\f \x01(\x0e2\x1a.holdfast.v1.RecipeStorageR\astorage\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xdc\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfb\x06\n" +
 	"\x0eSurveyResponse\x12\x1a\n" +
 	"\bproblems\x18\x01 \x03(\tR\bproblems\x12/\n" +
 	"\x05disks\x18\x02 \x03(\v2\x19.holdfast.v1.SurveyedDiskR\x05disks\x12<\n" +
@@ -1173,7 +1182,9 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\n" +
 	"from_files\x18\x13 \x01(\x03R\tfromFiles\x12\x1b\n" +
 	"\tfrom_link\x18\x14 \x01(\tR\bfromLink\x12\x1b\n" +
-	"\tmarked_ms\x18\x15 \x01(\x03R\bmarkedMs\x1a8\n" +
+	"\tmarked_ms\x18\x15 \x01(\x03R\bmarkedMs\x12\x1d\n" +
+	"\n" +
+	"lacks_disk\x18\x16 \x01(\bR\tlacksDisk\x1a8\n" +
 	"\n" +
 	"UsersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

@@ -169,8 +169,8 @@ func (s *recipeServer) carryOut(ctx context.Context, plan *service.Plan, err err
 		return nil, failWith(detail, human.Count(len(failed), "check")+" failed; nothing was changed")
 	}
 	if open := plan.Unanswered(agreed); len(open) > 0 {
-		return nil, fail(CodeConflict, "look at the plan again", "nobody has agreed to this: %s; nothing was changed",
-			strings.Join(open, "; "))
+		return nil, fail(CodeConflict, "look at the plan again: something may have changed since your answer",
+			"nobody has agreed to this: %s; nothing was changed", strings.Join(open, "; "))
 	}
 	if err := s.noteCall(ctx, ""); err != nil {
 		return nil, err

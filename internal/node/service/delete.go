@@ -220,8 +220,14 @@ func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
 		return
 	}
 	for _, node := range nodes {
-		if err := recipe.OwnsAlone(d.name, d.recipe, found[node].GetVolumes()); found[node].GetImported() && err != nil {
+		if !found[node].GetImported() {
+			continue
+		}
+		if err := recipe.OwnsAlone(d.name, d.recipe, found[node].GetVolumes()); err != nil {
 			d.fail("", "%v", err)
+		}
+		if found[node].GetLacksDisk() {
+			d.fail("", "disk group %s lacks a disk: bring it back or replace it, or leave out --erase", d.name)
 		}
 	}
 	// A yes covers only the question that was asked: not a service that has come back since, and no other data.

@@ -45,6 +45,9 @@ func Test(ctx context.Context, cluster Cluster, g *v1.Group, node string) (*Plan
 	default:
 		p.pass("%s runs on %s", name, home)
 		p.warn("", "its clients are interrupted twice")
+		if info.GetBrief() != "" {
+			p.warn("", "it is not healthy, so a failover may fail where a switch works: %s", info.GetBrief())
+		}
 		p.addSwitches(g, home, away)
 	}
 	return p, nil

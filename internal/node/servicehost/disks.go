@@ -123,6 +123,7 @@ func (s survey) diskGroups(ctx context.Context, v vold) {
 		if g.GetName() == s.q.GetService() && !slices.ContainsFunc(g.GetConditions(), saysDestroyed) {
 			s.DiskGroups = append(s.DiskGroups, g.GetId())
 			s.Imported = s.Imported || g.GetImported()
+			s.LacksDisk = s.LacksDisk || g.GetImported() && g.GetDisksMissing() > 0
 		}
 	}
 	if !s.Imported {
