@@ -1,114 +1,57 @@
 package lab
 
 import (
-	"fmt"
+	"errors"
+	"os"
+	"os/exec"
 	"path/filepath"
-	"regexp"
-	"slices"
-	"strconv"
+	"strings"
 	"testing"
 	"time"
-
-	"github.com/holdfast-ha/holdfast/internal/base/retry"
-	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
-// exporterAddress is within the network namespace of n1.
-const exporterAddress = "127.0.0.1:9664"
-
-// startExporter runs Debian's ha_cluster_exporter on n1, with the links that compat install makes.
-func (r *reader) startExporter() {
-	r.shell("n1", "holdfast compat install bin --product pacemaker")
-	bin := filepath.Join(r.home, "bin")
-	args := []string{"ha_cluster_exporter", "--web.listen-address=" + exporterAddress,
-		"--crm-mon-path=" + bin + "/crm_mon", "--cibadmin-path=" + bin + "/cibadmin"}
-	for _, other := range []string{"corosync-cfgtoolpath", "corosync-quorumtool", "sbd", "drbdsetup"} {
-		args = append(args, "--"+other+"-path="+bin+"/absent")
-	}
-	cmd := r.Command(r.ctx, args...)
-	r.must(r.StartOn("n1", cmd))
-	r.t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-}
-
-// awaitMetrics waits for a scrape that succeeds and has these lines: patterns of what follows ha_cluster_pacemaker_.
-func (r *reader) awaitMetrics(lines ...string) string {
-	r.t.Helper()
-	patterns := []string{`scrape_success{collector="pacemaker"} 1`}
-	for _, line := range lines {
-		patterns = append(patterns, "pacemaker_"+line)
-	}
-	for last := ""; ; {
-		out, err := r.Output(r.ctx, "n1", "curl", "-sS", "--noproxy", "*", "http://"+exporterAddress+"/metrics")
-		missing := slices.DeleteFunc(slices.Clone(patterns), func(pattern string) bool {
-			return regexp.MustCompile("(?m)^ha_cluster_" + pattern + "$").Match(out)
-		})
-		if len(missing) == 0 {
-			return string(out)
-		}
-		if r.ctx.Err() == nil {
-			last = fmt.Sprintf("the exporter lacks %q: %v\n%s", missing, err, out)
-		}
-		if retry.Sleep(r.ctx, 100*time.Millisecond) != nil {
-			testkit.TimedOut(r.t, "%s", last)
-		}
-	}
-}
-
-func TestClusterExporter(t *testing.T) {
-	t.Parallel() // it mostly waits for the loss of nodes
-	r := newReader(t, Options{})
-	began := time.Now()
-	r.applyText("n1", `
-kind: Group
-name: helpers
-parallel: true
-systemList: [n1, n2, n3]
-autoStartList: [n2, n3]
-resources:
-- {name: helper, type: Process, attributes: {PathName: /usr/bin/sleep, Arguments: "9664"}, limits: {restartLimit: 0}}`)
-	r.startExporter()
-	helper := func(node, role, status string, value int) string {
-		return fmt.Sprintf(`resources{agent="holdfast:Process",clone="helpers",group="",managed="true",node=%q,`+
-			`resource="helper",role=%q,status=%q} %d`, node, role, status, value)
-	}
-	node := func(name, status string, value int) string {
-		return fmt.Sprintf(`nodes{node=%q,status=%q,type="member"} %d`, name, status, value)
-	}
-	check := func(want string) {
+// Events, metrics, doctor and a support bundle of real daemons with a volume.
+func TestMonitoring(t *testing.T) {
+	s := newSite(t, Options{Nodes: 1, Sample: "volumes", Tune: Tuning{PeerInact: 2 * time.Second}})
+	has := func(text string, parts ...string) {
 		t.Helper()
-		if got := r.shell("n1", "crm_mon -s || echo $?"); !regexp.MustCompile(want).MatchString(got) {
-			t.Errorf("crm_mon -s prints %q, not %q", got, want)
+		for _, part := range parts {
+			if !strings.Contains(text, part) {
+				t.Errorf("%q is missing in\n%.9000s", part, text)
+			}
 		}
 	}
-
-	metrics := r.awaitMetrics(node("n2", "online", 1), node("n3", "online", 1),
-		helper("n2", "started", "active", 1), helper("n3", "started", "active", 1), helper("", "stopped", "failed", 0),
-		`fail_count{node="n2",resource="helper"} 0`, `migration_threshold{node="n2",resource="helper"} 1`,
-		`location_constraints{constraint="location-helpers-n1",node="n1",resource="helpers",role=""} 3`,
-		`config_last_change \S+`)
-	changed, _ := strconv.ParseFloat(regexp.MustCompile(`(?m)^\w+last_change (\S+)`).FindStringSubmatch(metrics)[1], 64)
-	// The exporter takes local time for UTC.
-	if _, offset := began.Zone(); int64(changed)-int64(offset) < began.Unix() {
-		t.Errorf("the last change was at %.0f, before the apply at %d", changed, began.Unix())
+	disk, document, stateDir := filepath.Join(s.Dir(), "disk"), filepath.Join(s.Dir(), "db.yaml"),
+		s.rec.Plan.Nodes[0].StateDir()
+	s.cli("n1", "disk", "init", "--create", "128M", disk)
+	s.cli("n1", "dg", "create", "data", disk)
+	s.cli("n1", "volume", "create", "data/db", "--size", "1M")
+	if _, err := s.Output(s.ctx, "n1", s.rec.Binary, "volume", "stop", "data/none"); err == nil {
+		t.Error("a volume that is not there was stopped")
 	}
-	check(`^CLUSTER OK: 3 nodes online, .*\n$`)
+	has(s.awaitCLI("n1", "VolumeService/Stop volume data/none failed: ", "events"),
+		"from n1: VolumeService/Create group data, name db, size 1048576")
 
-	_, _, err := r.KillProcesses("n2", func(argv []string) bool { return slices.Contains(argv, "9664") })
-	r.must(err)
-	r.awaitMetrics(`fail_count{node="n2",resource="helper"} \+Inf`, helper("", "stopped", "failed", 1),
-		helper("n3", "started", "active", 1))
-	check(`^CLUSTER WARN: failed resource: helper on n2\n1\n$`)
+	has(s.cli("n1", "metrics"), `holdfast_up{daemon="iod"} 1`, `holdfast_group_state{group="cvm",state="online"} 1`,
+		`holdfast_volume_state{state="healthy",volume="data/db"} 1`, `holdfast_volume_errors_total{volume="data/db"} 0`,
+		`holdfast_disk_up{disk="`+disk+`"} 1`)
 
-	_, err = r.Kill("n2")
-	r.must(err)
-	r.awaitMetrics(node("n2", "online", 0), node("n3", "online", 1), helper("n3", "started", "blocked", 0))
-	check(`^CLUSTER WARN: .*offline node: n2.*\n1\n$`)
+	spare := filepath.Join(stateDir, "spare.key")
+	s.must(errors.Join(os.WriteFile(spare, []byte("tiger"), 0o644), os.Chmod(spare, 0o644)))
+	has(s.cli("n1", "doctor", "--state-dir", stateDir), "clusterd, iod, vold", "no disk or copy is missing",
+		"chmod 600 "+spare)
 
-	_, err = r.Kill("n3")
-	r.must(err)
-	r.awaitMetrics(node("n3", "online", 0), node("n3", "unclean", 1), helper("n3", "started", "blocked", 1))
-	check(`^CLUSTER WARN: .*offline node: n3, no quorum\n1\n$`)
+	s.must(os.WriteFile(document, []byte(`{kind: Group, name: db, systemList: [n1], resources: [
+  {name: server, type: Process, attributes: {PathName: /opt/db, Environment: PGPASSWORD=tiger}}]}`), 0o600))
+	s.cli("n1", "apply", "-f", document)
+	bundle := filepath.Join(s.Dir(), "bundle.tar.gz")
+	s.cli("n1", "support-bundle", bundle, "--state-dir", stateDir)
+	all, err := exec.CommandContext(s.ctx, "tar", "-xzOf", bundle).Output()
+	s.must(err)
+	has(string(all), "PGPASSWORD=HIDDEN-SECRET", "restrictGroupAdministrators: true", "VolumeService/Create", "raft.db")
+	for _, unwanted := range []string{"tiger", "PRIVATE KEY", "HF1001", "HF4001"} { // or a command has failed
+		if at := strings.Index(string(all), unwanted); at >= 0 {
+			t.Errorf("the bundle has %.400s", all[max(0, at-200):])
+		}
+	}
 }
