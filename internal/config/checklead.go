@@ -20,6 +20,9 @@ func (c *checker) promotable(p protoyaml.Path, t *v1.ResourceType) {
 		c.fault(p.Field("promotable"),
 			"has no effect: only what script or OCF agents bring online and offline can be promoted", "remove the line")
 	}
+	if t.GetPromotable() && t.GetOcf().GetPromoteAll() {
+		c.fault(p.Field("promotable"), "is for one promoted copy, and ocf.promoteAll promotes each", "keep one of them")
+	}
 }
 
 // leader checks what keeps a resource of type Leader from ever making two leaders, or none.
@@ -57,6 +60,8 @@ func (c *checker) leader(p protoyaml.Path, g *v1.Group, r *v1.Resource) {
 	switch {
 	case led == nil:
 		c.fault(at, fmt.Sprintf("there is no resource %q", name), "name a promotable resource of a parallel group")
+	case c.types[led.GetType()].GetOcf().GetPromoteAll():
+		c.fault(at, fmt.Sprintf("each copy of %s is promoted when it starts", name), "remove this Leader")
 	case !c.types[led.GetType()].GetPromotable():
 		c.fault(at, fmt.Sprintf("%s is of type %s, which is not promotable", name, led.GetType()),
 			"write promotable: true in the type if its agent can promote and demote")

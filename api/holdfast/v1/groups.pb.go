@@ -1484,7 +1484,9 @@ type OcfAgent struct {
 	// Directory below /usr/lib/ocf/resource.d.
 	Provider string `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
 	// The agent's file name in that directory.
-	Agent         string `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
+	Agent string `protobuf:"bytes,2,opt,name=agent,proto3" json:"agent,omitempty"`
+	// Each copy is promoted as part of its start, and is online only then. For agents such as galera.
+	PromoteAll    bool `protobuf:"varint,3,opt,name=promote_all,json=promoteAll,proto3" json:"promote_all,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1531,6 +1533,13 @@ func (x *OcfAgent) GetAgent() string {
 		return x.Agent
 	}
 	return ""
+}
+
+func (x *OcfAgent) GetPromoteAll() bool {
+	if x != nil {
+		return x.PromoteAll
+	}
+	return false
 }
 
 // SystemdAgent is a unit of systemd: its attributes name it.
@@ -3385,10 +3394,12 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\vScriptAgent\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x1f\n" +
 	"\vbare_values\x18\x02 \x01(\bR\n" +
-	"bareValues\"<\n" +
+	"bareValues\"]\n" +
 	"\bOcfAgent\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x14\n" +
-	"\x05agent\x18\x02 \x01(\tR\x05agent\"\x0e\n" +
+	"\x05agent\x18\x02 \x01(\tR\x05agent\x12\x1f\n" +
+	"\vpromote_all\x18\x03 \x01(\bR\n" +
+	"promoteAll\"\x0e\n" +
 	"\fSystemdAgent\"U\n" +
 	"\aAtLeast\x12\x1e\n" +
 	"\x02of\x18\x01 \x03(\tB\x0e\xa2\xbb\x18\n" +

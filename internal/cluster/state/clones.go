@@ -128,9 +128,13 @@ func (a *applier) setRole(resource string, k *pb.Clone, node string, role pb.Cop
 	}
 	if was != pb.Copy_ROLE_LEADER && role == pb.Copy_ROLE_LEADER {
 		took(StepPromote, false)
+		k.Demoted = ""
 	}
 	if was == pb.Copy_ROLE_LEADER && role != pb.Copy_ROLE_LEADER {
 		took(StepDemote, true)
+		if announced.GetOperation() == StepDemote && a.s.GetProtocol() >= LeadProtocol {
+			k.Demoted = node
+		}
 		k.Copies[node].Role = pb.Copy_ROLE_FOLLOWER
 	}
 	if role == pb.Copy_ROLE_STOPPED {
@@ -212,5 +216,13 @@ func Unnotified(k *pb.Clone, upTo uint64) []string {
 	return slices.DeleteFunc(SortedKeys(k.GetCopies()), func(node string) bool {
 		due := Due(k, node)
 		return due == nil || due.Number > upTo || k.Copies[node].GetAway()
+	})
+}
+
+// EarlierPromotions are the nodes whose copies have announced a promotion before that of a number, and not ended it.
+func EarlierPromotions(k *pb.Clone, number uint64) []string {
+	return slices.DeleteFunc(SortedKeys(k.GetCopies()), func(node string) bool {
+		step := k.Copies[node].GetAnnounced()
+		return step.GetOperation() != StepPromote || step.GetNumber() >= number
 	})
 }

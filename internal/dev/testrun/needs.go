@@ -46,6 +46,7 @@ var programs = []need{
 	{"busybox", "busybox-static"},
 	{"fence_dummy", "fence-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
+	{"/usr/lib/ocf/resource.d/heartbeat/pgsqlms", "resource-agents-paf"},
 	{"crm_simulate", "pacemaker-cli-utils"}, // judges imports
 	{"xmllint", "libxml2-utils"},
 	{"ha_cluster_exporter", "prometheus-hacluster-exporter"},

@@ -5,14 +5,23 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/config"
 )
 
-// hintProtocol is the version of the protocol from which on all members know startsAfter, prefersNodeOf, and global
-// dependencies between groups that run on several nodes.
+// hintProtocol is the version of the protocol from which on all members know startsAfter, prefersNodeOf,
+// promoteAll, and global dependencies between groups that run on several nodes.
 const hintProtocol = 3
 
 // unknownHints refuses these while a member that might lead would ignore them, or refuse each further change.
 func (l *look) unknownHints(cfg *v1.Configuration) (faults []config.Fault) {
 	if l.GetProtocol() >= hintProtocol {
 		return nil
+	}
+	refuseAt := func(path string) {
+		faults = append(faults, config.Fault{Path: path, Problem: "a member runs an older release without this setting",
+			Fix: "upgrade all nodes; holdfast cluster security shows their versions"})
+	}
+	for _, t := range cfg.GetTypes() {
+		if t.GetOcf().GetPromoteAll() {
+			refuseAt("type " + t.GetName() + ", ocf.promoteAll")
+		}
 	}
 	several := map[string]bool{}
 	for _, g := range cfg.GetGroups() {
@@ -21,9 +30,7 @@ func (l *look) unknownHints(cfg *v1.Configuration) (faults []config.Fault) {
 	for _, g := range cfg.GetGroups() {
 		refuse := func(set bool, key string) {
 			if set {
-				faults = append(faults, config.Fault{Path: "group " + g.GetName() + ", " + key,
-					Problem: "a member runs an older release without this setting",
-					Fix:     "upgrade all nodes; holdfast cluster security shows their versions"})
+				refuseAt("group " + g.GetName() + ", " + key)
 			}
 		}
 		refuse(len(g.GetStartsAfter()) > 0, "startsAfter")

@@ -36,3 +36,15 @@ func TestHintsNeedUpgradedMembers(t *testing.T) {
 		}
 	}
 }
+
+func TestPromoteAllNeedsUpgradedMembers(t *testing.T) {
+	n, client, url := serve(t)
+	agent := &v1.ResourceType_Ocf{Ocf: &v1.OcfAgent{Provider: "heartbeat", Agent: "galera", PromoteAll: true}}
+	documents := &v1.Configuration{Types: []*v1.ResourceType{{Name: "galera", Agent: agent}}}
+	n.Change(func(s *statepb.State, _ *api.Local) { s.Protocol = 2 })
+	request := connect.NewRequest(&v1.ApplyRequest{Documents: documents})
+	_, err := v1.NewConfigServiceClient(client, url).Apply(t.Context(), request)
+	if err == nil || !strings.Contains(faultsOf(t, err), "type galera, ocf.promoteAll") {
+		t.Errorf("with an old member: %v", err)
+	}
+}

@@ -221,10 +221,11 @@ func crmResourceTool() tool.Command {
 	return tool.Command{Name: "crm_resource", Short: "Find a resource, or keep it away from a node", Native: "group",
 		Getopt: true,
 		Aliases: map[string]string{"--ban": "-B", "--clear": "-U", "--locate": "-W", "--resource": "-r", "--node": "-N",
-			"--quiet": "-Q"},
+			"--quiet": "-Q", "--meta": "-m", "--get-parameter": "-g"},
 		Forms: []tool.Form{
 			form("-B", "group disable", crmBan),
 			form("-U", "group enable", crmUnban),
 			tool.NewForm("-W -r ID [-Q]", "resource list", withCrmStatuses(crmLocate)),
+			crmMetaForm(),
 		}}
 }

@@ -1035,7 +1035,9 @@ type Clone struct {
 	// Those that a copy still has to get, oldest first.
 	Notifications []*CloneNotification `protobuf:"bytes,3,rep,name=notifications,proto3" json:"notifications,omitempty"`
 	// Of the newest notification.
-	LastNumber    uint64 `protobuf:"varint,4,opt,name=last_number,json=lastNumber,proto3" json:"last_number,omitempty"`
+	LastNumber uint64 `protobuf:"varint,4,opt,name=last_number,json=lastNumber,proto3" json:"last_number,omitempty"`
+	// The node of the last leader, if its agent has demoted it and no copy has led since. From protocol 3 on.
+	Demoted       string `protobuf:"bytes,5,opt,name=demoted,proto3" json:"demoted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1096,6 +1098,13 @@ func (x *Clone) GetLastNumber() uint64 {
 		return x.LastNumber
 	}
 	return 0
+}
+
+func (x *Clone) GetDemoted() string {
+	if x != nil {
+		return x.Demoted
+	}
+	return ""
 }
 
 // Copy is a promotable resource on one node.
@@ -9457,13 +9466,14 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\tR\x05value\x12!\n" +
-	"\funtil_reboot\x18\x04 \x01(\bR\vuntilReboot\"\x9c\x02\n" +
+	"\funtil_reboot\x18\x04 \x01(\bR\vuntilReboot\"\xb6\x02\n" +
 	"\x05Clone\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12<\n" +
 	"\x06copies\x18\x02 \x03(\v2$.holdfast.state.v1.Clone.CopiesEntryR\x06copies\x12J\n" +
 	"\rnotifications\x18\x03 \x03(\v2$.holdfast.state.v1.CloneNotificationR\rnotifications\x12\x1f\n" +
 	"\vlast_number\x18\x04 \x01(\x04R\n" +
-	"lastNumber\x1aR\n" +
+	"lastNumber\x12\x18\n" +
+	"\ademoted\x18\x05 \x01(\tR\ademoted\x1aR\n" +
 	"\vCopiesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12-\n" +
 	"\x05value\x18\x02 \x01(\v2\x17.holdfast.state.v1.CopyR\x05value:\x028\x01\"\xce\x01\n" +

@@ -69,7 +69,8 @@ func localCopyOf(h *host.Host, c agent.Call) *localCopy {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	cl := all.byKey[k]
-	switch wanted := c.Definition.GetPromotable() && c.Entry != agent.Close; {
+	promoted := c.Definition.GetPromotable() || c.Definition.GetOcf().GetPromoteAll()
+	switch wanted := promoted && c.Entry != agent.Close; {
 	case cl == nil && !wanted:
 		return nil
 	case !wanted:
@@ -139,9 +140,15 @@ func (c *localCopy) tell(ctx context.Context, t *statepb.TellClone) error {
 // awaitOthers waits until the running copies have got the notifications that there are now. It returns the nodes of
 // those that have not when ctx ends.
 func (c *localCopy) awaitOthers(ctx context.Context) []string {
-	record, changed := c.current(ctx)
-	for upTo := record.GetLastNumber(); ; record, changed = c.current(ctx) {
-		missing := state.Unnotified(record, upTo)
+	record, _ := c.current(ctx)
+	return c.awaitNone(ctx, func(now *statepb.Clone) []string { return state.Unnotified(now, record.GetLastNumber()) })
+}
+
+// awaitNone waits until a list of nodes is empty. It returns that list when ctx ends.
+func (c *localCopy) awaitNone(ctx context.Context, nodes func(*statepb.Clone) []string) []string {
+	for {
+		record, changed := c.current(ctx)
+		missing := nodes(record)
 		if len(missing) == 0 {
 			return nil
 		}

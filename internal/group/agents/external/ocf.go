@@ -91,6 +91,9 @@ func runOCF(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	case agent.Monitor:
 		return o.monitor(ctx)
 	case agent.Online:
+		if def.GetPromoteAll() {
+			return o.startPromoted(ctx)
+		}
 		return o.start(ctx, "start")
 	case agent.Offline:
 		return o.offline(ctx)
@@ -311,6 +314,10 @@ func (o ocfAgent) monitor(ctx context.Context) agent.Result {
 
 // judge tells what the outcome of a monitor means.
 func (o ocfAgent) judge(out host.Outcome, expected bool) agent.Result {
+	if o.promotesAll() && (out.Status == ocfSuccess || out.Status == ocfDegraded) {
+		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED,
+			Message: o.call.Definition.GetOcf().GetAgent() + " monitor: it runs, but is not promoted"}
+	}
 	switch out.Status {
 	case -1:
 		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_UNKNOWN, Message: o.saying("monitor", out)}
@@ -383,7 +390,7 @@ func (o ocfAgent) halt(ctx context.Context, timeout time.Duration) error {
 	o.stepDown(ctx)
 	out, err := o.step(ctx, "stop", timeout,
 		func(l host.Launch) (host.Outcome, error) { return o.RunCall(ctx, "stop", l) })
-	if err == nil && out.Status != ocfSuccess {
+	if err == nil && out.Status != ocfSuccess && !o.isCrashedPAF(ctx) {
 		err = errors.New(o.saying("stop", out))
 	}
 	return err

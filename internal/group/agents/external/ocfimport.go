@@ -54,6 +54,9 @@ func importOCF(ctx context.Context, root, name string, plain bool) (*v1.Resource
 	case !promotable:
 	case plain && !alone:
 		return nil, nil, fmt.Errorf("%s:%s runs promoted and demoted only: leave out --plain", provider, program)
+	case ServesOnlyPromoted(program):
+		PromoteAll(t)
+		notes = append(notes, "each copy is promoted when it starts: run it in a parallel group, without a Leader")
 	case plain:
 		notes = append(notes, "it can be promoted; Holdfast uses it in its plain mode only and never promotes it")
 	default:

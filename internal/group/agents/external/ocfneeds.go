@@ -18,16 +18,14 @@ const (
 	needsScheduler = "it asks Pacemaker's scheduler, which Holdfast lacks"
 )
 
-// ocfUnsupported are known agents that need more than notifications, node attributes and one promoted copy. They are
+// ocfUnsupported are known agents that need more than notifications, node attributes and promotion. They are
 // named by the agent alone, since distributions choose different providers.
 var ocfUnsupported = map[string]string{
-	"galera":            "it serves only while several copies are promoted, and Holdfast promotes one",
 	"rabbitmq-cluster":  "it finds its peers in Pacemaker's CIB, which Holdfast lacks, so each node would run alone",
 	"podman-etcd":       needsCIB,
 	"SAPHana":           needsCIB,
 	"SAPHanaController": needsCIB,
 	"SAPHanaTopology":   needsCIB,
-	"pgsqlms":           "it reads Pacemaker's CIB and plans, which Holdfast lacks; the type PostgreSQL does its job",
 	"drbd":              "it fences its peer by constraints in Pacemaker's CIB, which Holdfast lacks",
 	"azure-events":      needsScheduler,
 	"azure-events-az":   needsScheduler,
@@ -53,6 +51,9 @@ func unsupportedOCF(root string, def *v1.OcfAgent) string {
 		return ""
 	}
 	why := ocfUnsupported[program]
+	if ServesOnlyPromoted(program) && !def.GetPromoteAll() {
+		why = "it serves only while all copies are promoted, so write promoteAll: true under ocf"
+	}
 	if why == "" {
 		tools := lackingTools(filepath.Join(root, "resource.d", provider, program))
 		if len(tools) == 0 {

@@ -11,7 +11,7 @@ import (
 
 func TestImportNamesUnsupportedAgents(t *testing.T) {
 	for name, why := range map[string]string{
-		"galera": "several copies", "rabbitmq-cluster": "CIB",
+		"galera": "", "rabbitmq-cluster": "CIB",
 		"rabbitmq-server-ha": "", "redis": "", "pgsql": "", "SAPDatabase": "",
 	} {
 		_, notes, err := ImportOCF(t.Context(), name, false)

@@ -37,6 +37,10 @@ func (o ocfAgent) step(ctx context.Context, action string, timeout time.Duration
 		if err != nil {
 			return host.Outcome{Status: -1}, err
 		}
+		if err := o.awaitPromotions(ctx, n); err != nil {
+			return host.Outcome{Status: -1}, err
+		}
+		o.recoverPAF(ctx, n)
 		env = o.notifyEnv(ctx, n)
 		if action == state.StepDemote && !slices.Contains(slices.Concat(n.Leaders, n.Followers), o.Host.Node) {
 			role = statepb.Copy_ROLE_STOPPED // agents also demote what does not run
@@ -190,6 +194,7 @@ func (o ocfAgent) notifyEnv(ctx context.Context, n *statepb.CloneNotification) (
 		return slices.Contains(active, x)
 	})
 	lists[n.Operation] = []string{n.Node}
+	o.addDemotion(ctx, n, lists)
 	for _, name := range slices.Sorted(maps.Keys(lists)) {
 		var resources, hosts []string
 		for i, node := range nodes {

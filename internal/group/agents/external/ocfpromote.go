@@ -97,8 +97,12 @@ func (o ocfAgent) promotableEnv() ([]string, error) {
 	if bash := host.FindProgram("bash"); bash != "" {
 		env = append(env, "SHELL="+bash) // their library asks $SHELL for a process substitution
 	}
-	for _, limit := range []string{"master_max", "master_node_max", "promoted_max", "promoted_node_max"} {
-		env = append(env, "OCF_RESKEY_CRM_meta_"+limit+"=1")
+	most := 1
+	if o.promotesAll() {
+		most = max(o.call.Instances, 1)
+	}
+	for _, role := range []string{"OCF_RESKEY_CRM_meta_master", "OCF_RESKEY_CRM_meta_promoted"} {
+		env = append(env, role+"_max="+strconv.Itoa(most), role+"_node_max=1")
 	}
 	return env, nil
 }
@@ -139,6 +143,9 @@ func (o ocfAgent) role(ctx context.Context) agent.Result {
 	case ocfNotRunning, ocfNotInstalled:
 		return host.NoRole(o.call)
 	case ocfFailedPromoted:
+		if o.isPAF() && !o.countsAsLeader(ctx) { // its server is down, and another one may lead by now
+			return host.NoRole(o.call)
+		}
 		return agent.Result{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: o.saying("monitor", out)}
 	}
 	return agent.Result{State: v1.ResourceState_RESOURCE_STATE_UNKNOWN, Message: o.saying("monitor", out)}
