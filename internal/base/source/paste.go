@@ -14,7 +14,12 @@ var (
 		`haconf|hacf)( |$)|pcs +(config|cluster +cib)( |$)|(crm +)?(configure *)?(show( |$)|$)|crm$)`)
 	// markup matches what stands around a listing in a guide, and what a pager leaves.
 	markup = regexp.MustCompile("^ *(```\\w*|--More--(\\(\\d+%\\))?|\\(END\\)) *$")
+	// colours matches those of crmsh, and of grep.
+	colours = regexp.MustCompile("\x1b(\\[[0-9;]*[mK]|\\(B)")
 )
+
+// WithoutColours takes out the codes by which a program has coloured its text for a terminal.
+func WithoutColours(text string) string { return colours.ReplaceAllString(text, "") }
 
 // Pasted takes out what stands around a configuration that was copied from a terminal or a guide. All places stay as
 // they are. What follows a prompt stays if isStatement says so, which may be nil. Any other command may have changed
@@ -22,7 +27,7 @@ var (
 func Pasted(file, text string, errs *Errors, isStatement func(string) bool) string {
 	var out strings.Builder
 	number, continued := 0, false
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(WithoutColours(text)) {
 		number++
 		bare := strings.TrimRight(line, " \t\n")
 		start := len(prompt.FindString(bare))

@@ -110,7 +110,7 @@ func importCommand(a *kit.App) *cobra.Command {
 		Example: "  holdfast import pacemaker cib.xml /etc/corosync/corosync.conf --out imported.yaml",
 	})
 	fromPacemaker.Flags().BoolVar(&f.keepAgents, "keep-agents", false,
-		"keep the OCF agents IPaddr2 and Filesystem instead of the bundled types IP and Mount")
+		"keep the OCF agents IPaddr2, Filesystem, pgsql and pgsqlms instead of bundled types")
 	fromPacemaker.Flags().StringSliceVar(&f.sites, "sites", nil,
 		"the clusters between which tickets move, this one included; the same list at each")
 	return kit.Grouped(&cobra.Command{

@@ -141,6 +141,12 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"byte order mark":  func(text []byte) []byte { return append([]byte("\ufeff"), text...) },
 		"no last line end": bytes.TrimSpace, "UTF-16": wide(binary.LittleEndian, "\ufeff"),
 		"UTF-16 without a mark": wide(binary.BigEndian, ""),
+		"colours": func(text []byte) []byte {
+			if bytes.HasPrefix(text, []byte("#!")) { // a script is not pasted
+				return text
+			}
+			return append([]byte("\x1b[32m\x1b[0m"), text...)
+		},
 	}
 	for _, s := range Samples {
 		if len(s.Nodes) > 3 && s.Name != "pcmk-sites" { // the large ones have nothing new

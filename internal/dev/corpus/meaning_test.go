@@ -31,7 +31,15 @@ type comparison struct {
 	result *foreign.Result
 	// judged are the primitives that Holdfast is to start.
 	judged      map[string]*v1.Resource
-	differences []string
+	differences []difference
+	// meanings are the resources that each id stands for.
+	meanings map[string][]string
+}
+
+// A difference is about one primitive. Pacemaker has put it on these nodes.
+type difference struct {
+	resource, text string
+	theirs         []string
 }
 
 func importCIB(text []byte) (*comparison, error) {
@@ -49,6 +57,11 @@ func importCIB(text []byte) (*comparison, error) {
 	primitives := map[string]bool{}
 	for _, p := range c.conf.all("primitive") {
 		primitives[p.get("id")] = true
+	}
+	for _, bundle := range c.conf.all("bundle") { // crm_simulate puts its agent on nodes of the bundle's own
+		for _, p := range bundle.all("primitive") {
+			delete(primitives, p.get("id"))
+		}
 	}
 	for _, g := range c.result.Config.GetGroups() {
 		for _, r := range g.Resources {
@@ -132,6 +145,13 @@ func (c *comparison) simulate(s scene) (before, after places, err error) {
 		before.add(g, simulated.Before, scene{})
 		after.add(g, simulated.After, s)
 	}
+	for _, t := range cfg.Types {
+		for name, r := range c.judged {
+			if r.Type == t.Name && t.GetOcf().GetPromoteAll() && before[name] != nil {
+				before[name+promotedMark], after[name+promotedMark] = before[name], after[name]
+			}
+		}
+	}
 	return before, after, nil
 }
 
@@ -169,7 +189,7 @@ func (c *comparison) judge(ctx context.Context, s scene, before, ours places) er
 	for _, name := range foreign.Keys(ours) {
 		for _, node := range ours[name] {
 			if isJudged(name) && !slices.Contains(kept[name], node) {
-				c.differ("%v: %s runs on %s, and Pacemaker takes it to %v", s, name, node, kept[name])
+				c.differ(name, kept[name], "%v: %s runs on %s, and Pacemaker takes it to %v", s, name, node, kept[name])
 			}
 		}
 	}
@@ -179,7 +199,7 @@ func (c *comparison) judge(ctx context.Context, s scene, before, ours places) er
 	theirs, err := schedule(ctx, c.text, s, before, false)
 	for _, name := range foreign.Keys(theirs) {
 		if isJudged(name) && ours[name] == nil {
-			c.differ("%v: %s runs nowhere, and Pacemaker runs it on %v", s, name, theirs[name])
+			c.differ(name, theirs[name], "%v: %s runs nowhere, and Pacemaker runs it on %v", s, name, theirs[name])
 		}
 	}
 	return err
@@ -199,8 +219,9 @@ func (c *comparison) lacksAny(ours places) bool {
 	return false
 }
 
-func (c *comparison) differ(format string, args ...any) {
-	c.differences = append(c.differences, fmt.Sprintf(format, args...))
+func (c *comparison) differ(name string, theirs []string, format string, args ...any) {
+	c.differences = append(c.differences,
+		difference{strings.TrimSuffix(name, promotedMark), fmt.Sprintf(format, args...), theirs})
 }
 
 func (c *comparison) compareOrders() {
@@ -214,7 +235,7 @@ func (c *comparison) compareOrders() {
 				earlier := c.earlier(then.get("id"))
 				for _, first := range inside[pair[0]] {
 					if id := first.get("id"); c.judged[id] != nil && c.judged[then.get("id")] != nil && !earlier[id] {
-						c.differ("%s does not wait for %s", then.get("id"), id)
+						c.differ(then.get("id"), nil, "%s does not wait for %s", then.get("id"), id)
 					}
 				}
 			}
@@ -274,45 +295,4 @@ func (c *comparison) earlier(name string) map[string]bool {
 		}
 	}
 	return seen
-}
-
-// aboutPlacement are the beginnings of the warnings that announce a difference. No other finding excuses one.
-var aboutPlacement = []string{
-	"A fault of this group may leave it down",
-	"This group may have no other node to go to",
-	"The whole group now needs this parallel group",
-	"The colocation now binds the other group",
-	"The score is left out",
-	"The health of nodes is left out",
-	"The group does not list the nodes of the clone",
-	"The group may use any of its nodes while",
-	"These resources now always run together",
-	"These values are left out, because a rule decides",
-	"The clone runs only on its first nodes",
-	"The later resources now wait for all",
-	"One instance is enough for what depends",
-	"When room is short",
-	"The remote node is left out",
-	"The guest is no longer a node",
-	"The constraint names no member of the cluster",
-	"The rule is left out",
-	"This leftover of a move",
-	"The group is disabled on this node",
-	"The preference for the promoted role",
-	"The resource is only monitored",
-	"The resource is not critical",
-	"The group is frozen",
-	"The central services fail over",
-}
-
-// announced returns the first warning that tells of a difference; empty: none does.
-func (c *comparison) announced() string {
-	for _, f := range c.result.Report.Findings {
-		for _, start := range aboutPlacement {
-			if f.Severity >= foreign.Warning && strings.HasPrefix(f.Effect, start) {
-				return start
-			}
-		}
-	}
-	return ""
 }

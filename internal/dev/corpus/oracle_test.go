@@ -129,14 +129,15 @@ func schedule(ctx context.Context, text []byte, s scene, running places, sticky 
 	for _, n := range members(conf) {
 		addNodeState(cib.section("status"), conf, n, s, running)
 	}
-	if slices.ContainsFunc(conf.all("rsc_order"), func(o *tag) bool { return o.get("symmetrical") == "false" }) {
+	mayNotStart := func(e *tag) bool { return e.get("symmetrical") == "false" || e.get("name") == "remote-node" }
+	if slices.ContainsFunc(conf.all("rsc_order", "nvpair"), mayNotStart) {
 		avoidRestarts(cib)
 	}
 	return remembered(ctx, cib.text())
 }
 
 // avoidRestarts says that all resources run with their present parameters. Else Pacemaker restarts them in place,
-// which shows only where a resource may go on running but may not start.
+// which shows only where a resource may go on running but may not start: for an order, or until a guest is probed.
 func avoidRestarts(cib *tag) {
 	const noParameters = "f2317cad3d54cec5d7d7aa7d0bf35cf8"
 	isParameters := func(set *tag) bool { return set.XMLName.Local == "instance_attributes" }

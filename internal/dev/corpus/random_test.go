@@ -47,15 +47,21 @@ func verdict(t *testing.T, c *comparison) string {
 		t.Error(err)
 		return "no answer"
 	}
-	differences := strings.Join(c.differences[:min(len(c.differences), few)], "; ")
-	switch warning := c.announced(); {
-	case len(c.differences) == 0:
+	if len(c.differences) == 0 {
 		return same
-	case warning != "":
-		t.Logf("announced by %q: %s", warning, differences)
+	}
+	announcement := c.announcements()
+	var silent []string
+	for _, d := range c.differences {
+		if announcement(d) == "" {
+			silent = append(silent, d.text)
+		}
+	}
+	if len(silent) == 0 {
+		t.Logf("announced by %q: %s", announcement(c.differences[0]), c.differences[0].text)
 		return "announced difference"
 	}
-	t.Errorf("silent: %s", differences)
+	t.Errorf("silent: %s", strings.Join(silent[:min(len(silent), few)], "; "))
 	return "silent difference"
 }
 

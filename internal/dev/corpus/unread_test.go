@@ -40,8 +40,8 @@ var (
 )
 
 // ofAlerts stand in an alert, which is a finding as a whole. In the sample, the others have no effect where they are:
-// a rule's expressions say the same, there is no order between clones, and one more point of stickiness moves nothing.
-const ofAlerts = "path value boolean-op interleave resource-stickiness"
+// there is no order between clones, and one more point of stickiness moves nothing.
+const ofAlerts = "path interleave resource-stickiness"
 
 var inputs = []input{
 	{sample: "pcmk-web", file: "cib.xml", pair: xmlPair, stranger: "<stranger/>",
@@ -50,7 +50,7 @@ var inputs = []input{
 	{sample: "pcmk-web", file: "corosync.conf", pair: colonPair, stranger: "stranger: 5",
 		harmless: "nodeid provider transport version"},
 	{sample: "pcmk-web", file: "pcs.txt", files: []string{"pcs.txt"}, pair: wordPair, stranger: "stranger=5",
-		harmless: ofAlerts},
+		harmless: ofAlerts + " value"},
 	{sample: "pcmk-web", file: "../settings.crm", files: []string{"../settings.crm"}, pair: wordPair,
 		stranger: "stranger=5", harmless: "clone-node-max cluster-recheck-interval record-pending"},
 	{sample: "vcs-shop", file: "main.cf", pair: cfPair, stranger: "Stranger = 5", harmless: "HacliUserLevel Mii"},

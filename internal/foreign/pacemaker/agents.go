@@ -79,6 +79,9 @@ func (im *importer) primitive(r *resource) {
 	agent := r.agent()
 	class, name, _ := strings.Cut(agent, ":")
 	switch lack, lacking := withoutEqual[agent]; {
+	case r.box != nil:
+		im.runInside(r)
+		return
 	case r.attrs["broken"] != "" || class == "stonith" || r.outermost().name == "bundle":
 		return
 	case class == "" || name == "" || strings.HasSuffix(name, ":"):
@@ -187,11 +190,14 @@ func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1
 			return attributes
 		})
 		return im.Bundled[to]
-	case promotable && (name == "heartbeat:pgsqlms" || name == "heartbeat:pgsql" && !im.KeepAgents):
+	case promotable && (name == "heartbeat:pgsqlms" || name == "heartbeat:pgsql") && !im.KeepAgents:
 		im.report(r, value{}, agent, postgres)
 		return become("PostgreSQL", im.postgres)
 	case external.WhyUnsupported(r.program()) != "":
 		im.report(r, value{}, agent, needsPacemaker.With(external.WhyUnsupported(r.program())))
+		return nil
+	case external.ServesOnlyPromoted(r.program()) && !r.allPromoted:
+		im.report(r, value{}, agent, neverPromoted)
 		return nil
 	case promotable && (im.truth(im.meta(r, "notify"), false) || name == "heartbeat:pgsql"):
 		im.report(r, value{}, agent, agentNotes)
@@ -246,9 +252,14 @@ func (im *importer) ocfType(r *resource, params map[string]map[string]string, pr
 		program = base
 	}
 	name := strings.Replace("ocf-"+provider+"-"+program, "-heartbeat-", "-", 1)
+	if r.allPromoted && !external.ServesOnlyPromoted(program) { // other resources may use the agent in another way
+		name += "-promoted"
+	}
 	t := im.types[name]
 	if t == nil {
-		t = im.describe(r, provider, program)
+		if t = im.describe(r, provider, program); r.allPromoted && !t.GetOcf().GetPromoteAll() {
+			external.PromoteAll(t)
+		}
 		t.Name, im.types[name] = im.unique("type", name), t
 		im.From(protoyaml.Object("type", t.Name), r.at)
 		im.Config.Types = append(im.Config.Types, t)

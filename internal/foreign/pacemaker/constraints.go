@@ -171,9 +171,10 @@ func (im *importer) colocate(e *element, score int, dependents, primaries set) {
 		parts, what := im.ends(r, dependents.word, "collocated", head), r.id()+" with "+primary.id()
 		first := im.ends(primary, primaries.word, "collocated", head)
 		last := im.ends(primary, primaries.word, "collocated", tail)
-		ofFollower := unpromoted(dependents.word) && len(r.parts()) > len(r.leaves())
+		ofFollower := unpromoted(dependents.word) && (len(r.parts()) > len(r.leaves()) || r.hasNoFollowers())
 		withFollower := unpromoted(primaries.word) && len(primary.parts()) > len(primary.leaves())
 		special := cmp.Or(e.attrs["node-attribute"], "#uname") != "#uname" || ofFollower ||
+			unpromoted(primaries.word) && primary.hasNoFollowers() ||
 			strings.EqualFold(dependents.word, "stopped") || strings.EqualFold(primaries.word, "stopped")
 		switch {
 		case score == 0 || r == primary && score > 0 && !special:
@@ -252,6 +253,9 @@ func (im *importer) order(e *element, how string, first, then set) {
 	symmetrical := im.truth(e.value("symmetrical"), true)
 	if how == "serialize" || stops(first) != stops(then) || stops(first) && !symmetrical {
 		im.between(e, first, then, func(a, b *resource) {
+			if strings.EqualFold(first.word, "demote") && stops(then) && im.outlastsDemotion(e, a, b) {
+				return
+			}
 			im.advice = append(im.advice, advice{e, b.leaves(), a.leaves(), a.id() + " then " + b.id(), otherOrder})
 		})
 		return

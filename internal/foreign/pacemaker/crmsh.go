@@ -52,8 +52,6 @@ var statements = map[string]func(*crmsh){
 	"commit": func(*crmsh) {}, "verify": func(*crmsh) {},
 }
 
-var colours = regexp.MustCompile("\x1b(\\[[0-9;]*m|\\(B)")
-
 // afterPrompt matches a statement as guides print it.
 var afterPrompt = regexp.MustCompile(`^\s*# *(crm +configure +(primitive|group|clone|ms|location|colocation|order|` +
 	`property|rsc_\w+|op_defaults)|pcs +(resource|constraint|stonith|property)) `)

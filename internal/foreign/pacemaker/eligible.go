@@ -65,6 +65,8 @@ func (im *importer) ownNodes(p *resource) []string {
 		switch {
 		case p.scores[n] == -infinity || !symmetric && !p.allowed[n] && p.led == nil:
 			return false
+		case p.exclusive && !slices.Contains(p.probed, n):
+			return false
 		case p.scores[n] >= 0 || dependent:
 			return true
 		}

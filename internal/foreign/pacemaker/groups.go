@@ -260,6 +260,7 @@ func (im *importer) require(u *unit) {
 	for _, p := range u.parts {
 		byName[p.out.Name] = p.out
 	}
+	im.requireAddresses(u)
 	for _, k := range []kind{ordered, afterSome, afterIfBoth, together} {
 		for _, p := range u.parts {
 			for _, l := range where(p.links, inside(k)) {
@@ -273,6 +274,7 @@ func (im *importer) requireLink(l *link, byName map[string]*v1.Resource) {
 	r, child, what := l.of.out, l.on.out, l.on.id()+" then "+l.of.id()
 	cycle := requires(byName, child, r, map[string]bool{})
 	switch {
+	case l.isTurned():
 	case l.is(ordered|afterSome) && cycle:
 		im.lost(l.from, l.of, what, orderCycle)
 	case l.is(ordered):

@@ -83,6 +83,9 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	}
 	usual := im.duration(im.opDefaults["timeout"])
 	l.OnlineTimeout, l.OfflineTimeout = span(cmp.Or(timeouts["start"], usual)), span(cmp.Or(timeouts["stop"], usual))
+	if r.allPromoted {
+		l.OnlineTimeout, l.OfflineTimeout = promotedTimeouts(timeouts, usual)
+	}
 	l.MonitorTimeout = span(cmp.Or(timeouts["monitor"], usual))
 	l.MigrateTimeout = span(max(timeouts["migrate_to"], timeouts["migrate_from"]))
 	if stop := l.OfflineTimeout.AsDuration(); stop > 0 && !t.Bundled { // clean may call stop twice

@@ -17,6 +17,9 @@ type placement struct {
 	// scores of nodes, and the nodes that it has been allowed in a cluster that is not symmetric.
 	scores  map[string]int
 	allowed map[string]bool
+	// exclusive says that it runs only on the probed nodes.
+	exclusive bool
+	probed    []string
 	// moved says that a move by hand has left its scores; banned are nodes that it has ruled out.
 	moved  bool
 	banned []string
@@ -71,6 +74,8 @@ const (
 	prefers
 	// yields its node once the other one is online there, if it has another.
 	yields
+	// outlasts: it stops after the other one's demotion.
+	outlasts
 
 	colocated = with | beside
 	together  = colocated | implied

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -15,7 +16,7 @@ import (
 // locations adds up the scores of each part on each node.
 func (im *importer) locations() {
 	for _, e := range im.cfg.section("constraints").all("rsc_location") {
-		if v := e.value("resource-discovery"); cmp.Or(v.text, "always") != "always" {
+		if v := e.value("resource-discovery"); cmp.Or(v.text, "always") != "always" && !isExclusive(e) {
 			im.Report.Add(e.at, constraint(e), "resource-discovery="+v.text, discovery)
 		}
 		for _, s := range im.located(e) {
@@ -50,6 +51,9 @@ func (im *importer) located(e *element) []set {
 }
 
 func (im *importer) locate(e *element, r *resource, role string) {
+	for _, p := range r.leaves() {
+		p.exclusive = p.exclusive || isExclusive(e)
+	}
 	rules := e.all("rule")
 	if len(rules) == 0 {
 		node := e.attrs["node"]
@@ -73,7 +77,9 @@ func (im *importer) locate(e *element, r *resource, role string) {
 			}
 			switch {
 			case v.open != "":
-				im.atRunTime(e, r, role, v.open, score)
+				im.atRunTime(e, r, role, v.open, score, func(value int) verdict {
+					return im.evaluateWith(rule, node, v.open, value)
+				})
 			case v.holds && by != "":
 				im.prefer(e, r, role, node, im.score(im.attributes[node][by]))
 			case v.holds:
@@ -87,6 +93,9 @@ func (im *importer) prefer(e *element, r *resource, role, node string, score int
 	isBan := strings.HasPrefix(e.id(), "cli-ban-") || strings.HasPrefix(e.id(), "cli-standby-")
 	for _, p := range im.ends(r, role, "collocated", head) {
 		switch {
+		case p.allPromoted && promoted(role) && score < 0:
+			im.lost(e, r, r.id()+" not promoted on "+node, manyPromoted)
+			continue
 		case isBan:
 			p.banned = append(p.banned, node)
 			im.lost(e, r, r.id()+" not on "+node, leftoverBan)
@@ -105,7 +114,15 @@ func (im *importer) prefer(e *element, r *resource, role, node string, score int
 	if !isBan {
 		r.allow(role, node)
 	}
+	if isExclusive(e) {
+		for _, p := range r.leaves() {
+			p.probed = append(p.probed, node)
+		}
+	}
 }
+
+// isExclusive: the resource runs only on the nodes of such constraints, since Pacemaker looks for it on no others.
+func isExclusive(e *element) bool { return e.attrs["resource-discovery"] == "exclusive" }
 
 // allow opens a node to a resource in a cluster that is not symmetric.
 func (r *resource) allow(role, node string) {
@@ -118,15 +135,21 @@ func (r *resource) allow(role, node string) {
 }
 
 // atRunTime handles a rule that cannot be judged now. One that keeps a resource off nodes without a network becomes a
-// resource that watches the network.
-func (im *importer) atRunTime(e *element, r *resource, role, open string, score int) {
+// resource that watches the network. at judges the rule for a value of the open attribute.
+func (im *importer) atRunTime(e *element, r *resource, role, open string, score int, at func(int) verdict) {
 	parts, what := im.ends(r, role, "collocated", head), r.id()+" by "+open
 	check, aboutNetwork := im.networkCheck(open)
+	allows := func(value int) bool { return at(value) == verdict{} }
 	switch {
 	case score > 0 && len(parts) == 1 && im.followEnqueueReplica(e, parts[0], open):
+	case check != nil && score == -infinity && (at(0) != verdict{holds: true} || !allows(check.all)):
+		im.lost(e, r, what, mandatoryRule) // it does not mean what the check would
 	case check != nil && score == -infinity:
+		if !allows(check.one) {
+			im.lost(e, r, what, oneHostSuffices)
+		}
 		for _, p := range parts {
-			own := proto.CloneOf(check)
+			own := proto.CloneOf(check.Resource)
 			own.Name = r.id() + "-" + open
 			p.checks = append(p.checks, own)
 		}
@@ -142,22 +165,30 @@ func (im *importer) atRunTime(e *element, r *resource, role, open string, score 
 	}
 }
 
+// A watcher stands for a monitor of the network. That gave its attribute these values when one host answered, and when
+// all did.
+type watcher struct {
+	*v1.Resource
+	one, all int
+}
+
 // networkCheck finds the resource that sets a node attribute, and what would watch the same.
-func (im *importer) networkCheck(attribute string) (check *v1.Resource, aboutNetwork bool) {
+func (im *importer) networkCheck(attribute string) (check *watcher, aboutNetwork bool) {
 	for _, r := range im.primitives {
 		agent := r.agent()
 		if agent != "ocf:heartbeat:ethmonitor" && withoutEqual[agent] != ping {
 			continue
 		}
 		p := im.values(r.object(), "", r.sets("instance_attributes"))
+		one, _ := strconv.Atoi(cmp.Or(p["multiplier"].text, "1"))
 		if card := p["interface"].text; card != "" && cmp.Or(p["name"].text, "ethmonitor-"+card) == attribute {
-			return &v1.Resource{Type: "NIC", Attributes: map[string]string{"Device": card}}, true
+			return &watcher{&v1.Resource{Type: "NIC", Attributes: map[string]string{"Device": card}}, one, one}, true
 		}
 		hosts := strings.Fields(p["host_list"].text)
 		if len(hosts) > 0 && cmp.Or(p["name"].text, "pingd") == attribute {
 			if subnet, ok := im.subnetOf(hosts); ok {
-				check = &v1.Resource{Type: "Subnet", Attributes: map[string]string{"Subnets": subnet.String(),
-					"NetworkHosts": strings.Join(hosts, " ")}}
+				a := map[string]string{"Subnets": subnet.String(), "NetworkHosts": strings.Join(hosts, " ")}
+				check = &watcher{&v1.Resource{Type: "Subnet", Attributes: a}, one, one * len(hosts)}
 			}
 			return check, true
 		}

@@ -104,6 +104,7 @@ func translate(files []source.File, o foreign.Options, ownAgent map[string]bool)
 	im.reportNodeAttributes()
 	im.imply()
 	im.eligible()
+	im.checkAllPromoted()
 	im.makeUnits()
 	im.globalGroups()
 	im.groups()
@@ -119,7 +120,7 @@ func (im *importer) read(files []source.File) *ring {
 	r, seen := &ring{}, false
 	for _, f := range files {
 		text, ok := f.Text(&im.Errors)
-		text = printsCIB.ReplaceAllString(colours.ReplaceAllString(text, ""), "")
+		text = printsCIB.ReplaceAllString(source.WithoutColours(text), "")
 		text = source.Pasted(f.Name, text, &im.Errors, isCommand)
 		switch start := strings.TrimSpace(text); {
 		case !ok:

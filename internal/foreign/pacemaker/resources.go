@@ -20,6 +20,10 @@ type resource struct {
 	sources []*element
 	// leader of a primitive in a promotable clone stands for its promoted role, and led is the way back.
 	leader, led *resource
+	// allPromoted: each of its copies is promoted, so that role needs no part of its own.
+	allPromoted bool
+	// box is the container of a bundle's agent.
+	box *resource
 	// out is what a part becomes: a primitive, a promoted role or a bare container. One that is not kept only passes
 	// its constraints on.
 	out  *v1.Resource
@@ -247,7 +251,8 @@ func (im *importer) roles(r *resource) {
 	}
 	promotable := r.name == "master" || im.truth(im.meta(r, "promotable"), false)
 	for _, leaf := range r.leaves() {
-		if leaf.many, leaf.most = true, im.meta(r, "clone-max"); promotable {
+		leaf.many, leaf.most = true, im.meta(r, "clone-max")
+		if leaf.allPromoted = promotable && im.promotesAll(leaf); promotable && !leaf.allPromoted {
 			im.addLeader(leaf)
 		}
 	}

@@ -46,6 +46,16 @@ func (im *importer) evaluate(rule *element, node string, depth int) verdict {
 	return *cmp.Or(decisive, &out)
 }
 
+// evaluateWith judges a rule as if an agent had set an attribute of the node.
+func (im *importer) evaluateWith(rule *element, node, attribute string, number int) verdict {
+	if im.permanent(attribute) { // then something else has left the rule open
+		return verdict{open: attribute}
+	}
+	im.attributes[node][attribute] = value{text: strconv.Itoa(number)}
+	defer delete(im.attributes[node], attribute)
+	return im.evaluate(rule, node, 0)
+}
+
 // permanent says whether the configuration gives some node an attribute. Agents set the others while they run.
 func (im *importer) permanent(name string) bool {
 	im.asked[name] = true

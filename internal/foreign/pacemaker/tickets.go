@@ -39,7 +39,7 @@ func (im *importer) globalGroups() {
 		promotes := slices.ContainsFunc(n.part.unit.parts, func(p *resource) bool { return p.led != nil })
 		switch {
 		case len(im.Sites) == 0:
-			im.lost(n.from, n.part, what, ticket)
+			im.lost(n.from, n.part, what, ticket.With(im.newName()))
 		case shared[n.ticket()] || promotes || !n.part.keep:
 			im.lost(n.from, n.part, what, sharedTicket)
 		default:
@@ -49,4 +49,9 @@ func (im *importer) globalGroups() {
 			im.Report.Add(n.from.at, "ticket "+n.from.id(), what, ticketStays)
 		}
 	}
+}
+
+// newName is the name that the cluster will have.
+func (im *importer) newName() string {
+	return cmp.Or(im.Base.GetCluster().GetName(), im.Config.Cluster.Name, "THIS")
 }

@@ -104,7 +104,7 @@ var (
 	postgres = warning("The bundled type PostgreSQL replaces this agent, and sets up the replication itself",
 		"The agent managed streaming replication through Pacemaker",
 		"Compare LeaderHosts and the other attributes with holdfast type show PostgreSQL. Other parameters, such as "+
-			"rep_mode, are left out")
+			"rep_mode, are left out. Import again with --keep-agents to keep the agent")
 
 	hiddenValue = severe("The file does not have the value of this parameter. Its group is frozen",
 		"crmsh shows passwords as stars, and cibsecret keeps them outside of the CIB",
@@ -125,8 +125,15 @@ var (
 		"Pacemaker promoted one instance", "Add a resource of type Leader to the group NAME-leader"+unfreeze)
 	manyInstances = severe("Holdfast runs one instance on each node. The group is frozen",
 		"The clone had several instances on a node", "Write a resource for each instance, if you need them"+unfreeze)
-	manyPromoted = severe("Holdfast promotes one copy. The groups are frozen", "Pacemaker promoted several",
-		"Check that the service works with one"+unfreeze)
+	manyPromoted = severe("Holdfast promotes one copy, or each copy of a single agent. The groups are frozen",
+		"Pacemaker promoted several, and left others unpromoted or promoted a whole group",
+		"Check that the service works with one, or leave only the nodes of promoted copies in systemList"+unfreeze)
+	allPromoted = warning("Each copy is promoted as part of its start, and is online only then",
+		"Pacemaker promoted all copies too, but one could also run unpromoted",
+		"A copy without a promotion score keeps starting (docs/tasks/promotable.md)")
+	neverPromoted = severe("This agent serves only while each copy is promoted. The resource is left out, and its "+
+		"groups are frozen", "It ran in a group, unpromoted, or outside of a promotable clone",
+		"Give it a parallel group of its own (docs/tasks/promotable.md)"+unfreeze)
 	uniqueInstances = warning("Each node runs the instance of its own number. The agent is not told that they differ",
 		"The instances were distinct, and one could move to a free node",
 		"If they differ, write a group that fails over for each")
@@ -136,10 +143,12 @@ var (
 		"It was told when other instances started and stopped", "Check that the agent works without them")
 	fewerInstances = warning("The clone runs only on its first nodes. No other node replaces a lost one",
 		"Pacemaker kept so many instances on any nodes", "Add nodes to systemList, if it may run on all of them")
-	bundle = severe("The bundle is left out, and its group is frozen. Only an image with shared directories and the "+
-		"node's network becomes a Container, and only from a CIB",
-		"Pacemaker ran an agent inside its containers, or gave each an address, a port or a directory",
-		"Add a resource of type Container (docs/tasks/containers.md)"+unfreeze)
+	bundle = severe("The bundle has no equal: %[1]s. It is left out, and its group is frozen",
+		"Pacemaker ran its containers, and any agent inside them",
+		"Add a resource of type Container (docs/tasks/containers.md), or run the agent on the nodes"+unfreeze)
+	agentInside = warning("An Application calls this agent inside the container. There it can't reach the cluster",
+		"Pacemaker's remote daemon ran it, and was the container's first process",
+		"Check that the agent works without crm_attribute and the like, and that the image has /bin/sh and sleep")
 	bundleImage = warning("The bundle is now a Container. Its image must be in podman's storage on every node",
 		"Docker or podman ran it", "Run podman pull on each node (docs/tasks/containers.md)")
 	lostContainerOption = warning("This option of the container is left out", "It was given to docker or podman",
@@ -207,6 +216,8 @@ var (
 	networkRule = note("A resource of type %[1]s in the group replaces this rule",
 		"It kept the resource off nodes that had lost the network",
 		"The group runs where the link is up, and at least one of the hosts answers")
+	oneHostSuffices = warning("The rule is left out in part: the group now runs where one of the hosts answers",
+		"Several hosts had to answer", "Add a Subnet resource for each host that must answer")
 	lostNetworkRule = warning("The rule is left out, so the group stays on a node that has lost this network",
 		"It preferred nodes that reached certain hosts", "Add a NIC resource with NetworkHosts to the group")
 	mandatoryRule = severe("The rule is left out, because it depends on what changes while the cluster runs. The "+
@@ -253,17 +264,24 @@ var (
 		"The constraints left no node for the resource", "Write the dependency before you enable the group")
 	otherOrder = warning("The order is left out", "It ordered only stops, a start after a stop, or kept actions apart",
 		"Resources stop in the reverse order of their start. An offline dependency stops one group for another")
+	addressFirst = warning("The address now comes up just before the promotion, so that it can stay until the "+
+		"demotion has ended", "It came up after the promotion, and went after the demotion",
+		"Let pg_hba.conf reject replication from a node to itself, as PAF's guides do")
 	allInsteadOfOne = warning("The later resources now wait for all of the earlier ones",
 		"One of them was enough (require-all=false)", "Inside one group, use requiresAtLeast")
 	refusedDependency = severe("Holdfast refuses this dependency between groups (%[1]s). It is left out, and the "+
 		"group is frozen", "Pacemaker ordered and placed single resources, in chains of any length",
 		"Regroup the resources, or drop a dependency that others imply"+unfreeze)
-	ticket = severe("Tickets are left out. The group is frozen: nothing keeps it from running at two sites",
+	ticket = severe("The ticket is left out, because the import does not know the other clusters. The group is "+
+		"frozen: nothing keeps it from running at two sites",
 		"It ran only in the cluster to which booth or an administrator had granted the ticket",
-		"Import again with --sites, and name all clusters")
+		"Do not unfreeze it. Join the new clusters with holdfast site join (docs/tasks/sites.md). At each, import "+
+			"again with the same list of their names, such as --sites %[1]s,OTHER. If only this cluster is left, "+
+			"remove the ticket's constraints from the file instead")
 	sharedTicket = severe("This ticket is left out, because several groups or a promoted role need it. The group is "+
 		"frozen", "All that needed the ticket ran in the same cluster",
-		"Put the resources into one group with a clusterList (docs/tasks/sites.md)"+unfreeze)
+		"Put the resources into one group with a clusterList (docs/tasks/sites.md), or give each group a clusterList "+
+			"and move them by a plan (docs/tasks/sites-plan.md)"+unfreeze)
 	ticketStays = warning("A site that is lost or cut off keeps the ticket, and loss-policy is left out",
 		"With booth, the ticket expired, its resources stopped, and another site got it",
 		"Remove booth's resources, and prepare for holdfast site takeover (docs/tasks/sites.md)")
