@@ -86,10 +86,10 @@ test-arm64: ## as root: builds the arm64 package, and runs it and the tests of t
 	$(GO) run ./internal/dev/testrun -only emulator
 	$(INSTALLTEST) -timeout 45m -run TestArm64
 
-test-import: ## as root: imports nine sample clusters, runs each in a lab, and kills a node
+test-import: ## as root: imports nine sample clusters, DRBD, GFS2, bundles and SAP; runs each in a lab, and kills a node
 	$(GO) run ./internal/dev/testrun -only needs
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
-	$(GO) test -count=1 -tags long -timeout 10m -v -run '^TestDRBD' ./internal/lab
+	$(GO) test -count=1 -tags long -timeout 20m -v -run '^Test(DRBD|Pacemaker)' ./internal/lab
 
 test-import-meaning: ## compares imports with crm_simulate: 150 random ones, and the CIBs in the directory SUITE
 	$(GO) test -count=1 -timeout 1h -run '^TestRandomConfigurations$$' ./internal/dev/corpus -seeds 150
@@ -101,9 +101,9 @@ test-recipes: ## as root: makes a service by each recipe that needs no systemd, 
 	$(GO) test -count=1 -tags long -timeout 15m -v -run '^TestRecipes' ./internal/lab
 	$(GO) run ./internal/dev/vmtest -only nfs
 
-test-agents: ## as root: the OCF agents for Redis and MariaDB promote, switch and lose their leader
+test-agents: ## as root: the OCF agents for Redis, MariaDB, Galera and PAF promote, switch and lose their leader
 	$(GO) run ./internal/dev/testrun -only needs
-	$(GO) test -count=1 -tags long -timeout 15m -v -run '^Test(Redis|MySQL)Agent$$' ./internal/lab
+	$(GO) test -count=1 -tags long -timeout 15m -v -run '^Test(Redis|MySQL|Galera|PAF)Agent$$' ./internal/lab
 
 test-fs: ## as root: ROUNDS=N of overlapping faults under a cluster file system, from SEED or from a fresh one
 	$(GO) test -count=1 -tags long -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \

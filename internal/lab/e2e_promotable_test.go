@@ -33,7 +33,7 @@ func newCopySite(t *testing.T, nodes int, user string) *copySite {
 	t.Cleanup(func() {
 		for _, node := range c.Nodes() {
 			if t.Failed() {
-				out, _ := c.Output(c.ctx, node, "sh", "-c", "tail -n 40 /var/lib/holdfast/log/* "+c.dir+"/*/log")
+				out, _ := c.Output(c.ctx, node, "sh", "-c", "tail -n 40 /run/holdfast/log/* "+c.dir+"/*/log")
 				t.Logf("logs of %s:\n%s", node, out)
 			}
 			_, _ = c.Kill(node)
