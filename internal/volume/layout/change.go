@@ -364,7 +364,8 @@ func ReplaceDisk(g *recordpb.Group, name string, with *recordpb.Disk) (next *rec
 	}
 	old := next.Disks[i]
 	with = proto.CloneOf(with)
-	with.Name, with.Domains, with.Reserve, with.Spare = old.Name, old.Domains, old.Reserve, old.Spare
+	with.Name, with.Reserve, with.Spare = old.Name, old.Reserve, old.Spare
+	with.Domains = inheritedDomains(old, with)
 	with.Tier = old.Tier
 	var end int64
 	for _, v := range next.Volumes {
@@ -406,4 +407,14 @@ func ReplaceDisk(g *recordpb.Group, name string, with *recordpb.Disk) (next *rec
 	}
 	next.Disks[i] = with
 	return next, lost, nil
+}
+
+// inheritedDomains are those of a disk that another one replaces. Only the host is the new disk's own.
+func inheritedDomains(old, with *recordpb.Disk) []string {
+	isHost := func(domain string) bool { return strings.HasPrefix(domain, "host=") }
+	domains := slices.Clone(old.Domains)
+	if i, j := slices.IndexFunc(domains, isHost), slices.IndexFunc(with.Domains, isHost); i >= 0 && j >= 0 {
+		domains[i] = with.Domains[j]
+	}
+	return domains
 }

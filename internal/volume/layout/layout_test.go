@@ -264,9 +264,13 @@ func TestReplaceDisk(t *testing.T) {
 	with := proto.CloneOf(g.Disks[0])
 	with.Id = []byte("another device..")
 	with.Name = "other"
+	g.Disks[0].Domains, with.Domains = []string{"host=n1", "rack=a"}, []string{"host=n3"}
 	next, lost, err := ReplaceDisk(g, "a", with)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if got := next.Disks[0].Domains; !slices.Equal(got, []string{"host=n3", "rack=a"}) {
+		t.Errorf("the new disk has the domains %v", got)
 	}
 	if err := Check(next); err != nil {
 		t.Error(err)

@@ -71,7 +71,8 @@ func Exchange(
 		return nil, err
 	}
 	with = proto.CloneOf(with)
-	with.Name, with.Domains, with.Reserve, with.Spare = old.Name, old.Domains, old.Reserve, old.Spare
+	with.Name, with.Reserve, with.Spare = old.Name, old.Reserve, old.Spare
+	with.Domains = inheritedDomains(old, with)
 	with.Tier = old.Tier
 	next.Disks = append(next.Disks, with)
 	for n := 1; slices.ContainsFunc(next.Disks, func(d *recordpb.Disk) bool {
