@@ -295,7 +295,8 @@ func dgDestroy(a *kit.App) *cobra.Command {
 		Use: "destroy GROUP", Short: "Destroy a disk group and free its disks", Args: kit.Args(1, 1),
 		ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
 		Long: `Destroy a disk group and free its disks. Until they are reused,
-"holdfast dg import IDENTITY" brings it back; "holdfast dg show" has the identity.`,
+"holdfast dg import IDENTITY" brings it back; "holdfast dg show" has the identity.
+With --force the cluster also forgets a shared group of which this node sees no disk.`,
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
 			q.Name = args[0]
 			if _, err := kit.Call(ctx, v.Client, v.Groups.Destroy, q); err != nil {

@@ -126,11 +126,25 @@ func (s survey) diskGroups(ctx context.Context, v vold) {
 			s.LacksDisk = s.LacksDisk || g.GetImported() && g.GetDisksMissing() > 0
 		}
 	}
+	if err == nil && len(s.DiskGroups) == 0 {
+		s.lostDiskGroup(ctx, v)
+	}
 	if !s.Imported {
 		return
 	}
 	if s.Volumes, err = v.volumesOf(ctx, s.q.GetService()); err != nil {
 		s.problem("%v", err)
+	}
+}
+
+// lostDiskGroup reports one with the service's name that only the cluster's records still have.
+func (s survey) lostDiskGroup(ctx context.Context, v vold) {
+	records, _ := call(ctx, v.groups.ShowCluster, &v1.ShowVolumeClusterRequest{}) // its creation looks again
+	for _, g := range records.GetGroups() {
+		if g.GetName() == s.q.GetService() {
+			s.problem("it sees no disk of the cluster's disk group %s: bring one back, or give its data up with "+
+				"holdfast dg destroy %[1]s --force", g.GetName())
+		}
 	}
 }
 

@@ -566,6 +566,36 @@ func TestSharedDeviceIsFreed(t *testing.T) {
 	do(n1, n1.groups.RemoveDisk, &v1.RemoveDiskRequest{Group: "data", Disk: "data02"})
 	do(n2, n2.disks.Clear, &v1.ClearDiskRequest{Path: disk})
 	mustBeFree()
+
+	t.Log("its header is overwritten while it is shared")
+	n2.sees(disk)
+	for _, stop := range []bool{true, false} {
+		do(n2, n2.disks.Init, initDisk)
+		do(n2, n2.disks.Share, share)
+		n2.tool("blkdiscard", "--force", disk)
+		if stop {
+			do(n2, n2.disks.Share, &v1.ShareDisksRequest{Paths: []string{disk}, Stop: true})
+			mustBeFree()
+		}
+	}
+	do(n2, n2.disks.Init, initDisk)
+}
+
+// TestSharedGroupWithoutDisks keeps its name until somebody gives it up.
+func TestSharedGroupWithoutDisks(t *testing.T) {
+	_, all := nodes(t, "n1", "n2")
+	n1 := all["n1"]
+	disk, other := filepath.Join(n1.dir, "disk"), n1.files("other")
+	again := &v1.CreateDiskGroupRequest{Name: "data", Shared: true, Disks: other}
+	destroy := &v1.DestroyDiskGroupRequest{Name: "data", Force: true}
+	do(n1, n1.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Shared: true, Disks: []string{"n1:" + disk}})
+	do(n1, n1.groups.Deport, &v1.DeportDiskGroupRequest{Name: "data"})
+	refuses(n1, "not imported", n1.groups.Destroy, destroy)
+	do(n1, n1.disks.Clear, &v1.ClearDiskRequest{Path: disk, Force: true})
+	refuses(n1, "dg destroy data --force", n1.groups.Create, again)
+	refuses(n1, "not imported", n1.groups.Destroy, &v1.DestroyDiskGroupRequest{Name: "data"})
+	do(n1, n1.groups.Destroy, destroy)
+	do(n1, n1.groups.Create, again)
 }
 
 // TestDisksJoinLater: what is added to a shared group is served to the other nodes, whichever of them was asked.

@@ -259,6 +259,31 @@ func (c *cluster) forgetDestroyed(ctx context.Context, scan *session.Scan) (err 
 	return err
 }
 
+// checkNameIsFree refuses a second shared group of one name: resources and other nodes find a group by its name.
+func (c *cluster) checkNameIsFree(ctx context.Context, name string) error {
+	if g, _ := c.sharedGroup(ctx, name); g != nil { // without the cluster the creation fails by itself
+		return refused("the cluster has a disk group %s already: choose another name. If its disks are gone for good, "+
+			"run holdfast dg destroy %[1]s --force", name)
+	}
+	return nil
+}
+
+// giveUp a shared group whose disks are all gone, so that its name is free. For any other group it returns notHere.
+func (c *cluster) giveUp(ctx context.Context, name string, notHere error) error {
+	g, _ := c.sharedGroup(ctx, name)
+	if g == nil || c.otherMaster(g) != nil {
+		return notHere
+	}
+	version, only := c.m.set.Scan(ctx).OnlyRecord(g.ID)
+	if !only {
+		return notHere
+	}
+	if err := c.checkNoClusterFS(ctx, g.Config.Name, g.Config.Volumes); err != nil {
+		return err
+	}
+	return tell(ctx, c.m.Monitor, &v1.WriteRecordRequest{Group: g.ID.String(), Version: version, Delete: true})
+}
+
 func (c *cluster) sharedGroups(ctx context.Context) ([]*session.SharedGroup, error) {
 	switch {
 	case c.ID().IsZero() && c.m.InCluster:

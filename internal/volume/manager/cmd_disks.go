@@ -235,6 +235,10 @@ func (s diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.Sh
 	for _, path := range q.Paths {
 		path = s.Machine.Resolve(path)
 		d, err := s.ownDisk(ctx, path)
+		if err != nil && q.Stop && slices.Contains(s.Shared, path) { // it has died, or was overwritten
+			paths = append(paths, path)
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

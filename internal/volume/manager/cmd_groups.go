@@ -126,6 +126,11 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 	if _, err := s.group(q.Name); err == nil {
 		return nil, refused("there is a disk group %s already", q.Name)
 	}
+	if q.Shared {
+		if err := s.cluster.checkNameIsFree(ctx, q.Name); err != nil {
+			return nil, err
+		}
+	}
 	config := &recordpb.Group{Name: q.Name}
 	if err := s.setLevel(config, q.Level); err != nil {
 		return nil, err

@@ -226,6 +226,10 @@ func (s groupService) Destroy(
 ) (*v1.DestroyDiskGroupResponse, error) {
 	defer s.Lock(&s.admin)()
 	g, err := s.group(q.Name)
+	if err != nil && q.Force {
+		err = s.cluster.giveUp(ctx, q.Name, err)
+		return &v1.DestroyDiskGroupResponse{}, err
+	}
 	if err != nil {
 		return nil, err
 	}

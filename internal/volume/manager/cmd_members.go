@@ -32,6 +32,9 @@ func (m *Manager) newDiskRecords(
 			name = ""
 			path = arg
 		}
+		if node := nodeOf(path); node != "" && node == m.cluster.Node() { // as another node's disk list names it
+			path = strings.TrimPrefix(path, node+":")
+		}
 		path = m.Machine.Resolve(path)
 		i := slices.IndexFunc(scan.Devices, func(d *session.Device) bool { return d.Path == path })
 		var device *session.Device

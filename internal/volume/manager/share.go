@@ -121,10 +121,14 @@ func (c *cluster) share(ctx context.Context, paths []string, shared bool) error 
 
 // closeShared has iod let go of a shared disk. It holds a block device exclusively, and nothing else can change that.
 func (c *cluster) closeShared(ctx context.Context, path string) error {
+	state, err := c.m.iod.state(ctx) // the disk's header may be gone
+	if err != nil {
+		return err
+	}
 	q := &iodpb.CloseDisksRequest{Unshare: true}
-	for _, d := range c.m.set.LookAt(ctx, []string{path}) {
-		if d.Err == nil {
-			q.Ids = append(q.Ids, d.Disk[:])
+	for _, d := range state.Disks {
+		if d.Path == path {
+			q.Ids = append(q.Ids, d.Id)
 		}
 	}
 	return tell(ctx, c.m.iod, q)

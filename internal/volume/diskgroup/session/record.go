@@ -253,3 +253,17 @@ func (r *Scan) Forgotten(yield func(group ondisk.ID, version uint64) bool) {
 		}
 	}
 }
+
+// OnlyRecord says whether the cluster's record is all that is left of a group, and returns its version.
+func (r *Scan) OnlyRecord(group ondisk.ID) (version uint64, only bool) {
+	for _, d := range r.Devices {
+		switch {
+		case d.Err != nil || d.GroupID() != group:
+		case d.Cluster:
+			version, only = d.version, true
+		default:
+			return 0, false
+		}
+	}
+	return version, only
+}
