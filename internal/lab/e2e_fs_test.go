@@ -379,6 +379,7 @@ func TestClusterFSCommands(t *testing.T) {
 	s.holdfast("n1", "fs create data/home --adopt --mount "+point)
 	s.holdfast("n1", "fs unmount data/home")
 	s.must(os.WriteFile(point+"/in-the-way", nil, 0o600))
+	s.refused("n1", "is not empty", fs+"mount data/home --dry-run")
 	s.refused("n1", "is not empty", fs+"mount data/home")
 	s.must(os.Remove(point + "/in-the-way"))
 	s.holdfast("n1", "fs mount data/home")

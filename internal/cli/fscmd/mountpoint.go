@@ -11,7 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
-// checkMountPoint asks the running nodes whether something is in the mount's way.
+// checkMountPoint asks the running nodes whether something is in the way of a new file system.
 func (k *creation) checkMountPoint(ctx context.Context) error {
 	list, err := kit.Call(ctx, k.cluster, k.cluster.Nodes.List, &v1.ListNodesRequest{})
 	if err != nil {
@@ -19,21 +19,25 @@ func (k *creation) checkMountPoint(ctx context.Context) error {
 	}
 	failure := conflict("%s can't be mounted at %s", k.volume, k.point)
 	for _, n := range list.GetNodes() {
-		if n.GetPhase() != v1.NodePhase_NODE_PHASE_RUNNING || !slices.Contains(k.nodes, n.GetName()) {
-			continue
-		}
-		q := connect.NewRequest(&v1.CheckMountPointRequest{Path: k.point})
-		q.Header().Set(api.NodeHeader, n.GetName())
-		answer, err := k.cluster.Machine.CheckMountPoint(ctx, q)
-		if err != nil {
-			return k.cluster.Failed(err)
-		}
-		if problem := answer.Msg.GetProblem(); problem != "" {
-			failure.Faults = append(failure.Faults, n.GetName()+": "+problem)
+		if n.GetPhase() == v1.NodePhase_NODE_PHASE_RUNNING && slices.Contains(k.nodes, n.GetName()) {
+			failure.Faults = append(failure.Faults, k.obstacles(ctx, n.GetName(), k.point)...)
 		}
 	}
 	if len(failure.Faults) > 0 {
 		return failure
 	}
 	return nil
+}
+
+// obstacles to a mount on a node. One that can't be asked has none here: the mount itself looks again.
+func (r run) obstacles(ctx context.Context, node, point string) []string {
+	ctx, cancel := context.WithTimeout(ctx, kit.CallLimit)
+	defer cancel()
+	q := connect.NewRequest(&v1.CheckMountPointRequest{Path: point})
+	q.Header().Set(api.NodeHeader, node)
+	answer, err := r.cluster.Machine.CheckMountPoint(ctx, q)
+	if err != nil || answer.Msg.GetProblem() == "" {
+		return nil
+	}
+	return []string{node + ": " + answer.Msg.GetProblem()}
 }

@@ -11,11 +11,15 @@ import (
 // rehearseMount has the planner simulate the steps of [run.mount].
 func (r run) rehearseMount(ctx context.Context, only []string) error {
 	q := &v1.SimulateRequest{}
+	failure := conflict("%s would not be mounted on all of these nodes", r.fs.GetVolume())
 	var nodeOfStep, changes []string
 	for _, m := range r.inTurn(only) {
 		changes = append(changes, foresee(m, only, true))
 		if isLeftOut(m, only) {
 			continue
+		}
+		if m.GetState() == "offline" || m.GetState() == "faulted" {
+			failure.Faults = append(failure.Faults, r.obstacles(ctx, m.GetNode(), m.GetMountPoint())...)
 		}
 		at := &v1.GroupOnNodeName{Group: m.GetGroup(), Node: m.GetNode(), Propagate: true}
 		if m.GetState() == "faulted" {
@@ -32,7 +36,6 @@ func (r run) rehearseMount(ctx context.Context, only []string) error {
 	if err != nil {
 		return err
 	}
-	failure := conflict("%s would not be mounted on all of these nodes", r.fs.GetVolume())
 	for i, step := range answer.GetSteps() {
 		if step.GetNote() != "" {
 			failure.Faults = append(failure.Faults, nodeOfStep[i]+": "+step.GetNote())
