@@ -241,6 +241,7 @@ export const t = {
       abort: ["Abort", (id: string) => `Abort ${id}`],
     },
     notes: {
+      deleteBranch: "This snapshot may be the only copy of writes that never reached the other site.",
       removeDisk: "The disk leaves its disk group as soon as it is empty.",
       createGroup: "Add the disks of other nodes on the disk group's page.",
       replaceDisk: "Volumes stay in use. The command refuses if one of them would lose its last copy.",
@@ -309,6 +310,7 @@ export const t = {
       takeover: ["Take over", (r: string) => `Take ${r} over without its Primary`],
     },
     notes: {
+      pauseStrict: "This replica is set to --synchronous fail: while it is paused, the service's writes fail.",
       pause: "The log keeps the writes. A link whose protection is set to fail refuses them.",
       resume: "The Secondary gets what it lacks.",
       migrate: "No write is lost. The command refuses while either site has a volume mounted.",

@@ -4,7 +4,7 @@ import { acting, lab, on } from "./acting.js";
 import { button, given, go, inspect, open, sees } from "./browser.js";
 
 const page = await open(await on("n1", "console"));
-const { dialog, step, act, close, finish } = acting(page);
+const { dialog, step, act, close, finish, refused } = acting(page);
 const row = (name: RegExp) => page.getByRole("row", { name }).waitFor();
 
 step("a drill at the other site has a report, and can be cancelled", async () => {
@@ -27,6 +27,14 @@ step("a drill at the other site has a report, and can be cancelled", async () =>
     .first()
     .waitFor();
   await inspect(page, "map-of-database");
+  await go(page, "sites");
+});
+
+step("a second replica that would end the failover is not made", async () => {
+  await on("n1", "volume", "create", "data/second", "--size", "16M");
+  await go(page, "storage/data");
+  const within = page.getByRole("row", { name: /^second/ });
+  await refused("Replicate", { within, preview: "so no failover works" });
   await go(page, "sites");
 });
 

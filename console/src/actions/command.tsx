@@ -8,7 +8,7 @@ import type { Action, Progress, Values } from "./action";
 interface Command extends Pick<Action, "words" | "name" | "note" | "dangerous" | "fields"> {
   command: (v: Values) => string[];
   node: (v: Values) => string;
-  /** How a dry run that succeeds tells what the command accepts only with --force. */
+  /** How a dry run that succeeds tells of harm. The console then sends nothing. */
   risks?: RegExp;
   /** Work that goes on beside the command or after it. Undefined: there is none. */
   work?: (api: Api, v: Values, o: CallOptions) => Promise<Pick<Progress, "view" | "part"> | undefined>;

@@ -21,7 +21,7 @@ const nodeField = (nodes: string[]) => () => [
 ];
 
 /** It takes along the groups that a dependency ties to this one. */
-const propagateField: Field = { key: "propagate", label: a.propagate, tick: true };
+const propagateField = (initial: string): Field => ({ key: "propagate", label: a.propagate, tick: true, initial });
 const propagates = (v: Values) => v("propagate") !== "";
 const propagateFlag = (v: Values) => (propagates(v) ? ["--propagate"] : []);
 
@@ -85,43 +85,43 @@ const calls =
   ): Action["run"] =>
   async (api, v, o) => ({ ...operated((await call(api, v, o)).operation), undo: undo && (() => undo(v)) });
 
-function online(group: string, nodes: string[]): Action {
+function online(group: string, nodes: string[], propagated = ""): Action {
   return {
     words: a.online,
     name: group,
-    fields: () => [...nodeField(nodes)(), propagateField],
+    fields: () => [...nodeField(nodes)(), propagateField(propagated)],
     ...simulated((node, propagate) => ({ case: "online", value: { group, node, propagate } })),
     command: (v) => ["group", "online", group, ...flag("node", v("node")), ...propagateFlag(v)],
     run: calls(
       (api, v, o) => api.groups.online({ group, node: v("node"), propagate: propagates(v) }, o),
-      (v) => offline(group, v("node")),
+      (v) => offline(group, v("node"), v("propagate")),
     ),
   };
 }
 
-function offline(group: string, node = ""): Action {
+function offline(group: string, node = "", propagated = ""): Action {
   const was = node || placeOf(group);
   return {
     words: a.offline,
     name: group,
     note: a.notes.offline,
     dangerous: true,
-    fields: () => [propagateField],
+    fields: () => [propagateField(propagated)],
     ...simulated((_, propagate) => ({ case: "offline", value: { group, node, propagate } })),
     command: (v) => ["group", "offline", group, ...flag("node", node), ...propagateFlag(v)],
     run: calls(
       (api, v, o) => api.groups.offline({ group, node, propagate: propagates(v) }, o),
-      () => online(group, [was]),
+      (v) => online(group, [was], v("propagate")),
     ),
   };
 }
 
-function move(how: "switch" | "migrate", group: string, nodes: string[]): Action {
+function move(how: "switch" | "migrate", group: string, nodes: string[], propagated = ""): Action {
   const was = placeOf(group);
   return {
     words: a[how],
     name: group,
-    fields: () => [...nodeField(nodes)(), ...(how === "switch" ? [propagateField] : [])],
+    fields: () => [...nodeField(nodes)(), ...(how === "switch" ? [propagateField(propagated)] : [])],
     note: how === "switch" ? a.notes.switch : undefined,
     ...simulated((node, propagate) => ({ case: how, value: { group, node, propagate } })),
     command: (v) => ["group", how, group, ...flag("to", v("node")), ...propagateFlag(v)],
@@ -130,7 +130,7 @@ function move(how: "switch" | "migrate", group: string, nodes: string[]): Action
         how === "switch"
           ? api.groups.switch({ group, node: v("node"), propagate: propagates(v) }, o)
           : api.groups.migrate({ group, node: v("node") }, o),
-      was ? () => move(how, group, [was]) : undefined,
+      was ? (v) => move(how, group, [was], v("propagate")) : undefined,
     ),
   };
 }

@@ -46,6 +46,7 @@ export const replicate = (at: Place, volume: string, sites: string[]) =>
       `--to=${v("site")}`,
       `--synchronous=${v("synchronous")}`,
     ],
+    risks: /^warning: beside a second replica/m,
     work: (api, _, o) => firstCopy(at, volume, api, o),
   });
 
@@ -56,11 +57,13 @@ export function replicaActions(node: string, r: ReplicaInfo): Action[] {
   const links = r.members.filter((m) => r.role === "primary" || m.site === r.primary);
   const halted = (m: ReplicaMember) => ["paused", "stopped", "stale"].includes(m.state);
   const targets = r.role === "primary" ? r.members.map((m) => m.site) : [r.site];
+  const strict = links.some((m) => m.settings?.synchronous === "fail");
   const link = (verb: "pause" | "resume") =>
     commanded({
       ...common,
       words: a[verb],
-      note: t.replicas.notes[verb],
+      note: verb === "pause" && strict ? t.replicas.notes.pauseStrict : t.replicas.notes[verb],
+      dangerous: verb === "pause" && strict,
       command: () => ["replica", verb, name],
     });
   return administer(

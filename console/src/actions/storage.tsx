@@ -225,6 +225,7 @@ export function snapshotActions(at: Place, s: SnapshotInfo): Action[] {
     commanded({
       ...common,
       words: a.deleteSnapshot,
+      note: s.name.includes(".branch-") ? t.storage.notes.deleteBranch : undefined,
       command: () => ["snapshot", "delete", name],
     }),
   );

@@ -33,7 +33,7 @@ const Replica = ({ node, of: r }: { node: string; of: ReplicaInfo }) => (
     <p class="lead">
       <Badge state={worded(r.state)} /> {r.summary}
     </p>
-    <Gaps of={[r.throttle, ...r.conditions]} />
+    <Gaps of={[...new Set([r.throttle, ...r.conditions])]} />
     <Gauge label={t.replicas.log} value={r.logUsed} of={r.logSize}>
       {t.node.of(bytes(r.logUsed), bytes(r.logSize))} {r.logFullIn && `· ${t.replicas.fullIn(duration(r.logFullIn))}`}
     </Gauge>
@@ -44,7 +44,7 @@ const Replica = ({ node, of: r }: { node: string; of: ReplicaInfo }) => (
         [`${r.site} (${t.holds.on(node)})`, r.role, <Badge key="" state={worded(r.state)} />, "", ""],
         ...r.members.map((m) => [
           m.site,
-          m.synchronous ? `${m.role}, ${t.replicas.synchronous}` : m.role,
+          m.synchronous ? `${m.role}, ${t.replicas.synchronous} (${m.settings?.synchronous})` : m.role,
           <>
             <Badge state={worded(m.state)} />
             {m.reason && <Quiet>{m.reason}</Quiet>}

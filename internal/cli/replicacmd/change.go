@@ -117,6 +117,7 @@ and volumes and a log at each site. Name all volumes whose writes must keep one 
 		for _, site := range *sites {
 			q.Secondaries = append(q.Secondaries, secondary(site))
 		}
+		warnOfSecondReplica(ctx, a, v, q.Group)
 		m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Create, q)
 		if err != nil {
 			return err
