@@ -32,6 +32,8 @@ type Options struct {
 	Subnets []netip.Prefix
 	// Frozen freezes all groups: the old cluster still runs them.
 	Frozen bool
+	// NoOldCluster: the files were written for this cluster, so there is no fencing to keep.
+	NoOldCluster bool
 	// Sites are the clusters between which Pacemaker's tickets moved.
 	Sites []string
 	// KeepAgents keeps OCF agents that have a bundled equal.

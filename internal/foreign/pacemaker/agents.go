@@ -89,6 +89,9 @@ func (im *importer) primitive(r *resource) {
 		return
 	case isDRBD(r) && r.leader != nil, isLockManager(r), locksLVM(r), im.isSharedLVM(r): // see storage.go
 		return
+	case lack == ping && im.values(r.object(), "", r.sets("instance_attributes"))["failure_score"].text != "":
+		im.report(r, value{}, agent, failingPing)
+		return
 	case lacking:
 		im.report(r, value{}, agent, lack)
 		return

@@ -22,6 +22,17 @@ func (im *importer) eligible() {
 		for _, l := range where(p.links, by(apart)) {
 			im.keepApart(l)
 		}
+		im.reportUnmonitored(p)
+	}
+}
+
+// reportUnmonitored tells of a part's nodes on which a monitor of the network did not run.
+func (im *importer) reportUnmonitored(p *resource) {
+	for _, m := range p.monitors {
+		without := where(p.nodes, func(n string) bool { return !m.many || m.down || !slices.Contains(m.nodes, n) })
+		if len(without) > 0 {
+			im.report(p, value{}, m.id()+" on "+strings.Join(without, ", "), unmonitoredNodes)
+		}
 	}
 }
 

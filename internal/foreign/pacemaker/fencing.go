@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
@@ -139,12 +141,16 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 					d.Timeout = span(max(time.Second, min(timeout, 10*time.Minute)))
 				}
 				devices = append(devices, d)
-				im.From(protoyaml.Object("cluster", "").Object("fenceDevice", d.Name), r.at)
 			}
 			devices[i].Plugs[node] = plug
 		}
 	}
+	if agent == "fence_scsi" && parameters["key"] == "" && len(devices) > 0 {
+		devices = im.withKeys(devices[0])
+		im.report(r, value{}, agent, ownKeys)
+	}
 	for _, d := range devices {
+		im.From(protoyaml.Object("cluster", "").Object("fenceDevice", d.Name), r.at)
 		im.Optional(protoyaml.Object("cluster", "").Object("fenceDevice", d.Name), func(problem string) {
 			im.removeDevice(d)
 			im.report(r, value{}, agent, refusedDevice.With(problem))
@@ -152,6 +158,23 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 	}
 	im.Config.Cluster.FenceDevices = append(im.Config.Cluster.FenceDevices, devices...)
 	im.report(r, value{}, agent, staysOff)
+	return devices
+}
+
+// withKeys makes a device of fence_scsi for each node. Without a key, that agent would ask Corosync for one.
+func (im *importer) withKeys(common *v1.FenceDevice) (devices []*v1.FenceDevice) {
+	const firstKey = 0xa1
+	for i, node := range im.NodeNames() {
+		if plug := common.Plugs[node]; plug != "" {
+			d := proto.CloneOf(common)
+			d.Name, d.Plugs = foreign.Name(common.Name+"-"+node), map[string]string{node: plug}
+			if d.Parameters == nil {
+				d.Parameters = map[string]string{}
+			}
+			d.Parameters["key"] = fmt.Sprintf("%x", firstKey+i)
+			devices = append(devices, d)
+		}
+	}
 	return devices
 }
 

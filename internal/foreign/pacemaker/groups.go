@@ -218,14 +218,23 @@ func (im *importer) policies(u *unit, preferences preferences) {
 		}
 		return
 	}
+	worst := next
+	for _, n := range list[1:] {
+		worst = min(worst, preferences[n].score)
+	}
 	for _, r := range u.parts {
-		next = add(next, im.score(im.meta(r, "resource-stickiness")))
+		stickiness := im.score(im.meta(r, "resource-stickiness"))
+		next, worst = add(next, stickiness), add(worst, stickiness)
 	}
 	// A failback would take SAP's central services away from their locks.
 	stays := u.has(func(p *resource) bool { return p.moved || slices.ContainsFunc(p.users, by(yields)) })
-	if best.score > next && !stays {
+	switch {
+	case stays:
+	case best.score > next:
 		g.Failback = v1.Failback_FAILBACK_AUTOMATIC
 		im.report(u.main(), value{}, "prefers "+list[0], failback)
+	case best.score > worst:
+		im.report(u.main(), value{}, "prefers "+list[0], partialFailback)
 	}
 }
 

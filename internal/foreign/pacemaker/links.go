@@ -23,8 +23,9 @@ type placement struct {
 	// moved says that a move by hand has left its scores; banned are nodes that it has ruled out.
 	moved  bool
 	banned []string
-	// checks are resources that stand for rules about the network.
-	checks []*v1.Resource
+	// checks are resources that stand for rules about the network, and monitors are the agents that fed those rules.
+	checks   []*v1.Resource
+	monitors []*resource
 	// tickets that it needs, and whether they make its group a global one.
 	tickets []string
 	global  bool

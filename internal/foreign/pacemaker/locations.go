@@ -90,7 +90,8 @@ func (im *importer) locate(e *element, r *resource, role string) {
 }
 
 func (im *importer) prefer(e *element, r *resource, role, node string, score int) {
-	isBan := strings.HasPrefix(e.id(), "cli-ban-") || strings.HasPrefix(e.id(), "cli-standby-")
+	isBan := strings.HasPrefix(e.id(), "cli-ban-") || strings.HasPrefix(e.id(), "cli-standby-") ||
+		strings.HasPrefix(e.id(), "drbd-fence-by-handler-")
 	for _, p := range im.ends(r, role, "collocated", head) {
 		switch {
 		case p.allPromoted && promoted(role) && score < 0:
@@ -151,7 +152,7 @@ func (im *importer) atRunTime(e *element, r *resource, role, open string, score 
 		for _, p := range parts {
 			own := proto.CloneOf(check.Resource)
 			own.Name = r.id() + "-" + open
-			p.checks = append(p.checks, own)
+			p.checks, p.monitors = append(p.checks, own), append(p.monitors, check.monitor)
 		}
 		im.lost(e, r, what, networkRule.With(check.Type))
 	case aboutNetwork:
@@ -170,6 +171,7 @@ func (im *importer) atRunTime(e *element, r *resource, role, open string, score 
 type watcher struct {
 	*v1.Resource
 	one, all int
+	monitor  *resource
 }
 
 // networkCheck finds the resource that sets a node attribute, and what would watch the same.
@@ -182,13 +184,13 @@ func (im *importer) networkCheck(attribute string) (check *watcher, aboutNetwork
 		p := im.values(r.object(), "", r.sets("instance_attributes"))
 		one, _ := strconv.Atoi(cmp.Or(p["multiplier"].text, "1"))
 		if card := p["interface"].text; card != "" && cmp.Or(p["name"].text, "ethmonitor-"+card) == attribute {
-			return &watcher{&v1.Resource{Type: "NIC", Attributes: map[string]string{"Device": card}}, one, one}, true
+			return &watcher{&v1.Resource{Type: "NIC", Attributes: map[string]string{"Device": card}}, one, one, r}, true
 		}
 		hosts := strings.Fields(p["host_list"].text)
 		if len(hosts) > 0 && cmp.Or(p["name"].text, "pingd") == attribute {
 			if subnet, ok := im.subnetOf(hosts); ok {
 				a := map[string]string{"Subnets": subnet.String(), "NetworkHosts": strings.Join(hosts, " ")}
-				check = &watcher{&v1.Resource{Type: "Subnet", Attributes: a}, one, one * len(hosts)}
+				check = &watcher{&v1.Resource{Type: "Subnet", Attributes: a}, one, one * len(hosts), r}
 			}
 			return check, true
 		}

@@ -188,6 +188,9 @@ var (
 
 	failback = note("The group returns to its first node by itself, at the earliest after five minutes elsewhere",
 		"Its preference outweighed its stickiness, so it returned at once", "Set failback: manual to let it stay")
+	partialFailback = warning("The group does not return by itself to a better node",
+		"From its worst nodes it returned, since the preference outweighed its stickiness. From others it did not",
+		"Set failback: automatic, which returns it to its first node from all others")
 	immobile = warning("This group may have no other node to go to. A fault of one resource then stops all of them",
 		"Pacemaker kept those running that did not need the failed one",
 		"Give it another node, or set critical: false on resources that the others can do without")
@@ -301,11 +304,20 @@ var (
 		"Pacemaker did not check its parameters", "Correct it, and add it to fenceDevices and fenceLevels")
 	guessedPlugs = warning("The device is taken to know the nodes by their names",
 		"Without pcmk_host_list or pcmk_host_map, Pacemaker asked the device", "Check plugs with holdfast fence test")
+	ownKeys = warning("The device becomes one for each node, each with a key of its own",
+		"fence_scsi made its keys from Corosync's configuration",
+		"Check that devices names all shared disks, and try it with holdfast fence test (docs/tasks/fencing.md)")
 	noPlugs = warning("The device names no member of the cluster, and is left out", "It switched other machines",
 		"Add it to fenceDevices, with a plug for each node")
 	lostLevel = warning("The fencing level is left out: one of its devices is missing, or does not know the node",
 		"All devices of a level had to succeed", "Correct fenceLevels of the node")
 
+	failingPing = warning("This monitor of the network is left out, and with it its faults",
+		"With failure_score it failed without a network, and stopped or moved what depended on it",
+		"Add a resource of type Subnet with NetworkHosts to those groups")
+	unmonitoredNodes = warning("The rule is left out in part: the group may run on nodes without the old monitor",
+		"The monitor set its attribute only on the nodes where it ran, and the rule could rule out the others",
+		"Take those nodes out of systemList")
 	ping = note("This monitor of the network is left out. Rules that use it have findings of their own",
 		"It set a node attribute for location rules", "Resources of type NIC or Subnet watch the network")
 )

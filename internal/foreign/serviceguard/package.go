@@ -285,6 +285,17 @@ func (b *builder) finish() {
 	})
 	b.weigh()
 	b.activate()
+	b.keepFencing()
+}
+
+// keepFencing lets a package with programs wait for proof, since Serviceguard reset a lost node (I5).
+func (b *builder) keepFencing() {
+	p := b.p
+	failsOver := p.Type == v1.PackageType_PACKAGE_TYPE_UNSPECIFIED && len(p.NodeName) != 1
+	programs := len(p.Services) + len(p.ExternalScript) + len(p.ExternalPreScript)
+	if failsOver && programs > 0 && !b.NoOldCluster {
+		p.Takeover = v1.Takeover_TAKEOVER_STORAGE
+	}
 }
 
 var ownMonitor = regexp.MustCompile(`\b(cmresserviced|cmvolmond|cmvxserviced)\b`)

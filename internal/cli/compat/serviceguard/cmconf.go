@@ -98,7 +98,7 @@ func cmImport(x *tool.Call, base *v1.Configuration) (*foreign.Result, error) {
 			return nil, err
 		}
 	}
-	o.Base, o.Subnets = base, knownSubnets(base)
+	o.Base, o.Subnets, o.NoOldCluster = base, knownSubnets(base), true
 	r := serviceguard.Import(files, o)
 	if len(r.Errors) > 0 {
 		return nil, kit.BadConfig(r.Errors)
