@@ -579,6 +579,17 @@ func TestSharedDeviceIsFreed(t *testing.T) {
 		}
 	}
 	do(n2, n2.disks.Init, initDisk)
+
+	t.Log("that happens under a volume on its master: a refusal changes nothing, and names the way")
+	do(n1, n1.groups.AddDisk, &v1.AddDiskRequest{Group: "data", Disks: []string{"n2:" + disk}})
+	do(n1, n1.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "db", Size: 4 << 20,
+		Rules: &v1.VolumeRules{Mirrors: 2}})
+	do(n1, n1.groups.SetMaster, &v1.SetMasterRequest{Group: "data", Node: "n2"})
+	n2.tool("dd", "if=/dev/zero", "of="+disk, "bs=1M", "count=4", "oflag=direct")
+	refuses(n2, "dg master", n2.disks.Share, &v1.ShareDisksRequest{Paths: []string{disk}, Stop: true})
+	do(n2, n2.groups.SetMaster, &v1.SetMasterRequest{Group: "data", Node: "n1"})
+	do(n1, n1.groups.ReplaceDisk, &v1.ReplaceDiskRequest{Group: "data", Disk: "data02",
+		Path: "n2:" + do(n2, n2.disks.Init, initDisk).GetDisks()[0].GetPath()})
 }
 
 // TestSharedGroupWithoutDisks keeps its name until somebody gives it up.

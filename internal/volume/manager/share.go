@@ -131,17 +131,30 @@ func (c *cluster) closeShared(ctx context.Context, path string) error {
 			q.Ids = append(q.Ids, d.Id)
 		}
 	}
-	return tell(ctx, c.m.iod, q)
+	err = tell(ctx, c.m.iod, q)
+	if KindOf(err) == Refused {
+		return refused("%s is still open: %v. Move its disk group to another node first, with holdfast group switch "+
+			"or holdfast dg master", path, err)
+	}
+	return err
 }
 
 // unshare disks for good, and free their devices. The caller has m.admin.
 func (c *cluster) unshare(ctx context.Context, paths []string) error {
-	open := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !c.shares(path) })
-	err := c.share(ctx, paths, false)
-	for _, path := range open {
-		err = errors.Join(err, c.closeShared(ctx, path))
+	closeAll := func(paths []string) (err error) {
+		for _, path := range paths {
+			err = errors.Join(err, c.closeShared(ctx, path))
+		}
+		return err
 	}
-	return err
+	open := slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return !c.shares(path) })
+	if err := closeAll(open); err != nil { // they stay shared, or nothing would ever close them
+		return errors.Join(err, c.serve(ctx))
+	}
+	if err := c.share(ctx, paths, false); err != nil {
+		return err
+	}
+	return closeAll(open) // a new view may have had them opened again meanwhile
 }
 
 // alter the header of a disk. One that is shared, and that no node uses, is closed meanwhile. The caller has m.admin.
