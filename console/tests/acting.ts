@@ -73,7 +73,7 @@ export function acting(page: Page) {
     }
     if (o.picture) await inspect(page, o.picture);
     await button(dialog, name).click();
-    await sees(dialog, o.end ?? "Done.");
+    await sees(dialog, o.end ?? /^Done\./);
   }
 
   const close = () => button(dialog, "Close").click();
