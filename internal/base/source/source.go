@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -130,6 +131,17 @@ func Clip(s string) string {
 		return s
 	}
 	return string([]rune(s)[:most-1]) + "…"
+}
+
+var typesetOption = regexp.MustCompile(`(^|[\s"'])[–—−‑]+[A-Za-z]`)
+
+// TypesetOption reports a value in which an option begins with a word processor's dash.
+func TypesetOption(errs *Errors, at Pos, value string) bool {
+	found := typesetOption.MatchString(value)
+	if found {
+		errs.Add(at, "this value has the dash of a word processor", "write - in its place")
+	}
+	return found
 }
 
 // Typographic reports a value that begins with a word processor's quote. It would else count as part of the value.

@@ -13,7 +13,7 @@ func (im *importer) eligible() {
 	}
 	im.narrow()
 	for _, p := range im.parts {
-		if p.many && p.most.text != "" && !p.disabled && int(im.number(p.most)) < len(p.nodes) {
+		if p.many && p.most.text != "" && im.number(p.most) > 0 && int(im.number(p.most)) < len(p.nodes) {
 			im.limitInstances(p)
 			im.narrow()
 		}

@@ -304,6 +304,8 @@ var (
 		"Pacemaker did not check its parameters", "Correct it, and add it to fenceDevices and fenceLevels")
 	guessedPlugs = warning("The device is taken to know the nodes by their names",
 		"Without pcmk_host_list or pcmk_host_map, Pacemaker asked the device", "Check plugs with holdfast fence test")
+	lostContainerData = severe("This option of the container is left out, and its group is frozen",
+		"It gave the container a directory or its variables", "Add them to Mounts or Environment"+unfreeze)
 	ownKeys = warning("The device becomes one for each node, each with a key of its own",
 		"fence_scsi made its keys from Corosync's configuration",
 		"Check that devices names all shared disks, and try it with holdfast fence test (docs/tasks/fencing.md)")

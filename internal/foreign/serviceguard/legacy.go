@@ -106,23 +106,28 @@ func (c *control) assign(at source.Pos, rest string, errs *source.Errors) {
 		}
 		value := m[3]
 		if !strings.HasPrefix(value, "'") {
-			value = os.Expand(value, func(name string) string {
-				c.expanded[name] = true
-				if l, ok := c.arrays[name][0]; ok && len(l.value) < 4096 {
-					return l.value
-				}
-				return "${" + name + "}"
-			})
+			value = os.Expand(value, c.valueOf)
 		}
 		words, _, _ := foreign.Split(value)
 		index, _ := strconv.Atoi(m[2])
 		if c.arrays[m[1]] == nil {
 			c.arrays[m[1]] = map[int]line{}
 		}
-		if !source.Typographic(errs, at, value) {
+		if !source.Typographic(errs, at, value) && !source.TypesetOption(errs, at, value) {
 			c.arrays[m[1]][index] = line{at: at, written: m[1], value: strings.Join(words, " ")}
 		}
 	}
+}
+
+// valueOf a variable, or of an element such as FS[0]. One that the script has not set stays as it is.
+func (c *control) valueOf(variable string) string {
+	name, subscript, _ := strings.Cut(strings.TrimSuffix(variable, "]"), "[")
+	index, err := strconv.Atoi(cmp.Or(subscript, "0"))
+	c.expanded[name] = true
+	if l, ok := c.arrays[name][index]; ok && err == nil && len(l.value) < 4096 {
+		return l.value
+	}
+	return "${" + variable + "}"
 }
 
 // rows turns arrays into the lines of a modular package, by index. names are pairs of array and keyword.
@@ -233,6 +238,9 @@ func (b *builder) legacyServices(c *control) {
 		case l.value == "":
 		case l.key == "cmd":
 			b.command(s, l)
+			if strings.ContainsAny(s.Cmd, "$`") {
+				b.report(l, runTimeValue)
+			}
 		default:
 			b.restart(s, l)
 		}

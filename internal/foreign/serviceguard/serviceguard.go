@@ -127,6 +127,9 @@ func scan(file, text string, errs *source.Errors) (lines []line) {
 				continue
 			}
 			l.value = strings.ReplaceAll(m[1], `\"`, `"`)
+			if l.key != "package_description" && source.TypesetOption(errs, l.at, l.value) {
+				continue
+			}
 		} else if source.Typographic(errs, l.at, rest) {
 			continue
 		} else {

@@ -50,6 +50,8 @@ var (
 	externalScript = warning("The script gets start, stop and its PEV_ variables as before, but none of the shell "+
 		"functions of Serviceguard", "Scripts from the template read cmcluster.conf and $SG_UTILS, for sg_log and "+
 		"sg_source_pkg_env", "If it has those lines, remove them, and replace sg_log by echo")
+	runTimeValue = warning("The command uses a value that only the control script knew. The service does not get it",
+		"The script found that value when it ran", "Write the value itself into the service's cmd")
 	unstartedService = warning("The service is left out: no control script has a SERVICE_CMD for it",
 		"A script may have started it with cmrunserv", "Add it under services, with its command")
 	nfsToolkit = severe("The NFS exports are left out, and the package is frozen",

@@ -92,6 +92,8 @@ var (
 		"Run holdfast replica takeover, or set AutoTakeover for a group that only people start")
 	nfsLocks = warning("NFS locks do not move with the group yet", "The lock state lay on shared storage",
 		"Set StateDir of the NFS resource to this directory, and make it require the Mount")
+	loneLogicalVolume = severe("The resource is left out, and its group is frozen: nothing activates the volume",
+		"It activated one logical volume", "Add a resource of type LVMVolumeGroup, and unfreeze the group")
 	noLocks = note("This NFSRestart resource is left out: it recovers no locks",
 		"It stopped and started the NFS daemons around the shares", "The NFS resource does that itself")
 	noMasters = warning("DNS updates go to the host that has the domain's name",
