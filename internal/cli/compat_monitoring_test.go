@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/pacemaker"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -132,6 +133,30 @@ dependsOn: [{group: db}]
 		"{kind: Node, name: n1, links: [{name: net1, address: 10.0.1.1}]}\n---"
 	s := &compatSite{Site: holdfast.SiteOf(t, []byte(cluster+groups), clitest.SomeTypes())}
 	xmllint(t, "--noout", "--relaxng", "/usr/share/pacemaker/pacemaker-3.5.rng", s.save(t, "pcs", "cluster", "cib"))
+}
+
+// A resource has the name of another group.
+func TestLocateFollowsTheIDsOfTheCIB(t *testing.T) {
+	s := newCompatSite(t)
+	s.Change(func(st *statepb.State, _ *api.Local) {
+		st.Groups["db-server"] = &v1.Group{Name: "db-server", SystemList: []string{"n1"},
+			Resources: []*v1.Resource{{Name: "idle", Type: "Process"}}}
+	})
+	for id, want := range map[string]string{"db-server": "is running on", "db-server-group": "is NOT running"} {
+		if got := s.Run(t, "crm_resource", "--locate", "--resource", id); !strings.Contains(got, want) {
+			t.Errorf("%s: %s", id, got)
+		}
+	}
+}
+
+func TestMonitorsHearOfRepeatedStarts(t *testing.T) {
+	s := newCompatSite(t)
+	s.Change(func(st *statepb.State, _ *api.Local) {
+		st.GroupStatus["db"].Nodes["n2"].Resources["db-server"].StartFailed = true
+	})
+	if got := s.Run(t, "crm_mon", "-s"); !strings.Contains(got, "failed start: db-server on n2") {
+		t.Error(got)
+	}
 }
 
 func TestMonitorsHearOfADeadDaemon(t *testing.T) {

@@ -2844,7 +2844,9 @@ type ResourceStatus struct {
 	// The node has yet to end its first drill since it has started, or since the attributes have changed.
 	Undrilled bool `protobuf:"varint,86,opt,name=undrilled,proto3" json:"undrilled,omitempty"`
 	// What stands at the paths of a guest's disks on this node, by that drill. Only compare the values between nodes.
-	Disks         map[string]string `protobuf:"bytes,87,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Disks map[string]string `protobuf:"bytes,87,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// A start has failed, and onlineRetryLimit has allowed another.
+	StartFailed   bool `protobuf:"varint,88,opt,name=start_failed,json=startFailed,proto3" json:"start_failed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3059,6 +3061,13 @@ func (x *ResourceStatus) GetDisks() map[string]string {
 		return x.Disks
 	}
 	return nil
+}
+
+func (x *ResourceStatus) GetStartFailed() bool {
+	if x != nil {
+		return x.StartFailed
+	}
+	return false
 }
 
 // Bid says how fit the copy of a promotable resource on one node is to lead.
@@ -4162,7 +4171,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1d.holdfast.v1.User.GroupsEntryR\x06groups\x1aL\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xe7\t\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\x8a\n" +
+	"\n" +
 	"\x0eResourceStatus\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.holdfast.v1.ResourceStateR\x05state\x129\n" +
 	"\bactivity\x18\x02 \x01(\x0e2\x1d.holdfast.v1.ResourceActivityR\bactivity\x12*\n" +
@@ -4197,7 +4207,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"soleCopies\x12\x18\n" +
 	"\acopying\x18U \x01(\bR\acopying\x12\x1c\n" +
 	"\tundrilled\x18V \x01(\bR\tundrilled\x12<\n" +
-	"\x05disks\x18W \x03(\v2&.holdfast.v1.ResourceStatus.DisksEntryR\x05disks\x1a7\n" +
+	"\x05disks\x18W \x03(\v2&.holdfast.v1.ResourceStatus.DisksEntryR\x05disks\x12!\n" +
+	"\fstart_failed\x18X \x01(\bR\vstartFailed\x1a7\n" +
 	"\tInfoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +

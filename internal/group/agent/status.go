@@ -37,6 +37,7 @@ type status struct {
 	soleCopies       string
 	copying          bool
 	undrilled        bool
+	startFailed      bool
 	unready, account string
 	restarts         uint32
 	changedMs        int64
@@ -108,7 +109,7 @@ func (s *status) proto() *v1.ResourceStatus {
 		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
 		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit, Bid: s.bid,
 		Warning: s.warning, Unready: s.unready, Account: s.account, SoleCopies: s.soleCopies, Copying: s.copying,
-		Undrilled: s.undrilled, Disks: s.disks.get(),
+		Undrilled: s.undrilled, Disks: s.disks.get(), StartFailed: s.startFailed,
 	}
 }
 
@@ -122,6 +123,7 @@ func (s *status) knownAs(k *v1.ResourceStatus) bool {
 		maps.Equal(k.GetAttributes(), s.attributes.get()) && maps.Equal(k.GetDisks(), s.disks.get()) &&
 		k.GetWarning() == s.warning && k.GetUnready() == s.unready && k.GetAccount() == s.account &&
 		k.GetSoleCopies() == s.soleCopies && k.GetCopying() == s.copying && k.GetUndrilled() == s.undrilled &&
+		k.GetStartFailed() == s.startFailed &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
 }
 
@@ -138,6 +140,7 @@ func (x *resource) bareStatus(mayAct bool) status {
 		confidence: x.confidence, adminWait: x.adminWait, intentional: x.intentional && x.state == offline, info: x.info, attributes: x.kept, monitors: x.monitors,
 		bid: x.bid, unready: x.drill.unready, account: x.drill.account, disks: x.drill.disks, undrilled: x.undrilled(),
 	}
+	s.startFailed = x.attempts > 1 && x.state != online
 	if x.state == online {
 		s.warning = x.warning
 		s.soleCopies = x.soleCopies

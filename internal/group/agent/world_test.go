@@ -245,6 +245,9 @@ func describe(name string, s *v1.ResourceStatus) string {
 	if s.MonitorUnsure {
 		out += " monitor-unsure"
 	}
+	if s.StartFailed {
+		out += " start-failed"
+	}
 	if s.Restarts > 0 {
 		out += fmt.Sprintf(" restarts=%d", s.Restarts)
 	}

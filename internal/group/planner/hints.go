@@ -46,7 +46,9 @@ func (gr *group) isStarting(seen map[*group]bool) bool {
 
 func (w *work) starts(seen map[*group]bool) bool {
 	if h := w.home(); h != nil {
-		return w.stays(h) && !w.book.GetOnline() && len(h.stuck) == 0 && (!h.confirmed() || w.isAtWork(h))
+		mayRetryForEver := slices.ContainsFunc(h.moving, func(i int) bool { return w.status(h, i).GetStartFailed() })
+		return w.stays(h) && !w.book.GetOnline() && len(h.stuck) == 0 && !mayRetryForEver &&
+			(!h.confirmed() || w.isAtWork(h))
 	}
 	if !w.seeks() || w.switchedOff() != "" {
 		return false

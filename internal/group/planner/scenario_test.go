@@ -428,6 +428,7 @@ func (b *bench) report(t *testing.T, d *datadriven.TestData, words []string) {
 		}
 		r.Resources[a.Key] = &v1.ResourceStatus{State: v1.ResourceState(n), Activity: v1.ResourceActivity(m), Message: strings.Join(vals(d, "msg"), " ")}
 		statusFacts(t, d, r.Resources[a.Key])
+		r.Resources[a.Key].StartFailed = slices.Contains(words, "start-failed")
 	}
 	m := state.MemberOf(b.s, words[0])
 	b.reports++

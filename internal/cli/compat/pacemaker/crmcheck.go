@@ -61,6 +61,13 @@ func crmWarnings(v *tool.View) (warnings []string) {
 	for _, f := range v.GetFailed() {
 		warnings = append(warnings, fmt.Sprintf("failed resource: %s on %s", f.GetResource(), f.GetNode()))
 	}
+	for _, r := range v.Resources {
+		for _, on := range r.GetNodes() {
+			if on.GetStatus().GetStartFailed() {
+				warnings = append(warnings, fmt.Sprintf("failed start: %s on %s", r.GetResource().GetName(), on.GetNode()))
+			}
+		}
+	}
 	for _, g := range v.GetGroups() {
 		if g.GetFrozen() {
 			warnings = append(warnings, "unmanaged group: "+g.GetName())

@@ -3,6 +3,7 @@ package pacemaker
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
@@ -32,7 +33,7 @@ func withCrmStatuses(run func(*tool.Call, *tool.View) error) func(*tool.Call) er
 // crmLocate is crm_resource --locate. It names a node only if the resource is known to run there.
 func crmLocate(x *tool.Call, v *tool.View) error {
 	id := x.Value("-r")
-	all, err := targets(v, []string{id})
+	t, err := located(v, id)
 	if err != nil {
 		return err
 	}
@@ -40,7 +41,7 @@ func crmLocate(x *tool.Call, v *tool.View) error {
 		return &kit.Failure{Code: errcode.NoQuorum, Next: "holdfast status says more",
 			Message: fmt.Sprintf("%s has no quorum, so it does not know where %s runs", v.Self(), id)}
 	}
-	t, nowhere := all[0], true
+	nowhere := true
 	for _, node := range crmPlaces(t.group) {
 		if !t.runsOn(node) {
 			continue
@@ -61,6 +62,26 @@ func crmLocate(x *tool.Call, v *tool.View) error {
 		fmt.Fprintf(x.Err, "resource %s is NOT running\n", id)
 	}
 	return nil
+}
+
+// located finds what has an id in the CIB. There a resource keeps its name, and a group of that name is NAME-group.
+func located(v *tool.View, id string) (crmTarget, error) {
+	resource := func(name string) int {
+		return slices.IndexFunc(v.Resources, func(r *v1.ResourceInfo) bool { return r.GetResource().GetName() == name })
+	}
+	if i := resource(id); i >= 0 && kit.ByName(v.GetGroups(), id) != nil {
+		r := v.Resources[i]
+		return crmTarget{group: kit.ByName(v.GetGroups(), r.GetGroup()), resources: []*v1.ResourceInfo{r}}, nil
+	}
+	if name, renamed := strings.CutSuffix(id, "-group"); renamed && resource(name) >= 0 && resource(id) < 0 &&
+		kit.ByName(v.GetGroups(), id) == nil && kit.ByName(v.GetGroups(), name) != nil {
+		id = name
+	}
+	all, err := targets(v, []string{id})
+	if err != nil {
+		return crmTarget{}, err
+	}
+	return all[0], nil
 }
 
 // runsOn: as in Pacemaker, a group runs where a part of it does. What is only watched, such as a NIC, is no such part.

@@ -239,6 +239,9 @@ func failCount(s *v1.ResourceStatus) int {
 	if kit.IsFaulted(s) || s.GetUnableToOffline() {
 		return crmInfinity
 	}
+	if s.GetStartFailed() {
+		return int(s.GetRestarts()) + 1
+	}
 	return int(s.GetRestarts())
 }
 
