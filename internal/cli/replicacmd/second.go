@@ -17,7 +17,8 @@ func warnOfSecondReplica(ctx context.Context, a *kit.App, v *kit.VolumeClient, d
 	}
 	if unnamed := resourcesWithoutReplica(ctx, a, diskGroup); len(unnamed) > 0 {
 		fmt.Fprintf(a.Err, "warning: beside a second replica, %s can't start, so no failover works. Give these "+
-			"resources the attribute Replica: %s, at each site.\n", human.List(unnamed), list.GetReplicas()[0].GetName())
+			"resources the attribute Replica: %s, at each site.\n", human.List(unnamed),
+			list.GetReplicas()[0].GetName())
 	}
 }
 

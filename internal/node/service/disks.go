@@ -155,8 +155,8 @@ func (c *creation) checkOtherCopies(ctx context.Context) {
 			c.fail(node, "it does not answer, and may have newer data of this service: start it, or remove it "+
 				"from the cluster")
 		case err != nil:
-			c.warn(node, "it does not answer. If it has kept data of an earlier service %s, this one starts without them",
-				c.Name)
+			c.warn(node, "it does not answer. If it has kept data of an earlier service %s, this one starts "+
+				"without them", c.Name)
 		}
 	}
 }

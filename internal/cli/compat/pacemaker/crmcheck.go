@@ -64,7 +64,7 @@ func crmWarnings(v *tool.View) (warnings []string) {
 	for _, r := range v.Resources {
 		for _, on := range r.GetNodes() {
 			if on.GetStatus().GetStartFailed() {
-				warnings = append(warnings, fmt.Sprintf("failed start: %s on %s", r.GetResource().GetName(), on.GetNode()))
+				warnings = append(warnings, "failed start: "+r.GetResource().GetName()+" on "+on.GetNode())
 			}
 		}
 	}
