@@ -144,7 +144,8 @@ func (im *importer) containerOptions(r *resource, options value, a map[string]st
 			environment = append(environment, text)
 		case flag == "-u" || flag == "--user":
 			a["User"] = text
-		case listed("-v --volume --mount --volumes-from --env-file", flag):
+		case listed("--volume --mount --volumes-from --env-file --device --secret --entrypoint", flag),
+			strings.HasPrefix(flag, "-v"), strings.HasPrefix(flag, "-e"):
 			im.report(r, options, flag, lostContainerData)
 		default:
 			im.report(r, options, flag, lostContainerOption)

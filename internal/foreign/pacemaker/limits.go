@@ -128,13 +128,17 @@ func (im *importer) onFail(r *resource, operation string, v value) {
 	what := operation + " on-fail=" + v.text
 	switch v.text {
 	case "", "restart", "restart-container", "demote":
-	case "block":
-		if operation != "stop" { // a resource that cannot be stopped blocks in any case
+	case "block", "ignore":
+		switch {
+		case operation == "stop" && v.text == "block": // a resource that cannot be stopped blocks in any case
+		case operation != "monitor": // the keys below would also end the recovery after a failed monitor
+			im.report(r, v, what, lostOnFail)
+		case v.text == "block":
 			r.out.ManageFaults = v1.ManageFaults_MANAGE_FAULTS_NONE
+		default:
+			r.out.Critical = new(false)
+			im.report(r, v, what, ignoredFailure)
 		}
-	case "ignore":
-		r.out.Critical = new(false)
-		im.report(r, v, what, ignoredFailure)
 	case "stop", "fence", "standby":
 		if operation == "monitor" {
 			r.out.Limits.RestartLimit = new(uint32(0))

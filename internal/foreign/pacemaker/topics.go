@@ -94,6 +94,9 @@ var (
 		"Start it with holdfast group online, and add an autoStartList or remove autoStart: false")
 	ignoredFailure = warning("The resource is not critical: its fault does not move the group, but is still cleaned up",
 		"Pacemaker pretended that the operation had not failed", "Set manageFaults: none to leave it alone")
+	lostOnFail = warning("The setting is left out: Holdfast treats this failure like a failed monitor",
+		"Pacemaker ignored the failure of this operation, or left the resource to an administrator",
+		"Set manageFaults: none or critical: false, if that should hold for every failure")
 	otherFailure = warning("After this failure Holdfast kills the resource and moves its group. It neither fences "+
 		"nor drains the node", "Pacemaker fenced the node, put it in standby, or left the resource stopped",
 		"Set autoFailOver: 0 to stay down. A resource that cannot be stopped blocks its group, and is an event")
@@ -305,7 +308,7 @@ var (
 	guessedPlugs = warning("The device is taken to know the nodes by their names",
 		"Without pcmk_host_list or pcmk_host_map, Pacemaker asked the device", "Check plugs with holdfast fence test")
 	lostContainerData = severe("This option of the container is left out, and its group is frozen",
-		"It gave the container a directory or its variables", "Add them to Mounts or Environment"+unfreeze)
+		"It gave the container files, variables or its program", "Use Mounts, Environment or Command"+unfreeze)
 	ownKeys = warning("The device becomes one for each node, each with a key of its own",
 		"fence_scsi made its keys from Corosync's configuration",
 		"Check that devices names all shared disks, and try it with holdfast fence test (docs/tasks/fencing.md)")

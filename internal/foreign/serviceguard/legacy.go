@@ -266,6 +266,15 @@ func (b *builder) write(l line, suffix, text string, written foreign.Topic) []st
 }
 
 func (b *builder) customerCommands(c *control) {
+	l := line{at: c.at, written: "customer_defined_run_cmds"}
+	var variables []string // cmcluster.conf had set them
+	for _, used := range place.FindAllString(strings.Join(slices.Concat(c.assignments, c.functions), "\n"), -1) {
+		name := strings.Trim(used, "${}")
+		if places[name] != "" && !slices.Contains(variables, name+"="+places[name]) {
+			variables = append(variables, name+"="+places[name])
+			b.report(l, installation.With(name, places[name]))
+		}
+	}
 	text := fmt.Sprintf(`#!/bin/bash
 # The variables and the customer defined functions of a legacy control script, as an external script.
 %s
@@ -283,8 +292,7 @@ start) customer_defined_run_cmds ;;
 stop) customer_defined_halt_cmds ;;
 esac
 exit 0
-`, strings.Join(c.assignments, "\n"), strings.Join(c.functions, "\n"))
-	l := line{at: c.at, written: "customer_defined_run_cmds"}
+`, strings.Join(append(variables, c.assignments...), "\n"), strings.Join(c.functions, "\n"))
 	b.p.ExternalScript = append(b.p.ExternalScript, b.write(l, "commands.sh", text, customerCommands)...)
 }
 

@@ -93,7 +93,12 @@ func cfsMountOut(r *reversal) {
 	r.put("MountOpt", r.take("MountOpt"))
 }
 
-// mountsThePast says whether a CFSMount resource mounts a checkpoint or a snapshot.
+func mountsVxFS(o *cf.Object) bool {
+	fsType, _ := o.Find("FSType")
+	return o.Kind == "Mount" && fsType.Word() == "vxfs"
+}
+
+// mountsThePast says whether a resource mounts a checkpoint or a snapshot.
 func mountsThePast(o *cf.Object) bool {
 	return slices.ContainsFunc(o.Attrs, func(a cf.Attr) bool {
 		options := "," + a.Word()

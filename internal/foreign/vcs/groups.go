@@ -42,6 +42,7 @@ func (im *importer) group(in *cf.Group) {
 		}
 	}
 	im.links(in, g)
+	im.requireVolumeGroups(g)
 	for _, name := range gone {
 		foreign.Remove(g, name)
 	}

@@ -97,7 +97,8 @@ var mappings = map[string]mapping{
 		c.out["Shared"] = "true"
 	}},
 
-	"LVMVolumeGroup": {to: "LVMVolumeGroup", same: "VolumeGroup", idle: "StartVolumes EnableLVMTagging", out: nothing},
+	"LVMVolumeGroup": {to: "LVMVolumeGroup", same: "VolumeGroup", idle: "StartVolumes EnableLVMTagging", out: nothing,
+		in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, lvmSystemID) }},
 	"NFS": {to: "NFS", same: "Nproc", idle: "Protocol NFSv4Support NFSSecurity LockFileTimeout",
 		in: func(c *conversion) { c.out["Version3"] = "true" }, out: func(r *reversal) { r.take("Version3") }},
 	"NFSRestart": {to: "NFSRestart", same: "LocksPathName=StateDir", idle: "NFSRes Lower NFSLockFailover",

@@ -124,13 +124,13 @@ func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType
 	switch {
 	case o.Kind == "NFSRestart" && !recoversLocks(o):
 		lack = noLocks
-	case o.Kind == "LVMLogicalVolume" && !im.hasVolumeGroupOf(o):
+	case o.Kind == "LVMLogicalVolume" && im.volumeGroupOf(o) == "":
 		lack = loneLogicalVolume
 	case isConnector(o):
 		lack = connector
 	case isAttachDaemon(o):
 		lack = attachDaemon
-	case o.Kind == "CFSMount" && mountsThePast(o):
+	case (o.Kind == "CFSMount" || mountsVxFS(o)) && mountsThePast(o):
 		lack = cfsCheckpoint
 	case known && m.to == "":
 		return m, &v1.ResourceType{Bundled: true}
@@ -162,19 +162,6 @@ func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType
 		im.Hold(g.Name, "resource "+o.Name+" is missing")
 	}
 	return m, nil
-}
-
-// hasVolumeGroupOf says whether a resource activates the volume group of an LVMLogicalVolume.
-func (im *importer) hasVolumeGroupOf(volume *cf.Object) bool {
-	name, _ := volume.Find("VolumeGroup")
-	for _, g := range im.groups {
-		for _, o := range g.Resources {
-			if other, _ := o.Find("VolumeGroup"); o.Kind == "LVMVolumeGroup" && other.Word() == name.Word() {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // isAttachDaemon recognises VxVM's vxattachd, which runs as a process of the group cvm.

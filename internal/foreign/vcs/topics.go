@@ -92,8 +92,13 @@ var (
 		"Run holdfast replica takeover, or set AutoTakeover for a group that only people start")
 	nfsLocks = warning("NFS locks do not move with the group yet", "The lock state lay on shared storage",
 		"Set StateDir of the NFS resource to this directory, and make it require the Mount")
-	loneLogicalVolume = severe("The resource is left out, and its group is frozen: nothing activates the volume",
-		"It activated one logical volume", "Add a resource of type LVMVolumeGroup, and unfreeze the group")
+	loneLogicalVolume = severe("The resource is left out, and its group is frozen: it has no LVMVolumeGroup for it",
+		"It activated one logical volume", "Give the group that resource, or a dependency on it. Then unfreeze it")
+	lostTarget = severe("The proxy's target is left out, so its group is frozen", "It mirrored the state of that resource",
+		"Point TargetResName at what has taken the target's place, and unfreeze the group")
+	lvmSystemID = warning("Holdfast keeps other nodes off the volume group by LVM's system ID, not by tags",
+		"The agent of VCS tagged it with the node's name, or relied on fencing",
+		`Set system_id_source = "uname" in lvm.conf, remove its volume_list, and run vgchange --setautoactivation n`)
 	noLocks = note("This NFSRestart resource is left out: it recovers no locks",
 		"It stopped and started the NFS daemons around the shares", "The NFS resource does that itself")
 	noMasters = warning("DNS updates go to the host that has the domain's name",

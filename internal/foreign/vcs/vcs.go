@@ -57,6 +57,7 @@ func Import(files []source.File, o foreign.Options) *foreign.Result {
 		}
 	}
 	im.clusterFileSystems()
+	im.checkProxies()
 	im.fencing()
 	return im.Finish()
 }
