@@ -159,6 +159,14 @@ func TestMonitorsHearOfRepeatedStarts(t *testing.T) {
 	}
 }
 
+func TestDetachedResourcesAreBlocked(t *testing.T) {
+	s := newCompatSite(t)
+	s.Change(func(st *statepb.State, _ *api.Local) { st.GroupStatus["web"].Nodes["n1"].Detached = true })
+	if got := s.Run(t, "crm_mon", "-1"); !strings.Contains(got, "Started n1 (blocked, unmanaged)") {
+		t.Error(got)
+	}
+}
+
 func TestMonitorsHearOfADeadDaemon(t *testing.T) {
 	s := newCompatSite(t)
 	if err := s.Close(); err != nil {

@@ -94,7 +94,8 @@ var (
 		"Set StateDir of the NFS resource to this directory, and make it require the Mount")
 	loneLogicalVolume = severe("The resource is left out, and its group is frozen: it has no LVMVolumeGroup for it",
 		"It activated one logical volume", "Give the group that resource, or a dependency on it. Then unfreeze it")
-	lostTarget = severe("The proxy's target is left out, so its group is frozen", "It mirrored the state of that resource",
+	lostTarget = severe("The proxy's target is left out, so its group is frozen",
+		"It mirrored the state of that resource",
 		"Point TargetResName at what has taken the target's place, and unfreeze the group")
 	lvmSystemID = warning("Holdfast keeps other nodes off the volume group by LVM's system ID, not by tags",
 		"The agent of VCS tagged it with the node's name, or relied on fencing",

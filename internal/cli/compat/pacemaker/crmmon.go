@@ -107,6 +107,10 @@ func crmResourceOf(v *tool.View, g *v1.GroupInfo, info *v1.ResourceInfo, node st
 	if r.Active = r.Role != "Stopped"; r.Active {
 		r.Running, r.Nodes = 1, []crmHost{{crmNameOf(v, node), true}}
 	}
+	detached := func(on *v1.GroupOnNodeInfo) bool { return on.GetNode() == node && on.GetDetached() }
+	if slices.ContainsFunc(g.GetNodes(), detached) { // nobody watches it, and it may have died
+		r.Managed, r.Blocked = false, true
+	}
 	if g.GetHeldOffline() || slices.ContainsFunc(g.GetHolds(), func(h *v1.Hold) bool {
 		return h.GetKind() == v1.HoldKind_HOLD_KIND_RESOURCE_OFFLINE && h.GetResource() == name
 	}) {
