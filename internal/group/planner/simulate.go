@@ -397,6 +397,8 @@ func (m *simulation) fault(f *v1.ResourceOnNodeName) string {
 		return f.GetGroup() + " is not online: say on which node " + f.GetResource() + " faults"
 	case st == nil:
 		return fmt.Sprintf("%s knows no resource %s of %s", node, f.GetResource(), f.GetGroup())
+	case leavesFaults(m.s.GetGroups()[f.GetGroup()], f.GetResource()):
+		return "manageFaults of " + f.GetResource() + " is none: it waits for an administrator, and nothing moves"
 	}
 	st = own(gs.GetNodes()[node], f.GetResource())
 	st.State, st.Message = v1.ResourceState_RESOURCE_STATE_FAULTED, "simulated"

@@ -1,7 +1,9 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -147,4 +149,12 @@ func noMajority(s *statepb.State, left, members int) string {
 		return ""
 	}
 	return fmt.Sprintf("%d of %d nodes would be left, which is no majority: what runs there stops within its lease, and nothing starts", left, members)
+}
+
+// leavesFaults says whether the agent leaves a failure of a resource to a person, and reports no fault.
+func leavesFaults(g *v1.Group, resource string) bool {
+	return slices.ContainsFunc(g.GetResources(), func(r *v1.Resource) bool {
+		mode := cmp.Or(r.GetManageFaults(), g.GetManageFaults())
+		return r.GetName() == resource && mode == v1.ManageFaults_MANAGE_FAULTS_NONE
+	})
 }
