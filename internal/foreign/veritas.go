@@ -13,8 +13,19 @@ var (
 			"names, and copy the data (docs/tasks/volumes-cluster.md)")
 	OtherFileSystem = Warning.Topic("This file system is not part of Linux, so the resource mounts XFS",
 		"It came with the old product or its operating system", "Make it with mkfs.xfs, and copy the files")
-	VxFSOptions = Note.Topic("Mount options of VxFS are left out", "They tuned VxFS", "See xfs(5) for those of XFS")
 )
+
+// VxFSOptions is the topic of the mount options that [WithoutVxFS] has lost.
+func VxFSOptions(lost string) Topic {
+	if durableOption.MatchString(lost) {
+		return Warning.Topic("Mount options of VxFS are left out, so a crash can lose writes that nobody has synced",
+			"With mincache, VxFS wrote them to the disk at once, or when their file was closed",
+			"Add the mount option sync, if the application relies on that")
+	}
+	return Note.Topic("Mount options of VxFS are left out", "They tuned VxFS", "See xfs(5) for those of XFS")
+}
+
+var durableOption = regexp.MustCompile(`mincache=(dsync|direct|closesync)`)
 
 var vxfsOption = regexp.MustCompile(`^((no)?(largefiles|datainlog|qio|mtime|autoreorg)|(delay|tmp)?log|cio|cluster|` +
 	`blkclear|crw|(mincache|convosync|ioerror|mntlock|ckpt|logiosize|smartiomode)=.*)$`)

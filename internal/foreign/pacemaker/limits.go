@@ -53,11 +53,12 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	im.restarts(r, t)
 	timeouts := map[string]time.Duration{}
 	var interval, deep time.Duration
-	for _, op := range im.operations(r) {
+	operations := im.operations(r)
+	for _, op := range operations {
 		name, every := op["name"].text, im.duration(op["interval"])
 		timeouts[name] = max(timeouts[name], im.duration(op["timeout"]))
 		im.reportOperation(r, op)
-		im.onFail(r, name, cmp.Or(op["on-fail"], im.opDefaults["on-fail"]))
+		im.onFail(r, name, im.onFailOf(op), im.monitorsAgree(operations, op))
 		switch level := op[checkLevel]; {
 		case name != "monitor" || every == 0:
 		case strings.EqualFold(op["role"].text, "Stopped"):
@@ -124,14 +125,28 @@ func (im *importer) restarts(r *resource, t *v1.ResourceType) {
 	}
 }
 
-func (im *importer) onFail(r *resource, operation string, v value) {
+func (im *importer) onFailOf(op values) value { return cmp.Or(op["on-fail"], im.opDefaults["on-fail"]) }
+
+// monitorsAgree says whether an operation watches the running resource, and all others that do have its on-fail.
+func (im *importer) monitorsAgree(all []values, op values) bool {
+	watches := func(op values) bool {
+		return op["name"].text == "monitor" && im.duration(op["interval"]) > 0 &&
+			!strings.EqualFold(op["role"].text, "Stopped")
+	}
+	return watches(op) && !slices.ContainsFunc(all, func(other values) bool {
+		return watches(other) && im.onFailOf(other).text != im.onFailOf(op).text
+	})
+}
+
+// onFail translates that setting of an operation. agreed: it holds for each fault of the running resource.
+func (im *importer) onFail(r *resource, operation string, v value, agreed bool) {
 	what := operation + " on-fail=" + v.text
 	switch v.text {
 	case "", "restart", "restart-container", "demote":
 	case "block", "ignore":
 		switch {
 		case operation == "stop" && v.text == "block": // a resource that cannot be stopped blocks in any case
-		case operation != "monitor": // the keys below would also end the recovery after a failed monitor
+		case !agreed: // the keys below would also end the recovery after other failures
 			im.report(r, v, what, lostOnFail)
 		case v.text == "block":
 			r.out.ManageFaults = v1.ManageFaults_MANAGE_FAULTS_NONE

@@ -94,7 +94,7 @@ var (
 		"Start it with holdfast group online, and add an autoStartList or remove autoStart: false")
 	ignoredFailure = warning("The resource is not critical: its fault does not move the group, but is still cleaned up",
 		"Pacemaker pretended that the operation had not failed", "Set manageFaults: none to leave it alone")
-	lostOnFail = warning("The setting is left out: Holdfast treats this failure like a failed monitor",
+	lostOnFail = warning("The setting is left out: Holdfast recovers from this failure as from any other",
 		"Pacemaker ignored the failure of this operation, or left the resource to an administrator",
 		"Set manageFaults: none or critical: false, if that should hold for every failure")
 	otherFailure = warning("After this failure Holdfast kills the resource and moves its group. It neither fences "+

@@ -411,6 +411,6 @@ func (b *builder) mountOptions(m *v1.PackageMount, l line) {
 	}
 	kept, lost := foreign.WithoutVxFS(strings.Join(options, ","))
 	if m.MountOpt = kept; lost != "" {
-		b.report(line{at: l.at, written: l.written, value: lost}, foreign.VxFSOptions)
+		b.report(line{at: l.at, written: l.written, value: lost}, foreign.VxFSOptions(lost))
 	}
 }

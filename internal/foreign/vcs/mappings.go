@@ -99,8 +99,8 @@ var mappings = map[string]mapping{
 
 	"LVMVolumeGroup": {to: "LVMVolumeGroup", same: "VolumeGroup", idle: "StartVolumes EnableLVMTagging", out: nothing,
 		in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, lvmSystemID) }},
-	"NFS": {to: "NFS", same: "Nproc", idle: "Protocol NFSv4Support NFSSecurity LockFileTimeout",
-		in: func(c *conversion) { c.out["Version3"] = "true" }, out: func(r *reversal) { r.take("Version3") }},
+	"NFS": {to: "NFS", same: "Nproc", idle: "Protocol NFSv4Support LockFileTimeout",
+		in: nfsIn, out: func(r *reversal) { r.take("Version3") }},
 	"NFSRestart": {to: "NFSRestart", same: "LocksPathName=StateDir", idle: "NFSRes Lower NFSLockFailover",
 		in: nfsRestartIn},
 	"Share": {to: "Share", same: "PathName Client OtherClients Options", idle: "NFSRes", in: shareIn, out: nothing},
@@ -296,7 +296,7 @@ func mountIn(c *conversion) {
 		c.report(kind, foreign.OtherFileSystem)
 		kept, lost := foreign.WithoutVxFS(c.out["MountOpt"])
 		if c.out["MountOpt"] = kept; lost != "" {
-			c.report(cf.Attr{At: kind.At, Name: "MountOpt", Value: cf.Scalar(lost)}, foreign.VxFSOptions)
+			c.report(cf.Attr{At: kind.At, Name: "MountOpt", Value: cf.Scalar(lost)}, foreign.VxFSOptions(lost))
 		}
 	}
 	if n := c.word("CreateMntPt"); n != "" && n != "0" {
@@ -350,6 +350,13 @@ func recoversLocks(o *cf.Object) bool {
 	locks, _ := o.Find("LocksPathName")
 	lower, _ := o.Find("Lower")
 	return locks.Word() != "" && lower.Word() != "1"
+}
+
+func nfsIn(c *conversion) {
+	c.out["Version3"] = "true"
+	if a := c.take("NFSSecurity"); a.Word() == "1" {
+		c.report(a, nfsSecurity)
+	}
 }
 
 func nfsRestartIn(c *conversion) {

@@ -93,7 +93,10 @@ var (
 	nfsLocks = warning("NFS locks do not move with the group yet", "The lock state lay on shared storage",
 		"Set StateDir of the NFS resource to this directory, and make it require the Mount")
 	loneLogicalVolume = severe("The resource is left out, and its group is frozen: it has no LVMVolumeGroup for it",
-		"It activated one logical volume", "Give the group that resource, or a dependency on it. Then unfreeze it")
+		"It activated one logical volume",
+		"Give the group that resource, unless it depends on one that has it. Then unfreeze it")
+	nfsSecurity = warning("Holdfast does not start the daemon for Kerberos", "The agent of VCS started rpc.svcgssd",
+		"Run gssproxy or rpc.svcgssd on each node")
 	lostTarget = severe("The proxy's target is left out, so its group is frozen",
 		"It mirrored the state of that resource",
 		"Point TargetResName at what has taken the target's place, and unfreeze the group")
