@@ -166,6 +166,8 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Attributes = map[string]string{"Domain": word(3)}
 	case "lost-in-transit":
 		b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)].Transit = v1.Transit_TRANSIT_LOST
+	case "immobile":
+		fmt.Fprintln(&b.out, state.SortedKeys(Immobile(b.s, b.env)))
 	case "stuck":
 		st := b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)]
 		st.State, st.UnableToOffline, st.Activity = v1.ResourceState_RESOURCE_STATE_ONLINE, true, v1.ResourceActivity_RESOURCE_ACTIVITY_NONE

@@ -32,8 +32,9 @@ func (s *mapServer) Show(ctx context.Context, req *connect.Request[v1.ShowMapReq
 	l.State = secret.Hide(l.State) // attributes become plain text below
 	f.Nodes = l.nodeInfos()
 	f.ClusterFileSystems = l.clusterFileSystems()
+	immobile := planner.Immobile(l.State, s.env(l))
 	for _, g := range sortedValues(l.GetGroups()) {
-		one := servicemap.Group{Config: g, Info: l.groupInfo(g)}
+		one := servicemap.Group{Config: g, Info: l.groupInfo(g), Immobile: immobile[g.GetName()]}
 		for _, r := range g.GetResources() {
 			one.Resources = append(one.Resources, l.resourceInfo(g, r))
 		}

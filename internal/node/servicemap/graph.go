@@ -41,6 +41,8 @@ type Group struct {
 	Config    *v1.Group
 	Info      *v1.GroupInfo
 	Resources []*v1.ResourceInfo
+	// Immobile: the planner would start it on no other node after the fault of a resource.
+	Immobile bool
 }
 
 // Storage is what a node's volume manager knows.
@@ -62,8 +64,9 @@ type part struct {
 	clusterFS *v1.ClusterFS
 	// auxiliary: a snapshot, or a volume that holds data of snapshots.
 	auxiliary bool
-	// active are the nodes that run a group.
-	active []string
+	// active are the nodes that run a group, and immobile says that it can't leave them after a fault.
+	active   []string
+	immobile bool
 }
 
 func (p *part) works() bool { return p.State != failed && p.State != offline }
@@ -248,7 +251,7 @@ func (g *graph) effectOn(p, lost *part, hit map[string]effect) (worst effect) {
 			return max(worst, moves)
 		}
 	case "resource", "guest", "filesystem", "diskgroup": // unlike data, these can be started anew
-		if places > len(p.active) && lost.clusterFS == nil { // that one is the same on all nodes
+		if places > len(p.active) && !p.immobile && lost.clusterFS == nil { // that one is the same on all nodes
 			return min(worst, moves)
 		}
 	}

@@ -75,6 +75,7 @@ func TestLoss(t *testing.T) {
 		{stale, "disk:data/d2", ""},
 		{func(f *Facts) { second(f).Volume = "db-2" }, "disk:data/d2", "stops shop, data/db"},
 		{func(f *Facts) { f.Groups[0].Info.Nodes[1].Faulted = true }, "guest:postgres", "stops shop"},
+		{func(f *Facts) { f.Groups[0].Immobile = true }, "guest:postgres", "stops shop"},
 		{func(f *Facts) { f.Stranded = func(string) []string { return []string{"shop"} } },
 			"node:n2", "stops shop; degrades data/db"},
 		{func(f *Facts) {

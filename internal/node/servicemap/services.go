@@ -35,6 +35,7 @@ func (g *graph) addGroups() {
 	for _, x := range g.Groups {
 		p := g.part("group", x.Config.Name)
 		p.State, p.active = cmp.Or(groupStates[x.Info.State], unknown), x.Info.ActiveOn
+		p.immobile = x.Immobile
 		if len(p.active) > 0 {
 			p.Detail = "on " + strings.Join(p.active, ", ")
 		}
