@@ -117,7 +117,8 @@ const parameterField = (p: pb.RecipeParameter): Field => ({
   optional: !p.required,
   rare: !p.required,
   example: p.default,
-  options: p.words.length > 0 ? choices(p.words) : undefined,
+  // Without a default, the parameter may stay unset.
+  options: p.words.length > 0 ? choices(p.required || p.default ? p.words : ["", ...p.words]) : undefined,
   initial: p.words.length > 0 ? p.default : undefined,
 });
 

@@ -151,7 +151,8 @@ export function Dialog({ action }: { action: Action }) {
 
   // The preview follows the cluster: it shows what somebody else does meanwhile. It belongs to the present values.
   const preview = useQuery(
-    JSON.stringify([...values]),
+    // A refusal may come from a change that the preview has not shown yet.
+    JSON.stringify([...values, problem?.message]),
     async (api, o) => {
       if (!action.preview || !complete || sent) return null;
       if (entered.size > 0) await pause(typingMs);
@@ -199,6 +200,7 @@ export function Dialog({ action }: { action: Action }) {
       const found = problemOf(error);
       setProblem(found.unanswered ? { ...found, message: t.connection.uncertain } : found);
       setSent(false);
+      setTyped("");
     }
   }
 
