@@ -76,6 +76,12 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 			}
 		}
 	}
+	if out.ManageFaults == v1.ManageFaults_MANAGE_FAULTS_NONE {
+		l.RestartLimit = nil
+	}
+	if l.GetRestartLimit() == infinity { // on-fail has not changed it
+		im.report(r, im.meta(r, "migration-threshold"), "", restartsForEver)
+	}
 	if l.MonitorInterval = span(cmp.Or(interval, deep)); deep > 0 {
 		l.LevelTwoMonitorFreq = new(uint32(min(max(deep/cmp.Or(interval, deep), 1), 1000)))
 	}
@@ -118,7 +124,6 @@ func (im *importer) restarts(r *resource, t *v1.ResourceType) {
 		l.RestartLimit = new(uint32(threshold - 1))
 	case t.Name != "IP":
 		l.RestartLimit = new(uint32(infinity))
-		im.report(r, v, "", restartsForEver)
 	}
 	if !im.truth(im.properties["start-failure-is-fatal"], true) {
 		l.OnlineRetryLimit = l.RestartLimit

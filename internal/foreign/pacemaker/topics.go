@@ -92,7 +92,8 @@ var (
 		"Run holdfast group unfreeze when Holdfast may act")
 	disabled = note("It does not start by itself", "It was disabled",
 		"Start it with holdfast group online, and add an autoStartList or remove autoStart: false")
-	ignoredFailure = warning("The resource is not critical: its fault does not move the group, but is still cleaned up",
+	ignoredFailure = warning("The resource is not critical, but its fault is not ignored: Holdfast cleans it up, "+
+		"and stops what requires it. That can move the group",
 		"Pacemaker pretended that the operation had not failed", "Set manageFaults: none to leave it alone")
 	lostOnFail = warning("The setting is left out: Holdfast recovers from this failure as from any other",
 		"Pacemaker ignored the failure of this operation, or left the resource to an administrator",

@@ -122,6 +122,8 @@ var packageTopics = foreign.ByName(map[string]foreign.Topic{
 		"Add a notifier with groups: (docs/tasks/notifiers.md)"),
 	"script_log_file": note("Output of scripts and services goes to the log of each resource",
 		"The package had a log file of its own", "See docs/tasks/logs.md"),
+	"vmdk_file_name datastore_name scsi_controller disk_type": severe("The virtual disk is left out, and the package "+
+		"is frozen", "VMware attached it to the node of the package", "Use a disk that all nodes reach, or a mirror"),
 	"fs_umount_opt": warning("Options of umount are left out", "They were given to the umount command",
 		"Holdfast ends the processes that use the file system, and tries again"),
 	"kill_processes_accessing_raw_devices": warning("Processes that were started outside the package are not "+
