@@ -258,7 +258,9 @@ func (im *importer) reportImmobile(u *unit) {
 		})
 	})
 	critical := where(u.parts, func(p *resource) bool { return p.keep && !p.weak && !p.down })
-	if len(critical) > 1 && (len(usable)-len(rivals) < 2 || pinned) {
+	faultsGroup := func(p *resource) bool { return p.out.Critical == nil } // on-fail=ignore has set it
+	if len(critical) > 1 && slices.ContainsFunc(critical, faultsGroup) &&
+		(len(usable)-len(rivals) < 2 || pinned) {
 		im.report(u.main(), value{}, "", immobile)
 	}
 }

@@ -79,9 +79,6 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	if out.ManageFaults == v1.ManageFaults_MANAGE_FAULTS_NONE {
 		l.RestartLimit = nil
 	}
-	if l.GetRestartLimit() == infinity { // on-fail has not changed it
-		im.report(r, im.meta(r, "migration-threshold"), "", restartsForEver)
-	}
 	if l.MonitorInterval = span(cmp.Or(interval, deep)); deep > 0 {
 		l.LevelTwoMonitorFreq = new(uint32(min(max(deep/cmp.Or(interval, deep), 1), 1000)))
 	}
@@ -108,6 +105,23 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 		out.MonitorOnly = true
 		im.report(r, v, "is-managed="+v.text, unmanaged)
 	}
+	im.reportRestarts(r, t)
+}
+
+// reportRestarts comes last, since on-fail and is-managed may have ruled out all restarts.
+func (im *importer) reportRestarts(r *resource, t *v1.ResourceType) {
+	switch v := im.meta(r, "migration-threshold"); {
+	case r.out.MonitorOnly || r.out.ManageFaults == v1.ManageFaults_MANAGE_FAULTS_NONE:
+	case r.isStorage(t) && im.score(v) > 1:
+		im.report(r, v, "migration-threshold="+v.text, storageNotRestarted)
+	case r.out.GetLimits().GetRestartLimit() == infinity:
+		im.report(r, v, "", restartsForEver)
+	}
+}
+
+// isStorage is not restarted in place: what uses it would go on without its files.
+func (r *resource) isStorage(t *v1.ResourceType) bool {
+	return t.Name == "Mount" || t.SharedData && slices.ContainsFunc(r.users, by(ordered))
 }
 
 // restarts follows migration-threshold. Without one, Pacemaker restarts in place for ever.
@@ -116,10 +130,7 @@ func (im *importer) restarts(r *resource, t *v1.ResourceType) {
 	l.ConfInterval = span(im.duration(im.meta(r, "failure-timeout")))
 	threshold := im.score(v)
 	switch {
-	case t.Name == "Mount" || t.SharedData && slices.ContainsFunc(r.users, by(ordered)):
-		if threshold > 1 { // what uses it would go on without its files
-			im.report(r, v, "migration-threshold="+v.text, storageMoves)
-		}
+	case r.isStorage(t):
 	case threshold > 0 && threshold < infinity:
 		l.RestartLimit = new(uint32(threshold - 1))
 	case t.Name != "IP":

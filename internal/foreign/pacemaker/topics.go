@@ -40,7 +40,8 @@ var (
 		"Pacemaker did not run it", "Set manageFaults: none, or freeze the group")
 	noMonitor = note("Holdfast monitors these resources, which had no recurring monitor",
 		"Pacemaker did not notice when they failed", "Set monitorInterval in their limits")
-	storageMoves = warning("The first fault of this storage moves its group",
+	storageNotRestarted = warning("This storage is not restarted in place: it stays down on the node of its first "+
+		"fault. If it is critical, its group leaves that node",
 		"Pacemaker restarted it in place, with all that used it", "Set onlineRetryLimit of the group")
 	discovery = warning("Holdfast probes a resource on all nodes of its systemList, and on no others",
 		"It decided on which nodes Pacemaker looked for the resource", "Install the agent on each listed node")
@@ -93,13 +94,14 @@ var (
 	disabled = note("It does not start by itself", "It was disabled",
 		"Start it with holdfast group online, and add an autoStartList or remove autoStart: false")
 	ignoredFailure = warning("The resource is not critical, but its fault is not ignored: Holdfast cleans it up, "+
-		"and stops what requires it. That can move the group",
+		"and unless it restarts, stops what requires it. That can move the group",
 		"Pacemaker pretended that the operation had not failed", "Set manageFaults: none to leave it alone")
 	lostOnFail = warning("The setting is left out: Holdfast recovers from this failure as from any other",
 		"Pacemaker ignored the failure of this operation, or left the resource to an administrator",
 		"Set manageFaults: none or critical: false, if that should hold for every failure")
-	otherFailure = warning("After this failure Holdfast kills the resource and moves its group. It neither fences "+
-		"nor drains the node", "Pacemaker fenced the node, put it in standby, or left the resource stopped",
+	otherFailure = warning("After this failure Holdfast kills the resource. If that is critical, its group leaves "+
+		"the node. Holdfast neither fences nor drains it",
+		"Pacemaker fenced the node, put it in standby, or left the resource stopped",
 		"Set autoFailOver: 0 to stay down. A resource that cannot be stopped blocks its group, and is an event")
 	neededUnmanaged = warning("The group is frozen, because others need a resource that is only monitored",
 		"They started only while it ran", "Remove monitorOnly when Holdfast may act"+unfreeze)
