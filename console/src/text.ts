@@ -482,7 +482,8 @@ export const t = {
     /** What a cancel can take back, and what not. */
     cancels: {
       switch:
-        "A cancel lets a stop end, and starts the group on its old node. Once it starts on the new one, it is too late.",
+        "A cancel lets a stop end, and starts the group on its old node, unless that is frozen. " +
+        "Once it starts on the new one, it is too late.",
       migrate: "After a cancel the guest goes on where it is. A migration that is just ending may still succeed.",
       evacuate:
         "After a cancel no further group leaves, and migrating guests stay. Groups that have left do not return.",

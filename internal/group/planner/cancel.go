@@ -10,7 +10,7 @@ import (
 )
 
 // A switch that is cancelled. Before the order to stop, the instance stays. After it, the stop ends, and the source is
-// the target. After the order to start, it is too late.
+// the target. After the order to start, or if the source takes no group, it is too late.
 
 // staysAfterCancel ends a cancelled switch that has ordered nothing yet.
 func (w *work) staysAfterCancel(h *spot) bool {
@@ -28,6 +28,10 @@ func (w *work) turnedBack() *v1.Operation {
 		return w.op
 	}
 	back := proto.CloneOf(w.op)
+	if source := w.spot(w.book.GetActive()); source != nil && or(w.rejectNode(source), w.disabledOn(source)) != "" {
+		back.Cancelled = false // the source can't take it back, so the switch goes on
+		return back
+	}
 	back.Node, w.book.BoundFor = w.book.GetActive(), ""
 	return back
 }
