@@ -16,6 +16,9 @@ type StorageBackend interface {
 	Storage(context.Context) servicemap.Storage
 }
 
+// maxFaultSimulations bounds the time of a map. Beyond it, a dependent group counts as stopped.
+const maxFaultSimulations = 64
+
 type mapServer struct{ *server }
 
 func (s *mapServer) Show(ctx context.Context, req *connect.Request[v1.ShowMapRequest]) (
@@ -52,6 +55,20 @@ func (s *mapServer) Show(ctx context.Context, req *connect.Request[v1.ShowMapReq
 			}
 		}
 		return groups
+	}
+	simulations := 0
+	f.MovedByFault = func(group, resource string) (moved []string) {
+		if simulations++; simulations > maxFaultSimulations || ctx.Err() != nil {
+			return nil
+		}
+		fault := &v1.SimulateStep_Fault{Fault: &v1.ResourceOnNodeName{Group: group, Resource: resource}}
+		after := planner.Simulate(l.State, s.env(l), &v1.SimulateRequest{Steps: []*v1.SimulateStep{{Step: fault}}})
+		for _, g := range after.GetGroups() {
+			if g.GetAfter() != "" && g.GetAfter() != g.GetBefore() {
+				moved = append(moved, g.GetGroup())
+			}
+		}
+		return moved
 	}
 	m, missing := servicemap.Build(f, req.Msg.GetTarget())
 	if missing != nil {

@@ -33,7 +33,7 @@ func (g *graph) describeClusterFS(p *part) {
 // VolumesLostWith returns the volumes that work now, and have no complete copy without all of some nodes, and without
 // the disks of some sites.
 func VolumesLostWith(f Facts, nodes []string, sites ...string) (volumes []string) {
-	g := &graph{Facts: f, byID: map[string]*part{}}
+	g := &graph{Facts: f, byID: map[string]*part{}, followers: map[*part][]string{}}
 	g.addNodes()
 	g.addStorage()
 	hit := map[string]effect{}

@@ -31,6 +31,8 @@ type Facts struct {
 	Mounts []Mount
 	// Stranded returns the groups that would be online nowhere without a node, for lack of quorum or of a place.
 	Stranded func(node string) []string
+	// MovedByFault returns the groups that would run elsewhere after the fault of a resource.
+	MovedByFault func(group, resource string) []string
 }
 
 // A Mount is a file system on a volume, GROUP/VOLUME.
@@ -67,6 +69,8 @@ type part struct {
 	// active are the nodes that run a group, and immobile says that it can't leave them after a fault.
 	active   []string
 	immobile bool
+	// group of a resource.
+	group *part
 }
 
 func (p *part) works() bool { return p.State != failed && p.State != offline }
@@ -75,6 +79,8 @@ type graph struct {
 	Facts
 	parts []*part
 	byID  map[string]*part
+	// followers has, by group, those that move when it faults.
+	followers map[*part][]string
 	// clusterMounts are the parts that are cluster file systems.
 	clusterMounts []*part
 }
@@ -112,7 +118,7 @@ func (e *NotFound) Error() string {
 
 // Build the map around a target; empty: of everything.
 func Build(f Facts, target string) (*v1.ShowMapResponse, *NotFound) {
-	g := &graph{Facts: f, byID: map[string]*part{}}
+	g := &graph{Facts: f, byID: map[string]*part{}, followers: map[*part][]string{}}
 	g.addNodes()
 	g.addStorage()
 	g.addMounts()
@@ -209,6 +215,9 @@ func (g *graph) loss(lost *part) *v1.MapLoss {
 			g.spread(g.byID["group:"+name], stops, lost, hit)
 		}
 	}
+	if lost.group != nil && hit[lost.group.Id] >= moves {
+		g.stopDependents(lost, hit)
+	}
 	loss := &v1.MapLoss{}
 	lists := map[effect]*[]string{stops: &loss.Stops, moves: &loss.Moves, degrades: &loss.Degrades}
 	for _, id := range slices.Sorted(maps.Keys(hit)) {
@@ -217,6 +226,22 @@ func (g *graph) loss(lost *part) *v1.MapLoss {
 		}
 	}
 	return loss
+}
+
+// stopDependents corrects the groups that need the group of a lost resource. Only the planner knows which can follow.
+func (g *graph) stopDependents(lost *part, hit map[string]effect) {
+	for id, e := range hit {
+		p := g.byID[id]
+		if e != moves || p.Kind != "group" || p == lost.group {
+			continue
+		}
+		if _, asked := g.followers[lost.group]; !asked {
+			g.followers[lost.group] = g.MovedByFault(lost.group.Name, lost.Name)
+		}
+		if !slices.Contains(g.followers[lost.group], p.Name) {
+			hit[id] = stops
+		}
+	}
 }
 
 // spread notes an effect on a part in hit, and what follows for its users.

@@ -26,7 +26,8 @@ func shop() Facts {
 		on := &v1.ResourceOnNode{Node: "n1", Status: &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE}}
 		group.Resources = append(group.Resources, &v1.ResourceInfo{Resource: r, Nodes: []*v1.ResourceOnNode{on}})
 	}
-	f := Facts{Groups: []Group{group}, Stranded: func(string) []string { return nil }}
+	f := Facts{Groups: []Group{group}, Stranded: func(string) []string { return nil },
+		MovedByFault: func(_, _ string) []string { return nil }}
 	volume := &v1.VolumeInfo{Group: "data", Name: "db", Layout: "mirror", State: v1.VolumeState_VOLUME_STATE_HEALTHY}
 	dg := &v1.ShowDiskGroupResponse{Volumes: []*v1.VolumeInfo{volume}}
 	for i, n := range []string{"1", "2"} {
@@ -65,6 +66,13 @@ func TestDrawings(t *testing.T) {
 func TestLoss(t *testing.T) {
 	second := func(f *Facts) *v1.PlexInfo { return f.Storage.Groups[0].Volumes[0].Plexes[1] }
 	stale := func(f *Facts) { second(f).State = "stale" }
+	withFront := func(moved ...string) func(*Facts) {
+		return func(f *Facts) {
+			front := &v1.Group{Name: "front", DependsOn: []*v1.GroupDependency{{Group: "shop"}}}
+			f.Groups = append(f.Groups, Group{Config: front, Info: f.Groups[0].Info})
+			f.MovedByFault = func(_, _ string) []string { return moved }
+		}
+	}
 	for _, c := range []struct {
 		change     func(*Facts)
 		lost, want string
@@ -82,6 +90,8 @@ func TestLoss(t *testing.T) {
 			front := &v1.Group{Name: "front", DependsOn: []*v1.GroupDependency{{Group: "shop"}}}
 			f.Groups = append(f.Groups, Group{Config: front, Info: f.Groups[0].Info})
 		}, "volume:data/db", "stops front, shop"},
+		{withFront("shop"), "guest:postgres", "stops front; moves shop"},
+		{withFront("shop", "front"), "guest:postgres", "moves front, shop"},
 	} {
 		f := shop()
 		c.change(&f)

@@ -82,6 +82,7 @@ func (g *graph) addResources(group *part, x Group) {
 		maps.Copy(a, r.NodeAttributes[on.GetNode()].GetValues())
 		maps.Copy(a, on.GetStatus().GetAttributes()) // those with which it was started
 		byName[r.Name], attributes[p], own = p, a, append(own, p)
+		p.group = group
 		if p.State = resourceState(on.GetStatus()); p.State != healthy && p.State != offline {
 			p.Condition = on.GetStatus().GetMessage()
 		}
