@@ -58,7 +58,7 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 		name, every := op["name"].text, im.duration(op["interval"])
 		timeouts[name] = max(timeouts[name], im.duration(op["timeout"]))
 		im.reportOperation(r, op)
-		im.onFail(r, name, im.onFailOf(op), im.monitorsAgree(operations, op))
+		im.onFail(r, op, operations)
 		switch level := op[checkLevel]; {
 		case name != "monitor" || every == 0:
 		case strings.EqualFold(op["role"].text, "Stopped"):
@@ -154,27 +154,37 @@ func (im *importer) monitorsAgree(all []values, op values) bool {
 	})
 }
 
-// onFail translates that setting of an operation. agreed: it holds for each fault of the running resource.
-func (im *importer) onFail(r *resource, operation string, v value, agreed bool) {
-	what := operation + " on-fail=" + v.text
+// onFail translates that setting of one of a resource's operations.
+func (im *importer) onFail(r *resource, op values, all []values) {
+	operation, v, agreed := op["name"].text, im.onFailOf(op), im.monitorsAgree(all, op)
+	blocks := func(op values) bool { return im.onFailOf(op).text == "block" && im.monitorsAgree(all, op) }
+	leftAlone := slices.ContainsFunc(all, blocks) || !im.truth(im.meta(r, "is-managed"), true)
+	report := func(t foreign.Topic) {
+		if leftAlone {
+			t = idleOnFail
+		}
+		im.report(r, v, operation+" on-fail="+v.text, t)
+	}
 	switch v.text {
 	case "", "restart", "restart-container", "demote":
-	case "block", "ignore":
-		switch {
-		case operation == "stop" && v.text == "block": // a resource that cannot be stopped blocks in any case
-		case !agreed: // the keys below would also end the recovery after other failures
-			im.report(r, v, what, lostOnFail)
-		case v.text == "block":
+	case "block":
+		if agreed {
 			r.out.ManageFaults = v1.ManageFaults_MANAGE_FAULTS_NONE
-		default:
+		} else if operation != "stop" && !leftAlone { // a resource that cannot be stopped blocks in any case
+			report(lostOnFail)
+		}
+	case "ignore":
+		if agreed {
 			r.out.Critical = new(false)
-			im.report(r, v, what, ignoredFailure)
+			report(ignoredFailure)
+		} else {
+			report(lostOnFail)
 		}
 	case "stop", "fence", "standby":
 		if operation == "monitor" {
 			r.out.Limits.RestartLimit = new(uint32(0))
 		}
-		im.report(r, v, what, otherFailure)
+		report(otherFailure)
 	default:
 		im.Errors.Add(v.at, "on-fail cannot be "+v.text, "write restart, stop, block, ignore, standby, demote or fence")
 	}

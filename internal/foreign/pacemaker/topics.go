@@ -96,6 +96,8 @@ var (
 	ignoredFailure = warning("The resource is not critical, but its fault is not ignored: Holdfast cleans it up, "+
 		"and unless it restarts, stops what requires it. That can move the group",
 		"Pacemaker pretended that the operation had not failed", "Set manageFaults: none to leave it alone")
+	idleOnFail = warning("The setting is left out: Holdfast leaves each failure of this resource to an administrator",
+		"It said what Pacemaker did after this failure", "Remove monitorOnly or manageFaults, to have faults handled")
 	lostOnFail = warning("The setting is left out: Holdfast recovers from this failure as from any other",
 		"Pacemaker ignored the failure of this operation, or left the resource to an administrator",
 		"Set manageFaults: none or critical: false, if that should hold for every failure")
