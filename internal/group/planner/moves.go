@@ -100,17 +100,20 @@ func (w *work) unreadyForEvacuation(sp *spot) string {
 	return ""
 }
 
-// ends says which group would go offline for good if the instance moved from h to another node (nil: somewhere); empty:
-// none.
+// ends says which group would go offline for good, or run on without what it requires, if the instance moved from h to
+// another node (nil: somewhere); empty: none.
 func (w *work) ends(h, to *spot) string {
 	for _, d := range w.parents {
-		if d.offline() || d.soft() || d.parent.frozen() != "" {
+		if d.offline() || d.soft() {
 			continue
 		}
 		for _, p := range d.parent.instances {
 			at := p.home()
 			if !p.stays(at) || !d.matches(h.node, at.node) || d.held(at.node, false, w) {
 				continue
+			}
+			if d.parent.frozen() != "" { // it would not be stopped first
+				return fmt.Sprintf("%s, which requires %s, is frozen", d.parent.g.GetName(), w.g.GetName())
 			}
 			why := or(p.switchedOff(), p.ends(at, nil))
 			if why == "" && to != nil && !p.canFollow(d, at, to.node) {
