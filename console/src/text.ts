@@ -524,12 +524,16 @@ export const t = {
       siteSwitch:
         "The service is interrupted while it stops and starts. You can't cancel this, but you can switch back.",
       offline: "The service stays down until somebody brings it online.",
-      freezeGroup: "Holdfast goes on monitoring, but neither restarts nor moves the group.",
+      freezeGroup:
+        "Holdfast goes on monitoring, but neither restarts nor moves the group. " +
+        "A group that it requires no longer waits for it to stop.",
       freezeNode: "No group comes to the node. What runs there stays.",
       disable: "The group no longer starts there. What runs there stays.",
       drill: "The agents run their checks on that node. Nothing starts or stops.",
       probe: "The agent looks at the resource. If it finds a fault, the usual rules apply.",
-      stop: "The node's groups move away, and it leaves the cluster. You can't cancel this. Only its shell can start it again.",
+      stop:
+        "The node's groups move away, and it leaves the cluster. You can't cancel this. " +
+        "Only its shell can start it again. A frozen group elsewhere runs on, also while what it requires stops.",
       confirmDown: "Its groups start elsewhere at once. If the node still runs, they run twice and can destroy data.",
     },
   },

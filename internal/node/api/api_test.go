@@ -160,6 +160,11 @@ func TestVerdicts(t *testing.T) {
 		want   string
 	}{
 		"all well": {func(*statepb.State, *api.Local) {}, "healthy: all 3 nodes up, 1 of 1 group online; quorum survives the loss of any one node"},
+		"a frozen group lacks what it requires": {func(s *statepb.State, _ *api.Local) {
+			s.Groups["db"] = &v1.Group{Name: "db", SystemList: []string{"n1"}}
+			s.Groups["web"].Frozen, s.Groups["web"].DependsOn = true, []*v1.GroupDependency{{Group: "db"}}
+		}, "degraded: a dependency of a frozen group is not kept: web is active on n1, and db is online nowhere; " +
+			"quorum survives the loss of any one node"},
 		"a link down": {func(_ *statepb.State, l *api.Local) { linkDown(l, "n3", 0) },
 			"degraded: link net1 to n3 is down; the next link failure would lose n3"},
 		"a node evicted": {func(s *statepb.State, _ *api.Local) {

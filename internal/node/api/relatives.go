@@ -75,6 +75,25 @@ func needs(d *v1.GroupDependency) string {
 	return fmt.Sprintf("needs %s online %s, %s", d.GetGroup(), where, strings.ToLower(d.GetRigidity().String()))
 }
 
+// judgeFrozenParents finds the frozen groups that run without what they require. The planner leaves them alone.
+func (l *look) judgeFrozenParents(groups []*v1.GroupInfo) (found []finding) {
+	for _, parent := range groups {
+		if !parent.GetFrozen() {
+			continue
+		}
+		for _, d := range l.GetGroups()[parent.GetName()].GetDependsOn() {
+			child := l.GetGroups()[d.GetGroup()]
+			if d = completed(d); child == nil || d.GetRigidity() == v1.GroupDependency_SOFT {
+				continue
+			}
+			if why := l.brokenBy(parent, l.groupInfo(child), d); why != "" {
+				found = append(found, finding{text: "a dependency of a frozen group is not kept: " + why})
+			}
+		}
+	}
+	return found
+}
+
 // brokenBy says why a dependency of an active parent is not kept now; empty: it
 // is, or the parent is offline.
 func (l *look) brokenBy(parent, child *v1.GroupInfo, d *v1.GroupDependency) string {

@@ -26,7 +26,7 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 	found := slices.Concat(l.judgeNodes(st.GetNodes()), l.judgeGroups(st.GetGroups()), judgeLeaders(st.GetGroups()),
 		judgeLinks(st.GetNodes()), l.judgePoints(), l.judgeSites(st))
 	standbys := l.judgeStandbys()
-	found = slices.Concat(found, standbys, l.judgeUndrilled())
+	found = slices.Concat(found, standbys, l.judgeUndrilled(), l.judgeFrozenParents(st.GetGroups()))
 	if !l.quorum() {
 		text := "no quorum: " + l.local.Node + " runs nothing and changes nothing"
 		if l.local.Lease.Reason != "" {
