@@ -1,6 +1,7 @@
 package disks
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -187,6 +188,41 @@ func TestOneDaemon(t *testing.T) {
 	if err := g.Commit(t.Context(), comment(g, "x"), cause("change")); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestCloseAfterCancel: a daemon that stops in the middle of a change leaves no disk locked.
+func TestCloseAfterCancel(t *testing.T) {
+	paths := files(t, 5)
+	s := host(t, 'a', paths...)
+	create(t, s, paths...).Close()
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	for range 30 { // a disk must be slower than the majority
+		g, err := importing(t, s, "data", diskgroup.ImportOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = g.Commit(cancelled, comment(g, "x"), cause("change")) // it may stand or not
+		g.Close()
+		for _, path := range paths {
+			if locked(t, path) {
+				t.Fatalf("%s is still locked", path)
+			}
+		}
+	}
+}
+
+func locked(t *testing.T, path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	lock := unix.Flock_t{Type: unix.F_WRLCK}
+	if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
+		t.Fatal(err)
+	}
+	return lock.Type != unix.F_UNLCK
 }
 
 // TestSaved configurations of a host bring a group back.

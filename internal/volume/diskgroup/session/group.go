@@ -37,6 +37,8 @@ type Group struct {
 	// open devices, and those that have work, by path.
 	open map[string]Medium
 	busy map[string]bool
+	// hanging are the busy ones whose work has outlasted the time limit.
+	hanging map[string]bool
 	// worked is the set's count when each disk's last work ended.
 	worked map[ondisk.ID]uint64
 	saving fiber.Lock
@@ -84,13 +86,17 @@ func (g *Group) start(work []*diskgroup.IO) {
 }
 
 func (g *Group) perform(w *diskgroup.IO) {
-	stop := g.set.o.After(g.set.o.Timeout, func() { g.machine.Overdue(w) })
+	stop := g.set.o.After(g.set.o.Timeout, func() {
+		g.hanging[w.Path] = true
+		g.machine.Overdue(w)
+	})
 	err := g.do(w)
 	if err != nil || g.closed() {
 		g.closeDevice(w.Path) // what comes back at this path may be another device
 	}
 	stop()
 	delete(g.busy, w.Path)
+	delete(g.hanging, w.Path)
 	g.set.works++
 	g.worked[w.Disk()] = g.set.works
 	work := g.machine.Done(w, err)
@@ -353,8 +359,7 @@ func (g *Group) Close() {
 			g.closeDevice(path)
 		}
 	}
-	o.Within(context.Background(), o.Timeout, func() bool {
-		return (len(g.busy) == 0 || g.machine.Quiet()) && !g.saving.Held()
-	})
+	// The machine does not wait for the work of a cancelled change. But that work keeps its disks open and locked.
+	o.Within(context.Background(), o.Timeout, func() bool { return len(g.busy) == len(g.hanging) && !g.saving.Held() })
 	delete(g.set.groups, g.id)
 }

@@ -91,7 +91,8 @@ func (s *Set) Create(ctx context.Context, g *recordpb.Group, shared bool, cause 
 func (s *Set) begun(id ondisk.ID, shared bool, judged uint64, m *diskgroup.Machine, work []*diskgroup.IO) *Group {
 	g := &Group{
 		set: s, id: id, shared: shared, judged: judged, version: judged, machine: m,
-		open: map[string]Medium{}, busy: map[string]bool{}, worked: map[ondisk.ID]uint64{},
+		open: map[string]Medium{}, busy: map[string]bool{}, hanging: map[string]bool{},
+		worked: map[ondisk.ID]uint64{},
 	}
 	g.life, g.end = context.WithCancel(context.Background())
 	g.start(work)
