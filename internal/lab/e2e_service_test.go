@@ -42,6 +42,16 @@ func (r *reader) loseFirstNode(groups ...string) {
 	})
 }
 
+// awaitWholeMirror waits until a volume has the disk of a node that has returned. Its groups are online before that.
+func (r *reader) awaitWholeMirror(node, volume string) {
+	r.await(func(*v1.StatusResponse) string {
+		if shown := r.shell(node, "holdfast volume show -o json "+volume); !strings.Contains(shown, `"healthy"`) {
+			return shown
+		}
+		return ""
+	})
+}
+
 func newServiceLab(t *testing.T) *reader {
 	if os.Geteuid() != 0 {
 		t.Skip("the nodes need namespaces of their own: run as root")
@@ -127,6 +137,7 @@ func TestServiceByRecipe(t *testing.T) {
 	r.must(r.Start("n1"))
 	r.await(settled(r.Nodes()))
 	r.shell("n1", install)
+	r.awaitWholeMirror("n2", "notes/data")
 	r.says("n2", "holdfast service delete notes --erase --dry-run -o json | grep 'remove the service notes' >asked")
 	r.refuses("n2", "holdfast service delete notes --erase </dev/null", "remove the service notes, and destroy")
 	r.says("n2", "holdfast service delete notes --erase --yes")
