@@ -195,23 +195,26 @@ func (w *work) driven(sp *spot) string {
 
 // childless says which child is not online where a node needs it; empty: all are.
 func (w *work) childless(sp *spot) string {
-	g := w.g.GetName()
 	for _, d := range w.children {
-		c := d.child.g.GetName()
-		if d.offline() || d.held(sp.node, true, nil) {
-			continue
+		if !d.offline() && !d.held(sp.node, true, nil) {
+			return d.missing(sp.node)
 		}
-		switch d.GetLocation() {
-		case v1.GroupDependency_GLOBAL:
-			return fmt.Sprintf("%s requires %s, which is online nowhere", g, c)
-		case v1.GroupDependency_REMOTE:
-			return fmt.Sprintf("%s requires %s on another node than %s", g, c, sp.node)
-		case v1.GroupDependency_SITE:
-			return fmt.Sprintf("%s requires %s, which is not online in the site of %s", g, c, sp.node)
-		}
-		return fmt.Sprintf("%s requires %s, which is not online on %s", g, c, sp.node)
 	}
 	return ""
+}
+
+// missing says that the child is not where a parent on node needs it.
+func (d dependency) missing(node string) string {
+	g, c := d.parent.g.GetName(), d.child.g.GetName()
+	switch d.GetLocation() {
+	case v1.GroupDependency_GLOBAL:
+		return fmt.Sprintf("%s requires %s, which is online nowhere", g, c)
+	case v1.GroupDependency_REMOTE:
+		return fmt.Sprintf("%s requires %s on another node than %s", g, c, node)
+	case v1.GroupDependency_SITE:
+		return fmt.Sprintf("%s requires %s, which is not online in the site of %s", g, c, node)
+	}
+	return fmt.Sprintf("%s requires %s, which is not online on %s", g, c, node)
 }
 
 // awaitsChildren says what the group waits for when its dependencies hold on
@@ -269,6 +272,8 @@ func (w *work) hopeless(depth int) (why string) {
 	switch {
 	case h != nil && w.book.GetOnline():
 		return w.g.GetName() + " is online on " + h.node
+	case w.frozen() != "":
+		return w.frozen()
 	case h != nil, depth > deepest:
 		return ""
 	case w.switchedOff() != "":
@@ -276,7 +281,11 @@ func (w *work) hopeless(depth int) (why string) {
 	case !w.book.GetIntentOnline(), w.book.GetNoTarget():
 		return or(w.book.GetWaiting(), w.g.GetName()+" is offline")
 	}
+	asked := w.spot(w.asked())
 	for _, sp := range w.spots {
+		if asked != nil && sp != asked {
+			continue // it goes nowhere else
+		}
 		if why = or(w.givesWay(sp), w.givenUp(sp, depth+1)); why == "" {
 			return ""
 		}
@@ -443,6 +452,9 @@ func (w *work) follows(d dependency, h *spot) *spot {
 	if w.switchedOff() != "" {
 		return nil // it would not start there
 	}
+	if firstFrozen(withDependents(opOffline, w)) != nil {
+		return nil // that one could not come along
+	}
 	for _, sp := range w.spots {
 		if sp != h && d.held(sp.node, true, nil) && w.reject(sp, false) == nil {
 			return sp
@@ -471,12 +483,22 @@ func (w *work) asked() string {
 	return ""
 }
 
-// evicting says which parents have to leave before the group may come to a
-// node: those that give way to it, and those that must not be where it is.
+// evicting says which parent has to leave before the group may come to a node. Nothing waits for a frozen one.
 func (w *work) evicting(to *spot) string {
+	for _, p := range w.evicted(to) {
+		if p.w.frozen() == "" {
+			return fmt.Sprintf("%s leaves %s first", p.w.g.GetName(), p.sp.node)
+		}
+	}
+	return ""
+}
+
+// evicted are the parents that may not stay if the group comes to a node: those that give way to it, and those that
+// must not be where it is.
+func (w *work) evicted(to *spot) (parents []holder) {
 	for _, d := range w.parents {
 		remote := d.GetLocation() == v1.GroupDependency_REMOTE && !d.offline() && !d.soft()
-		if !d.offline() && !remote || d.parent.frozen() != "" || d.equals() {
+		if !d.offline() && !remote || d.equals() {
 			continue
 		}
 		for _, p := range d.parent.instances {
@@ -484,105 +506,14 @@ func (w *work) evicting(to *spot) string {
 				if !sp.member || sp.want() != wantOnline && !sp.runs() {
 					continue
 				}
-				if d.offline() && d.matches(to.node, sp.node) || remote && sp.node == to.node && !d.held(sp.node, false, w) {
-					return fmt.Sprintf("%s leaves %s first", d.parent.g.GetName(), sp.node)
+				givesWay := d.offline() && d.matches(to.node, sp.node)
+				if givesWay || remote && sp.node == to.node && !d.held(sp.node, false, w) {
+					parents = append(parents, holder{w: p, sp: sp})
 				}
 			}
 		}
 	}
-	return ""
-}
-
-// refuseForDependents says why an operation would break what others rely on;
-// empty: it does not, or takes care of them.
-func (w *work) refuseForDependents(op *v1.Operation) string {
-	h := w.home()
-	if h == nil || op.GetPropagate() || op.GetForce() {
-		return ""
-	}
-	for _, d := range w.parents {
-		if d.offline() || d.soft() && !((op.GetKind() == opSwitch || op.GetKind() == opMigrate) && d.local()) {
-			continue
-		}
-		for _, p := range d.parent.instances {
-			ph := p.home()
-			if ph == nil || !d.matches(h.node, ph.node) || d.held(ph.node, false, w) {
-				continue
-			}
-			why := fmt.Sprintf("%s requires it and is online on %s: take %s offline first", d.parent.g.GetName(), ph.node, d.parent.g.GetName())
-			if op.GetKind() == opMigrate {
-				return why
-			}
-			return why + ", or add --propagate"
-		}
-	}
-	return ""
-}
-
-// propagate carries an operation to the groups that are concerned with this
-// one: children are brought up, parents are taken down.
-func (w *work) propagate(depth int) {
-	op := w.op
-	if !op.GetPropagate() || depth > deepest {
-		return
-	}
-	switch op.GetKind() {
-	case opOnline:
-		w.wantChildren(fmt.Sprintf("an administrator brought %s online with all that it requires", w.g.GetName()), depth)
-	case opSwitch:
-		w.moveChildren(fmt.Sprintf("an administrator switched %s to %s with all that it requires", w.g.GetName(), op.GetNode()), op.GetNode(), depth)
-	case opOffline:
-		w.dropParents(fmt.Sprintf("an administrator took %s offline with all that requires it", w.g.GetName()), depth)
-	}
-}
-
-func (w *work) wantChildren(why string, depth int) {
-	for _, d := range w.children {
-		if d.offline() || depth > deepest {
-			continue
-		}
-		for _, c := range d.child.instances {
-			if c.home() == nil && !c.book.GetIntentOnline() {
-				b := c.book
-				b.IntentOnline, b.HeldOffline, b.Tried, b.WaitsForNode, b.Cause = true, false, nil, "", why
-			}
-			c.wantChildren(why, depth+1)
-		}
-	}
-}
-
-func (w *work) moveChildren(why, to string, depth int) {
-	for _, d := range w.children {
-		if d.offline() || !d.local() || depth > deepest {
-			continue
-		}
-		for _, c := range d.child.instances {
-			if h := c.home(); h != nil && h.node != to && !d.child.several() {
-				c.book.Cause = why
-				c.takeOff(h, why)
-			}
-			c.moveChildren(why, to, depth+1)
-		}
-	}
-}
-
-func (w *work) dropParents(why string, depth int) {
-	for _, d := range w.parents {
-		if d.offline() || depth > deepest {
-			continue
-		}
-		for _, p := range d.parent.instances {
-			h := p.home()
-			p.dropParents(why, depth+1)
-			if h == nil && !p.book.GetIntentOnline() {
-				continue
-			}
-			p.unwant(why)
-			if h != nil && h.member && h.fence == nil {
-				p.takeOff(h, why)
-			}
-		}
-	}
+	return parents
 }
 
 // clearParents takes faults off parents when the group has come online

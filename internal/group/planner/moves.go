@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -74,7 +75,7 @@ func (w *work) evacuate(h *spot) {
 		w.evacuations[h.node].moving = append(w.evacuations[h.node].moving, g)
 		return
 	}
-	if why := or(w.untoldAnywhere(), w.ends(h, c.to)); why != "" {
+	if why := cmp.Or(w.untoldAnywhere(), w.ends(h, c.to), w.frozenInTheWay(c.to)); why != "" {
 		stays(why)
 		return
 	}

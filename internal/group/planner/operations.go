@@ -108,7 +108,7 @@ func (w *work) refuseOnline(op *v1.Operation) string {
 			return fmt.Sprintf("%s is wanted online on %s by itself: take it offline first with holdfast resource offline %s --node %s", r, sp.node, r, sp.node)
 		}
 	}
-	return w.refuseTarget(op, "")
+	return or(w.refuseForFrozen(op), w.refuseTarget(op, ""))
 }
 
 func (w *work) refuseSwitch(op *v1.Operation) string {
@@ -262,7 +262,7 @@ func (w *work) begin() {
 	case opResourceOnline, opResourceOffline:
 		w.orderResource()
 	}
-	w.propagate(0)
+	w.propagate()
 }
 
 const byHand = "an administrator took it offline"

@@ -153,6 +153,9 @@ func (w *work) atOdds(sp *spot, manual bool) *rejection {
 	if why == "" && manual && w.g.GetPackage() != nil && sp != w.home() && w.evicting(sp) != "" {
 		why = fmt.Sprintf("%s would have to make room there (%s), and a package that is run by hand displaces nobody: halt the other one first", w.g.GetName(), w.evicting(sp))
 	}
+	if why == "" && manual && sp != w.home() { // after a fault the group comes nevertheless
+		why = w.frozenInTheWay(sp)
+	}
 	if why == "" && (!manual || w.op != nil) { // an operation that took the room back would be pushed off again
 		why = w.owed(sp)
 	}

@@ -426,6 +426,8 @@ func (w *world) ask() {
 		op.Node = rapid.SampledFrom(w.nodes).Draw(w.t, "node")
 	}
 	switch op.Kind {
+	case opOnline, opOffline, opSwitch:
+		op.Propagate = w.s.GetNextOperation()%2 == 1
 	case opResourceOnline, opResourceOffline:
 		op.Resource = rapid.SampledFrom([]string{"nic", "ip", "app", "log"}).Draw(w.t, "resource")
 	case v1.OperationKind_OPERATION_KIND_NODE_STOP:
