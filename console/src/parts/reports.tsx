@@ -9,8 +9,11 @@ import { Badge, Notice, Paged, Sentences, Table } from "./basics";
 export function Simulation({ of }: { of: SimulateResponse }) {
   const [step] = of.steps;
   const moves = of.groups.filter((g) => g.before !== g.after);
+  // The verdict counts the moves, which the table shows. Then it says what happens to volumes.
+  const volumes = /^[^;]*; (?:but )?(.*)/.exec(of.verdict)?.[1];
   return (
     <>
+      {volumes && <Notice tone="warn">{volumes}</Notice>}
       {step?.note ? (
         <Notice tone="warn">{step.note}</Notice>
       ) : (
