@@ -101,9 +101,9 @@ test-recipes: ## as root: makes a service by each recipe that needs no systemd, 
 	$(GO) test -count=1 -tags long -timeout 15m -v -run '^TestRecipes' ./internal/lab
 	$(GO) run ./internal/dev/vmtest -only nfs
 
-test-agents: ## as root: the OCF agents for Redis, MariaDB, Galera and PAF promote, switch and lose their leader
+test-agents: ## as root: the OCF agents for Redis, MariaDB, Galera, PAF and pgsql promote, switch and lose their leader
 	$(GO) run ./internal/dev/testrun -only needs
-	$(GO) test -count=1 -tags long -timeout 15m -v -run '^Test(Redis|MySQL|Galera|PAF)Agent$$' ./internal/lab
+	$(GO) test -count=1 -tags long -timeout 15m -v -run '^Test(Redis|MySQL|Galera|PAF|Pgsql)Agent$$' ./internal/lab
 
 test-fs: ## as root: ROUNDS=N of overlapping faults under a cluster file system, from SEED or from a fresh one
 	$(GO) test -count=1 -tags long -timeout 0 -v -run '^TestClusterFSFaults$$' ./internal/lab \

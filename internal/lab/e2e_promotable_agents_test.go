@@ -56,3 +56,30 @@ func TestMySQLAgent(t *testing.T) {
 		"config: DIR/conf, datadir: DIR/data, log: DIR/log, pid: DIR/pid, socket: DIR/socket", "")
 	c.replicates(c.site.await("leader", ""), `"INSERT INTO t VALUES (%d)"`, allRows)
 }
+
+// The agent pgsql promotes only the copy that its leader has marked as synchronous.
+func TestPgsqlAgent(t *testing.T) {
+	c := newCopySite(t, 2, "postgres")
+	bin := c.makePostgreSQL("wal_retrieve_retry_interval=200ms")
+	c.apply("ocf-pgsql", fmt.Sprintf("pgctl: %[1]s/pg_ctl, psql: %[1]s/psql, rep_mode: sync, node_list: n1 n2, "+
+		"master_ip: 10.77.1.150, restore_command: /bin/false, xlog_check_count: 1", bin),
+		"pgdata: DIR/data, config: DIR/data/postgresql.conf, tmpdir: DIR/tmp, socketdir: DIR, logfile: DIR/log, "+
+			"start_opt: -k DIR",
+		"- {name: address, type: IP, attributes: {Address: 10.77.1.150/24, Device: eth0}, requires: [role]}\n")
+	first := c.site.await("leader", "")
+	second := c.other(first)
+	c.awaitCLI(first, "HS:sync", "node", "attribute", "list", "db-status")
+	c.ask(first, `"CREATE TABLE t (n int); INSERT INTO t VALUES (1)"`)
+	_, err := c.Kill(first)
+	c.must(err)
+	c.site.await("leader", first)
+	c.ask(second, `"INSERT INTO t VALUES (2)"`)
+	c.answers(allRows, "1 2", second)
+
+	// The old leader refuses to start, as its agent does under Pacemaker, and the note about it outlives a restart.
+	c.must(c.Start(first))
+	c.awaitCLI(second, "My data may be inconsistent", "resource", "show", "db")
+	if got := c.cli(second, "crm_attribute", "-N", first, "-n", "db-data-status", "-q"); got != "DISCONNECT\n" {
+		t.Errorf("UNSAFE: the data of the old leader counts as %q", got)
+	}
+}
