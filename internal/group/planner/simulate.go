@@ -168,7 +168,7 @@ func (m *simulation) step(st *v1.SimulateStep) *v1.SimulatedStep {
 	out.Note = m.happen(st, node)
 	out.Decisions = append(m.thawed(st), settle(m.s, m.env)...)
 	if stop := st.GetStopNode(); stop != nil && out.Note == "" {
-		out.Note = m.left(stop.GetNode())
+		out.Note = m.left(stop.GetNode(), ops+1)
 		out.Decisions = append(out.Decisions, settle(m.s, m.env)...)
 	}
 	for _, op := range m.s.GetOperations() {
@@ -357,17 +357,15 @@ func (m *simulation) join(node string) string {
 	return ""
 }
 
-// left ends the stop of a node.
-func (m *simulation) left(node string) string {
+// left ends the stop of a node, which is the operation with that number.
+func (m *simulation) left(node string, stop uint64) string {
+	for _, op := range m.s.GetOperations() {
+		if op.GetId() == stop && op.GetState() == failed {
+			return op.GetMessage()
+		}
+	}
 	if busy := state.BusyGroups(m.s, node); len(busy) > 0 {
 		return fmt.Sprintf("%s could not leave: %s would still run there", node, list(busy))
-	}
-	if m.s.GetNodeStatus()[node].GetPhase() != statepb.NodePhase_NODE_PHASE_LEAVING {
-		for _, op := range m.s.GetOperations() {
-			if op.GetKind() == v1.OperationKind_OPERATION_KIND_NODE_STOP && op.GetNode() == node && op.GetState() == failed {
-				return op.GetMessage()
-			}
-		}
 	}
 	if len(m.s.GetView().GetMembers()) == 1 {
 		m.over = node + " is the last node: the cluster is down"
