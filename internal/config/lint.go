@@ -187,7 +187,7 @@ func lintResource(p protoyaml.Path, g *v1.Group, r *v1.Resource, t *v1.ResourceT
 				"lower monitorTimeout, monitorInterval or faultOnMonitorTimeouts")
 		}
 	}
-	if unmanaged(g, r) && (r.GetLimits().GetRestartLimit() > 0 || r.GetLimits().GetOnlineRetryLimit() > 0) {
+	if !state.ManagesFaults(g, r) && (r.GetLimits().GetRestartLimit() > 0 || r.GetLimits().GetOnlineRetryLimit() > 0) {
 		note(at, "has restarts that are never tried: with manageFaults none, Holdfast waits for an administrator",
 			"remove them, or write manageFaults: all")
 	}
@@ -196,12 +196,4 @@ func lintResource(p protoyaml.Path, g *v1.Group, r *v1.Resource, t *v1.ResourceT
 // watched says that limits say how the resource is watched.
 func watched(l *v1.Limits) bool {
 	return l != nil && (l.MonitorInterval != nil || l.MonitorTimeout != nil || l.FaultOnMonitorTimeouts != nil)
-}
-
-func unmanaged(g *v1.Group, r *v1.Resource) bool {
-	m := r.GetManageFaults()
-	if m == v1.ManageFaults_MANAGE_FAULTS_UNSPECIFIED {
-		m = g.GetManageFaults()
-	}
-	return m == v1.ManageFaults_MANAGE_FAULTS_NONE
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -173,6 +174,11 @@ func Configuration(s *pb.State) *v1.Configuration {
 
 // Enabled says whether a resource is monitored and managed.
 func Enabled(r *v1.Resource) bool { return r.Enabled == nil || r.GetEnabled() }
+
+// ManagesFaults says whether the cluster deals with a resource's failure. Otherwise it waits for a person.
+func ManagesFaults(g *v1.Group, r *v1.Resource) bool {
+	return cmp.Or(r.GetManageFaults(), g.GetManageFaults()) != v1.ManageFaults_MANAGE_FAULTS_NONE
+}
 
 // SortedKeys of a map: the order in which cores walk it.
 func SortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 const (
@@ -259,13 +260,7 @@ func (x *resource) stoppable() bool {
 func (x *resource) managed() bool { return x.enabled && x.problem == "" }
 
 // faultsManaged: the cluster deals with its faults; else a person does.
-func (x *resource) faultsManaged() bool {
-	m := x.config.GetManageFaults()
-	if m == v1.ManageFaults_MANAGE_FAULTS_UNSPECIFIED {
-		m = x.g.Config.GetManageFaults()
-	}
-	return m != v1.ManageFaults_MANAGE_FAULTS_NONE
-}
+func (x *resource) faultsManaged() bool { return state.ManagesFaults(x.g.Config, x.config) }
 
 // settled: nothing is on its way, and its state is what the last monitor said.
 func (x *resource) settled() bool {

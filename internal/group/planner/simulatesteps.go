@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -154,7 +153,6 @@ func noMajority(s *statepb.State, left, members int) string {
 // leavesFaults says whether the agent leaves a failure of a resource to a person, and reports no fault.
 func leavesFaults(g *v1.Group, resource string) bool {
 	return slices.ContainsFunc(g.GetResources(), func(r *v1.Resource) bool {
-		mode := cmp.Or(r.GetManageFaults(), g.GetManageFaults())
-		return r.GetName() == resource && mode == v1.ManageFaults_MANAGE_FAULTS_NONE
+		return r.GetName() == resource && !state.ManagesFaults(g, r)
 	})
 }

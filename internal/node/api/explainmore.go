@@ -397,12 +397,8 @@ func (l *look) otherFault(e *v1.Event) (out []string) {
 	if r.Critical == nil || r.GetCritical() {
 		out = append(out, "with critical: false, and no critical resource that requires it, "+g.GetName()+" would have stayed")
 	}
-	if l.faultsManaged(g, r) {
+	if state.ManagesFaults(g, r) {
 		out = append(out, "with manageFaults: none, Holdfast would have waited for an administrator")
 	}
 	return out
-}
-
-func (l *look) faultsManaged(g *v1.Group, r *v1.Resource) bool {
-	return cmp.Or(r.GetManageFaults(), g.GetManageFaults()) != v1.ManageFaults_MANAGE_FAULTS_NONE
 }
