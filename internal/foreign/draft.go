@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 )
 
@@ -114,6 +113,8 @@ func (d *Draft) Finish() *Result {
 		return &Result{Errors: d.Errors}
 	}
 	d.lint(merged, types)
+	d.freeze()
+	d.reportOldDevices()
 	if d.placeholders {
 		d.withoutNodes()
 	}
@@ -288,23 +289,4 @@ func (d *Draft) withoutNodes() {
 		t.Severity, t.Effect = Severe, t.Effect+". Apply refuses groups that need them"
 	}
 	d.Report.Add(d.first, "", strings.Join(lost, ", "), t)
-}
-
-// lint reports what apply would note about the imported objects.
-func (d *Draft) lint(merged *v1.Configuration, types []*v1.ResourceType) {
-	if d.Base == nil && len(merged.GetNodes()) == 2 {
-		d.Report.Add(d.first, "cluster", "", twoNodes)
-	}
-	for _, f := range config.Lint(merged, types, storage.Together) {
-		object, rest, _ := strings.Cut(f.Path, ", ")
-		if _, imported := d.origins[object]; !imported {
-			continue
-		}
-		if rest == "takeover" {
-			d.Report.Add(d.origin(f.Path), object, "", unfenced)
-			continue
-		}
-		d.Report.Add(d.origin(f.Path), object, rest, Note.Topic("holdfast apply will say of this that it "+f.Problem,
-			"", f.Fix))
-	}
 }

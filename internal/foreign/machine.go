@@ -33,7 +33,7 @@ func Machine(ctx context.Context, root string) Options {
 			return names, err
 		},
 		OCF: func(provider, agent string) (*v1.ResourceType, error) {
-			t, _, err := external.ImportOCF(ctx, provider+":"+agent, true)
+			t, _, err := external.ImportOCF(ctx, provider+":"+agent, false)
 			return t, err
 		},
 	}

@@ -22,10 +22,17 @@ func VxFSOptions(lost string) Topic {
 			"With mincache, VxFS wrote them to the disk at once, or when their file was closed",
 			"Add the mount option sync, if the application relies on that")
 	}
+	if changesMeaning.MatchString(lost) {
+		return Warning.Topic("Mount options of VxFS are left out, and the file system behaves differently",
+			"They chose a checkpoint, cleared new blocks, changed locking, or said what follows an I/O error",
+			"See xfs(5) for those of XFS")
+	}
 	return Note.Topic("Mount options of VxFS are left out", "They tuned VxFS", "See xfs(5) for those of XFS")
 }
 
 var durableOption = regexp.MustCompile(`mincache=(dsync|direct|closesync)`)
+
+var changesMeaning = regexp.MustCompile(`\b(ckpt|blkclear|cio|qio|ioerror)\b`)
 
 var vxfsOption = regexp.MustCompile(`^((no)?(largefiles|datainlog|qio|mtime|autoreorg)|(delay|tmp)?log|cio|cluster|` +
 	`blkclear|crw|(mincache|convosync|ioerror|mntlock|ckpt|logiosize|smartiomode)=.*)$`)

@@ -63,9 +63,8 @@ var inputs = []input{
 		harmless: "AUTO_START_TIMEOUT HOSTNAME_ADDRESS_FAMILY MAX_CONFIGURED_PACKAGES NETWORK_INTERFACE " +
 			"NETWORK_POLLING_INTERVAL QS_POLLING_INTERVAL SUBNET USER_HOST USER_ROLE"},
 	{sample: "sg-modular", file: "orders/orders.conf", pair: keywordPair, stranger: "acme/stranger 5",
-		harmless: "module_name module_version operation_sequence package_description script_log_file"},
-	{sample: "sg-legacy", file: "ledger/ledger.conf", pair: keywordPair, stranger: "STRANGER 5",
-		harmless: "LOCAL_LAN_FAILOVER_ALLOWED"},
+		harmless: "module_name module_version package_description script_log_file"},
+	{sample: "sg-legacy", file: "ledger/ledger.conf", pair: keywordPair, stranger: "STRANGER 5"},
 	{sample: "sg-legacy", file: "ledger/ledger.cntl", pair: shellPair, stranger: "STRANGER[0]=5"},
 }
 

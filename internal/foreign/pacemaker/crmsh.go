@@ -240,7 +240,13 @@ func (c *crmsh) set(e *element) {
 	}
 }
 
-func (c *crmsh) settings(section, name string) { c.set(c.cfg.section(section).add(c.first.at, name)) }
+func (c *crmsh) settings(section, name string) {
+	e := c.cfg.section(section).add(c.first.at, name)
+	if section == "crm_config" {
+		e.attrs["id"] = bootstrapOptions // unless the statement names another set
+	}
+	c.set(e)
+}
 
 // monitor reads `monitor RESOURCE[:ROLE] INTERVAL[:TIMEOUT]`.
 func (c *crmsh) monitor() {

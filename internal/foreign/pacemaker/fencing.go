@@ -31,6 +31,11 @@ func (im *importer) fencing() {
 	slices.SortStableFunc(levels, func(a, b *element) int {
 		return cmp.Compare(im.number(a.value("index")), im.number(b.value("index")))
 	})
+	for _, e := range levels {
+		if target := e.attrs["target"]; target != "" && im.nodeCalled(target) == "" {
+			im.Report.Add(e.at, "node "+target, "level "+e.attrs["index"], lostLevel)
+		}
+	}
 	for _, n := range im.Config.Nodes {
 		// level adds one, unless a device of it cannot switch this node off.
 		level := func(ids ...string) bool {
@@ -50,16 +55,20 @@ func (im *importer) fencing() {
 			return true
 		}
 		own := im.levelsOf(n.Name, levels)
-		for _, e := range own {
-			named := strings.Split(e.attrs["devices"], ",")
-			for _, id := range named {
-				if !slices.Contains(ids, id) && id != "watchdog" && !im.Lost {
+		var named []string
+		for i, e := range own {
+			for id := range strings.SplitSeq(e.attrs["devices"], ",") {
+				if named = append(named, id); !slices.Contains(ids, id) && id != "watchdog" && !im.Lost {
 					im.Errors.Add(e.at, "there is no stonith resource "+id, similar(id, ids))
 				}
 			}
-			if !level(named...) {
-				im.Report.Add(e.at, "node "+n.Name, "level "+e.attrs["index"]+": "+e.attrs["devices"], lostLevel)
+			if i+1 < len(own) && own[i+1].attrs["index"] == e.attrs["index"] {
+				continue // they are one level, and all their devices must succeed
 			}
+			if !level(named...) {
+				im.Report.Add(e.at, "node "+n.Name, "level "+e.attrs["index"]+": "+strings.Join(named, ","), lostLevel)
+			}
+			named = nil
 		}
 		for i := 0; len(own) == 0 && i < len(ids); i++ {
 			level(ids[i])
@@ -76,7 +85,7 @@ func (im *importer) levelsOf(node string, levels []*element) []*element {
 		switch name := e.attrs["target-attribute"]; {
 		case err != nil:
 			im.Errors.Add(e.at, "the pattern is no regular expression: "+err.Error(), "")
-		case e.attrs["target"] == node:
+		case strings.EqualFold(e.attrs["target"], node):
 			found[0] = append(found[0], e)
 		case e.attrs["target-pattern"] != "" && re.MatchString(node):
 			found[1] = append(found[1], e)
@@ -88,8 +97,14 @@ func (im *importer) levelsOf(node string, levels []*element) []*element {
 }
 
 // usualDeviceSetting matches what becomes plugs and the timeout, and what Holdfast does in any case.
-var usualDeviceSetting = regexp.MustCompile(`^((plug|port|provides|stonith-timeout|pcmk_host_(list|map|check)|` +
-	`pcmk_\w+_(timeout|retries)|pcmk_(monitor|list|status)_action)=|(action|option|pcmk_reboot_action)=(off|reboot)$)`)
+var usualDeviceSetting = regexp.MustCompile(`^((plug|port|provides|stonith-timeout|pcmk_host_(list|map)|` +
+	`pcmk_\w+_timeout|pcmk_(monitor|list)_(action|retries))=|` +
+	`((action|option|pcmk_reboot_action)=(off|reboot)|pcmk_host_check=static-list|pcmk_\w+_retries=2)$)`)
+
+// offTooEarly are parameters with which an agent reports a machine as off that may still run.
+const offTooEarly = "missing_as_off missing-as-off network_fencing network-fencing earlyexit"
+
+const longestFencing = 10 * time.Minute
 
 func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevice) {
 	switch {
@@ -117,7 +132,13 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 			file := "/etc/holdfast/" + foreign.Name(r.id()+"-"+name) + ".secret"
 			parameters[strings.Replace(name, "password", "passwd", 1)+"_file"] = file
 			im.report(r, value{}, file, fencePassword)
-		case strings.HasPrefix(name, "pcmk_delay"):
+		case listed(offTooEarly, name):
+			if !isFalse(p[name]) {
+				im.report(r, value{}, name+"="+p[name], earlyOff)
+			}
+		case name == "pcmk_delay_base":
+			im.report(r, value{}, name+"="+p[name], propertyTopics["priority-fencing-delay"])
+		case name == "pcmk_delay_max":
 			im.report(r, value{}, name+"="+p[name], fenceDelay)
 		case usualDeviceSetting.MatchString(name + "=" + p[name]):
 		case strings.HasPrefix(name, "pcmk_") || listed("action option nodename priority", name):
@@ -128,7 +149,7 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 	}
 	timeout := im.duration(value{r.at, cmp.Or(p["pcmk_off_timeout"], p["pcmk_reboot_timeout"], p["stonith-timeout"],
 		im.properties["stonith-timeout"].text)})
-	plugs := im.plugs(r, p)
+	plugs := im.plugs(r, agent, p)
 	for _, node := range foreign.Keys(plugs) {
 		for i, plug := range plugs[node] {
 			if i == len(devices) {
@@ -138,7 +159,7 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 					d.Name = foreign.Name(fmt.Sprintf("%s-%d", r.id(), i+1))
 				}
 				if timeout > 0 {
-					d.Timeout = span(max(time.Second, min(timeout, 10*time.Minute)))
+					d.Timeout = span(max(time.Second, min(timeout, longestFencing)))
 				}
 				devices = append(devices, d)
 			}
@@ -157,7 +178,12 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 		})
 	}
 	im.Config.Cluster.FenceDevices = append(im.Config.Cluster.FenceDevices, devices...)
-	im.report(r, value{}, agent, staysOff)
+	if len(devices) > 0 {
+		im.report(r, value{}, agent, untestedDevice)
+	}
+	if len(devices) > 0 && timeout > longestFencing {
+		im.report(r, value{}, "timeout "+timeout.String(), longFencing)
+	}
 	return devices
 }
 
@@ -185,31 +211,4 @@ func (im *importer) removeDevice(d *v1.FenceDevice) {
 	for _, n := range im.Config.Nodes {
 		n.FenceLevels = where(n.FenceLevels, func(l *v1.FenceLevel) bool { return !slices.Contains(l.Devices, d.Name) })
 	}
-}
-
-// plugs are what a device calls each node that it can switch off.
-func (im *importer) plugs(r *resource, p map[string]string) map[string][]string {
-	plugs := map[string][]string{}
-	separators := func(set string) func(rune) bool { return func(r rune) bool { return strings.ContainsRune(set, r) } }
-	hosts := strings.FieldsFunc(p["pcmk_host_list"], separators(",; \t"))
-	if len(hosts) == 0 && p["pcmk_host_map"] == "" {
-		hosts = im.NodeNames()
-		if own := cmp.Or(p["plug"], p["port"]); own != "" { // one plug is one node
-			hosts = []string{own}
-		}
-		im.report(r, value{}, "", guessedPlugs)
-	}
-	for _, node := range hosts {
-		plugs[node] = []string{cmp.Or(p["plug"], p["port"], node)}
-	}
-	for entry := range strings.FieldsFuncSeq(p["pcmk_host_map"], separators("; \t")) {
-		if i := strings.IndexAny(entry, ":="); i > 0 {
-			plugs[entry[:i]] = strings.FieldsFunc(entry[i+1:], separators(","))
-		}
-	}
-	maps.DeleteFunc(plugs, func(node string, _ []string) bool { return im.Node(node) == nil })
-	if len(plugs) == 0 {
-		im.report(r, value{}, "", noPlugs)
-	}
-	return plugs
 }

@@ -14,13 +14,33 @@ const checkLevel = "OCF_CHECK_LEVEL"
 
 // operations of a resource and its template, with all their settings. Disabled ones are left out.
 func (im *importer) operations(r *resource) (all []values) {
-	for _, list := range r.sets("operations") {
-		for _, e := range im.resolve(list).all("op") {
-			op := im.operation(r, e)
-			if v := cmp.Or(op["enabled"], im.opDefaults["enabled"]); im.truth(v, true) {
-				all = append(all, op)
-			} else if op["name"].text == "monitor" {
-				im.report(r, v, "monitor enabled="+v.text, monitorWasOff)
+	for _, e := range im.operationElements(r) {
+		op := im.operation(r, e)
+		if v := cmp.Or(op["enabled"], im.opDefaults["enabled"]); im.truth(v, true) {
+			all = append(all, op)
+		} else if op["name"].text == "monitor" {
+			im.report(r, v, "monitor enabled="+v.text, monitorWasOff)
+		}
+	}
+	return all
+}
+
+// operationElements are the resource's own, and those of its template that have another name or role.
+func (im *importer) operationElements(r *resource) (all []*element) {
+	key := func(e *element) string {
+		role := e.attrs["role"]
+		if unpromoted(role) || strings.EqualFold(role, "Started") {
+			role = ""
+		}
+		return e.attrs["name"] + " " + role
+	}
+	for _, source := range r.sources {
+		own := slices.Clone(all)
+		for _, list := range source.all("operations") {
+			for _, e := range im.resolve(list).all("op") {
+				if !slices.ContainsFunc(own, func(other *element) bool { return key(other) == key(e) }) {
+					all = append(all, e)
+				}
 			}
 		}
 	}
@@ -90,14 +110,21 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	if r.allPromoted {
 		l.OnlineTimeout, l.OfflineTimeout = promotedTimeouts(timeouts, usual)
 	}
+	if t.Name == "PostgreSQL" && l.OnlineTimeout.AsDuration() < t.GetLimits().GetOnlineTimeout().AsDuration() {
+		l.OnlineTimeout = nil // its start may also rewind or copy the database
+	}
 	l.MonitorTimeout = span(cmp.Or(timeouts["monitor"], usual))
 	l.MigrateTimeout = span(max(timeouts["migrate_to"], timeouts["migrate_from"]))
 	if stop := l.OfflineTimeout.AsDuration(); stop > 0 && !t.Bundled { // clean may call stop twice
 		l.CleanTimeout = span(min(2*stop+10*time.Second, longestTime))
 	}
+	im.stopWait(r, t, max(cmp.Or(timeouts["stop"], usual), timeouts["demote"]))
 	if leader := r.leader; leader != nil && t.Promotable {
-		leader.out.Limits = &v1.Limits{OnlineTimeout: span(timeouts["promote"]),
-			OfflineTimeout: span(timeouts["demote"])}
+		leader.out.Limits = &v1.Limits{OnlineTimeout: span(cmp.Or(timeouts["promote"], im.longer(usual))),
+			OfflineTimeout: span(cmp.Or(timeouts["demote"], im.longer(usual)))}
+		if t.Bundled && out.Attributes["StopWait"] != "" { // a demotion stops the server
+			leader.out.Limits.OfflineTimeout = l.OfflineTimeout
+		}
 		foreign.TrimLimits(leader.out, im.Bundled["Leader"])
 	}
 	foreign.TrimLimits(out, t)
@@ -108,16 +135,37 @@ func (im *importer) limits(r *resource, t *v1.ResourceType) {
 	im.reportRestarts(r, t)
 }
 
+// longer is a default timeout if it exceeds that of a Leader, else 0.
+func (im *importer) longer(usual time.Duration) time.Duration {
+	if usual > im.Bundled["Leader"].GetLimits().GetOfflineTimeout().AsDuration() {
+		return usual
+	}
+	return 0
+}
+
+// stopWait keeps a bundled type from killing a service that still had time to stop.
+func (im *importer) stopWait(r *resource, t *v1.ResourceType, stop time.Duration) {
+	if t.Name != "Application" {
+		foreign.WaitForStop(r.out, t, stop)
+	} else if stop > foreign.StopWait(t) { // its stop program has all that time
+		im.report(r, value{}, "stop timeout="+stop.String(), foreign.KilledLeftovers)
+	}
+}
+
 // reportRestarts comes last, since on-fail and is-managed may have ruled out all restarts.
 func (im *importer) reportRestarts(r *resource, t *v1.ResourceType) {
 	switch v := im.meta(r, "migration-threshold"); {
 	case r.out.MonitorOnly || r.out.ManageFaults == v1.ManageFaults_MANAGE_FAULTS_NONE:
-	case r.isStorage(t) && im.score(v) > 1:
-		im.report(r, v, "migration-threshold="+v.text, storageNotRestarted)
+	case r.isStorage(t) && im.score(v) != 1:
+		im.report(r, v, "migration-threshold="+cmp.Or(v.text, "INFINITY"), storageNotRestarted)
+	case r.out.GetLimits().GetRestartLimit() > 0 && slices.ContainsFunc(r.users, isStartedAfter):
+		im.report(r, v, "", restartsAlone)
 	case r.out.GetLimits().GetRestartLimit() == infinity:
 		im.report(r, v, "", restartsForEver)
 	}
 }
+
+func isStartedAfter(l *link) bool { return l.is(ordered) && !l.of.isLeader() }
 
 // isStorage is not restarted in place: what uses it would go on without its files.
 func (r *resource) isStorage(t *v1.ResourceType) bool {
@@ -166,7 +214,9 @@ func (im *importer) onFail(r *resource, op values, all []values) {
 		im.report(r, v, operation+" on-fail="+v.text, t)
 	}
 	switch v.text {
-	case "", "restart", "restart-container", "demote":
+	case "", "restart", "restart-container":
+	case "demote":
+		report(lostDemotion)
 	case "block":
 		if agreed {
 			r.out.ManageFaults = v1.ManageFaults_MANAGE_FAULTS_NONE

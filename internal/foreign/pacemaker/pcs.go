@@ -196,16 +196,26 @@ func (p *pcs) pairs(set *element, b *block, rest string) {
 	}
 }
 
+var setHeading = regexp.MustCompile(`^[^:=]+: +([^\s=]+)(?: +score=(\S+))?$`)
+
+// newSet adds a set with the id and the score of its heading, which decide its rank.
+func newSet(in *element, name string, b *block) *element {
+	if m := setHeading.FindStringSubmatch(b.text); m != nil {
+		return in.add(b.at, name, "id", m[1], "score", m[2])
+	}
+	return in.add(b.at, name)
+}
+
 func (p *pcs) settings(section *element, name string, b *block) {
 	if len(b.below) == 0 || !strings.HasPrefix(b.below[0].text, "Meta Attr") {
-		p.pairs(section.add(b.at, name), b, "")
+		p.pairs(newSet(section, name, b), b, "")
 		return
 	}
 	for _, set := range b.below {
 		if !strings.HasPrefix(set.text, "Meta Attr") {
 			p.unread(set)
 		}
-		p.pairs(section.add(set.at, name), set, "")
+		p.pairs(newSet(section, name, set), set, "")
 	}
 }
 
@@ -253,7 +263,10 @@ func (p *pcs) resources(in *element, blocks []*block) {
 				p.resources(e, b.below)
 			}
 		case setKinds[label] != "" && in.name != "resources":
-			p.pairs(in.add(b.at, setKinds[label]), b, rest)
+			if setHeading.MatchString(b.text) && len(b.below) > 0 {
+				rest = ""
+			}
+			p.pairs(newSet(in, setKinds[label], b), b, rest)
 		case label == "Operations":
 			p.operations(in.section("operations"), b, rest)
 		case label == "Description", strings.HasPrefix(b.text, "NO "):

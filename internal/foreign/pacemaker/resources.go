@@ -98,8 +98,9 @@ func (r *resource) program() string { return r.sources[len(r.sources)-1].attrs["
 
 func (r *resource) isFenceDevice() bool { return strings.HasPrefix(r.agent(), "stonith:") }
 
+// sets of the template come first, so the resource's own count before them.
 func (r *resource) sets(name string) (sets []*element) {
-	for _, e := range r.sources {
+	for _, e := range slices.Backward(r.sources) {
 		sets = append(sets, e.all(name)...)
 	}
 	return sets

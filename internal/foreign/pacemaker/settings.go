@@ -22,7 +22,11 @@ var propertyTopics = foreign.ByName(map[string]foreign.Topic{
 	"priority-fencing-delay": warning("No side is preferred in a split",
 		"The node with the more important resources won", "Set preferredFencing: groupPriority"),
 	"have-watchdog=true stonith-watchdog-timeout fencing-watchdog-timeout": otherFencing,
-	"batch-limit node-action-limit load-threshold migration-limit":         throttle,
+	"startup-fencing=false": warning("A node that nobody has seen is not taken to be down",
+		"Pacemaker started its resources elsewhere without fencing it", "Run holdfast node confirm-down for it"),
+	"fence-reaction=panic fencing-reaction=panic": warning("A node that is cut off from its storage is not reset",
+		"It rebooted when it heard of its own fencing", "Give guard a watchdog (docs/tasks/fencing.md)"),
+	"batch-limit node-action-limit load-threshold migration-limit": throttle,
 
 	// They time Pacemaker's own daemons, or keep its files.
 	"cluster-delay dc-deadtime election-timeout shutdown-escalation transition-delay crmd-transition-delay " +

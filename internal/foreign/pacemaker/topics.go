@@ -38,8 +38,8 @@ var (
 		"For a service that needs time after its start, raise onlineWaitLimit or toleranceLimit")
 	monitorWasOff = warning("This monitor was switched off, and now runs. Holdfast acts on its failures",
 		"Pacemaker did not run it", "Set manageFaults: none, or freeze the group")
-	noMonitor = note("Holdfast monitors these resources, which had no recurring monitor",
-		"Pacemaker did not notice when they failed", "Set monitorInterval in their limits")
+	noMonitor = warning("Holdfast monitors these resources and acts on their failures. They had no recurring monitor",
+		"Pacemaker did not notice when they failed", "Set monitorInterval in their limits, or manageFaults: none")
 	storageNotRestarted = warning("This storage is not restarted in place: it stays down on the node of its first "+
 		"fault. If it is critical, its group leaves that node",
 		"Pacemaker restarted it in place, with all that used it", "Set onlineRetryLimit of the group")
@@ -69,22 +69,29 @@ var (
 		"Each member ran with those before it, and those could run without it",
 		"Move them with holdfast group switch --propagate")
 	singleInstance = note("The clone is now a group that fails over", "It had one instance", "Nothing to do")
-	leaderGroup    = note("The promotable clone is now two groups: one runs the copies, and NAME-leader promotes "+
+	leaderGroup    = warning("The promotable clone is now two groups: one runs the copies, and NAME-leader promotes "+
 		"one. It waits until all copies but one have said how current they are",
 		"Pacemaker promoted the best of the instances that it could see",
 		"Move the promoted role with holdfast group switch NAME-leader. MinCandidates: 1 waits for no other copy")
 	bundledEqual = note("The bundled type %[1]s replaces this agent",
 		"The OCF agent did the same, and was polled; the bundled one notices changes at once",
 		"Import again with --keep-agents to keep it")
-	agentNotHere = warning("This OCF agent is not on this machine, so its type has only the parameters in use",
+	agentNotHere = warning("This OCF agent is not on this machine, or does not describe itself. Its type has only "+
+		"the parameters in use",
 		"Pacemaker ran it from /usr/lib/ocf/resource.d",
 		"Install it on every node. It must work without the programs of Pacemaker, such as crm_attribute")
 	systemdUnit = warning("Holdfast starts the unit only if it is disabled and has Restart=no",
 		"Pacemaker wrote a drop-in with Restart=no by itself",
 		"Run systemctl disable, and add that drop-in on every node. For an init script, use type Application")
-	restartsForEver = note("After a failed monitor these resources restart in place without limit. What requires "+
-		"them keeps running", "Without a migration-threshold, Pacemaker did not move them. It restarted their "+
-		"dependents too", "Lower restartLimit, so that the group moves instead")
+	restartsForEver = note("After a failed monitor these resources restart in place without limit",
+		"Without a migration-threshold, Pacemaker did not move them", "Lower restartLimit, so that the group moves")
+	restartsAlone = warning("What requires this resource keeps running while it restarts in place",
+		"Pacemaker restarted its dependents too",
+		"If they do not outlive that, set restartLimit: 0 and the group's onlineRetryLimit")
+	lostDemotion = warning("After this failure Holdfast restarts the copy, or takes it down",
+		"Pacemaker only demoted it", "Set restartLimit of the resource")
+	longTime = warning("This time is cut to 24 hours, the longest that Holdfast takes", "It was longer",
+		"Check the limits that it has become")
 	deepCheck = warning("The deeper check is left out", "The agent looked more closely in this monitor",
 		"Set levelTwoMonitorFreq, or import again with --keep-agents")
 	unmanaged = warning("The resource is only monitored", "Pacemaker neither started nor stopped it",
@@ -94,7 +101,7 @@ var (
 	disabled = note("It does not start by itself", "It was disabled",
 		"Start it with holdfast group online, and add an autoStartList or remove autoStart: false")
 	ignoredFailure = warning("The resource is not critical, but its fault is not ignored: Holdfast cleans it up, "+
-		"and unless it restarts, stops what requires it. That can move the group",
+		"and unless it restarts, stops what requires it. Only a critical one of those moves the group",
 		"Pacemaker pretended that the operation had not failed", "Set manageFaults: none to leave it alone")
 	idleOnFail = warning("The setting is left out: Holdfast leaves each failure of this resource to an administrator",
 		"It said what Pacemaker did after this failure", "Remove monitorOnly or manageFaults, to have faults handled")
@@ -297,8 +304,21 @@ var (
 		"With booth, the ticket expired, its resources stopped, and another site got it",
 		"Remove booth's resources, and prepare for holdfast site takeover (docs/tasks/sites.md)")
 
-	staysOff = note("Holdfast switches a node off, leaves it off, and does so only for groups that may share storage",
-		"Pacemaker rebooted every lost node", "Set action: reboot on the device, or takeover: power on groups")
+	untestedDevice = warning("Test this fence device before you rely on it. Any node may run it, and it leaves a "+
+		"lost node off", "Pacemaker rebooted every lost node, and followed the device's location constraints",
+		"Run holdfast fence test NODE on every node. That can't find a wrong plug: compare each with the machine, "+
+			"and cut each node off once (docs/tasks/fencing.md). For a reboot, set action: reboot")
+	unclearPlugs = warning("The device is left out: its parameters do not tell which node it switches",
+		"Pacemaker could use it for a node whose machine it did not switch",
+		"Give it a pcmk_host_list with its one node, or a pcmk_host_map and no port, and import again")
+	lostHost = warning("This entry of the device's hosts names no node with its plug, and is left out. So is a "+
+		"plug that it may be the rest of", "It named another machine, or Pacemaker could not read it either",
+		`Write NODE:PLUG;NODE:PLUG with the nodes' names, and \ before a blank. Then import again`)
+	earlyOff = warning("This parameter is left out, because the agent would report a running machine as off",
+		"A machine that was not found, cut off or still stopping counted as fenced",
+		"Check that the agent may switch the machine off (docs/tasks/fencing.md)")
+	longFencing = warning("Each run of the fence agent now has at most 10 minutes", "It had longer",
+		"Measure how long the device takes, and raise tries")
 	fencePassword = warning("The device's password is left out. The device works when this file has it",
 		"It stood in the CIB",
 		"Write it into that file on every node, readable only by root, and run holdfast fence test")

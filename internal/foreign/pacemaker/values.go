@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-ha/holdfast/internal/base/source"
+	"github.com/holdfast-ha/holdfast/internal/foreign"
 )
 
 // A value of a parameter, meta attribute or property, with its place.
@@ -51,17 +52,22 @@ func (im *importer) resolve(e *element) *element {
 	return newElement(e.at, e.name)
 }
 
-// values merges sets as they count on a node: the higher score first, then the earlier set. Without a node, sets with
-// rules are left out and reported.
+// values merges sets as they count on a node: the bootstrap options first, then the higher score, then the later set.
+// The manual says the earlier one, but that is not what Pacemaker does. Without a node, sets with rules are left out
+// and reported.
 func (im *importer) values(object, node string, sets []*element) values {
 	var resolved []*element
-	for _, set := range sets {
+	for _, set := range slices.Backward(sets) {
 		resolved = append(resolved, im.resolve(set))
 	}
-	slices.SortStableFunc(resolved, func(a, b *element) int {
-		return cmp.Compare(im.score(b.value("score")), im.score(a.value("score")))
-	})
-	out := values{}
+	rank := func(set *element) int {
+		if set.name == "cluster_property_set" && set.id() == bootstrapOptions {
+			return infinity + 1
+		}
+		return im.score(set.value("score"))
+	}
+	slices.SortStableFunc(resolved, func(a, b *element) int { return cmp.Compare(rank(b), rank(a)) })
+	out, seen := values{}, map[string]bool{}
 	for _, set := range resolved {
 		if rules := set.all("rule"); len(rules) > 0 {
 			v := im.evaluate(rules[0], node, 0)
@@ -74,13 +80,17 @@ func (im *importer) values(object, node string, sets []*element) values {
 		}
 		for _, e := range set.all("nvpair") {
 			pair := im.resolve(e)
-			if name := cmp.Or(e.attrs["name"], pair.attrs["name"]); pair.attrs["value"] != "#default" && name != "" {
+			name := cmp.Or(e.attrs["name"], pair.attrs["name"])
+			if pair.attrs["value"] != "#default" && name != "" && !seen[name] {
+				seen[name] = true // an empty value also hides those of other sets
 				out.fallback(name, value{e.at, pair.attrs["value"]})
 			}
 		}
 	}
 	return out
 }
+
+const bootstrapOptions = "cib-bootstrap-options"
 
 const infinity = 1_000_000
 
@@ -152,18 +162,29 @@ var (
 		"min": time.Minute, "h": time.Hour, "hr": time.Hour}
 )
 
-const longestTime = 24 * time.Hour
+const longestTime = foreign.LongestTime
 
 // duration reads 20, 20s, 2min, PT1M30S or P10S, up to a day. None is 0.
-func (im *importer) duration(v value) (d time.Duration) {
+func (im *importer) duration(v value) time.Duration {
+	d := im.readDuration(v)
+	if d > longestTime {
+		im.Report.Add(v.at, "", v.text, longTime)
+	}
+	return min(d, longestTime)
+}
+
+func (im *importer) readDuration(v value) (d time.Duration) {
+	const tooLong = 2 * longestTime
 	text := strings.ToLower(strings.TrimSpace(v.text))
 	if m := plainTime.FindStringSubmatch(text); m != nil {
 		n, _ := strconv.ParseInt(m[1], 10, 64)
-		return min(time.Duration(n), longestTime/timeUnits[m[2]]) * timeUnits[m[2]]
+		return min(time.Duration(n), tooLong/timeUnits[m[2]]) * timeUnits[m[2]]
 	}
 	if m := isoTime.FindStringSubmatch(text); m != nil {
-		if strings.ContainsAny(m[1], "123456789") { // days or more; an M before the T is a month
-			return longestTime
+		if m[1] == "1d" {
+			d = 24 * time.Hour
+		} else if strings.ContainsAny(m[1], "123456789") { // an M before the T is a month
+			return tooLong
 		}
 		for i, unit := range []time.Duration{time.Hour, time.Minute, time.Second} {
 			n, _ := strconv.Atoi(m[i+2])
@@ -172,7 +193,7 @@ func (im *importer) duration(v value) (d time.Duration) {
 	} else if text != "" {
 		im.Errors.Add(v.at, fmt.Sprintf("%q is no time", source.Clip(v.text)), "write it like 30s or 2min")
 	}
-	return min(d, longestTime)
+	return d
 }
 
 // span makes a limit of a time; nil of none.

@@ -175,6 +175,7 @@ func (b *builder) legacy() {
 	lines := slices.Concat(c.rows("VG", "vg"), c.rows("VXVM_DG", "vxvm_dg"), c.rows("CVM_DG", "cvm_dg"),
 		c.rows("LV", "fs_name", "FS", "fs_directory", "FS_TYPE", "fs_type", "FS_MOUNT_OPT", "fs_mount_opt",
 			"FS_FSCK_OPT", "fs_fsck_opt", "FS_UMOUNT_OPT", "fs_umount_opt"),
+		c.rows("VGCHANGE", "vgchange_cmd"), c.rows("DEACTIVATION_RETRY_COUNT", "deactivation_retry_count"),
 		c.rows("FS_MOUNT_RETRY_COUNT", "fs_mount_retry_count"), c.rows("FS_UMOUNT_COUNT", "fs_umount_retry_count"))
 	for row := c.rows("IP", "ip_address", "SUBNET", "ip_subnet"); len(row) > 0; row = row[2:] {
 		if len(row) < 2 || row[1].key != "ip_subnet" {
@@ -238,9 +239,6 @@ func (b *builder) legacyServices(c *control) {
 		case l.value == "":
 		case l.key == "cmd":
 			b.command(s, l)
-			if strings.ContainsAny(s.Cmd, "$`") {
-				b.report(l, runTimeValue)
-			}
 		default:
 			b.restart(s, l)
 		}
@@ -265,10 +263,18 @@ func (b *builder) write(l line, suffix, text string, written foreign.Topic) []st
 	return []string{file}
 }
 
+var ownPath = regexp.MustCompile(`\$\{?0`)
+
 func (b *builder) customerCommands(c *control) {
 	l := line{at: c.at, written: "customer_defined_run_cmds"}
+	code := strings.Join(slices.Concat(c.assignments, c.functions), "\n")
 	var variables []string // cmcluster.conf had set them
-	for _, used := range place.FindAllString(strings.Join(slices.Concat(c.assignments, c.functions), "\n"), -1) {
+	if ownPath.MatchString(code) {
+		variables = append(variables, "# They expect the path of the control script in $0.", fmt.Sprintf(
+			`[ "$0" = %[1]s ] || exec /bin/bash -c '. "$1" "$2"' %[1]s "$0" "$1"`, foreign.Quote(b.runScript.value)))
+		b.report(l, ownDirectory.With(path.Dir(b.runScript.value)))
+	}
+	for _, used := range place.FindAllString(code, -1) {
 		name := strings.Trim(used, "${}")
 		if places[name] != "" && !slices.Contains(variables, name+"="+places[name]) {
 			variables = append(variables, name+"="+places[name])
@@ -311,7 +317,7 @@ esac
 
 // activate gives a package with LVM volume groups the script that activates them, after its own pre-scripts.
 func (b *builder) activate() {
-	if len(b.volumeGroups) == 0 {
+	if len(b.volumeGroups) == 0 || !b.activatesAlone() {
 		return
 	}
 	var names []string
@@ -344,9 +350,7 @@ for vg in %s; do
 done
 `, foreign.Join(names), foreign.Join(b.allNodes()))
 	b.p.ExternalPreScript = append(b.p.ExternalPreScript, b.write(b.volumeGroups[0], "lvm.sh", text, volumeGroups)...)
-	if b.p.Type == v1.PackageType_PACKAGE_TYPE_UNSPECIFIED {
-		b.p.Takeover = v1.Takeover_TAKEOVER_STORAGE // also if it mounts nothing, and writes to raw volumes
-	}
+	b.p.Takeover = v1.Takeover_TAKEOVER_STORAGE // also if it mounts nothing, and writes to raw volumes
 }
 
 func (b *builder) allNodes() []string {

@@ -28,6 +28,8 @@ type builder struct {
 	path   protoyaml.Path
 	// What later lines belong to, and what can be judged only at the end.
 	ipSubnet, weight, runScript, haltScript line
+	vgchange, deactivations                 line
+	lastStep                                int
 	monitored                               []line
 	volumeGroups                            []line
 	mountRetries, umountRetries             *uint32
@@ -127,8 +129,11 @@ var keywords = map[string]func(*builder, line){
 		}),
 	"generic_resource_up_criteria": of("generic_resource_name", generic,
 		func(_ *builder, g *v1.PackageGenericResource, l line) { g.UpCriteria = l.value }),
-	"resource_name": func(b *builder, l line) { b.report(l, ems) },
-	"vg":            func(b *builder, l line) { b.volumeGroups = append(b.volumeGroups, l) },
+	"resource_name":            func(b *builder, l line) { b.report(l, ems) },
+	"vg":                       func(b *builder, l line) { b.volumeGroups = append(b.volumeGroups, l) },
+	"vgchange_cmd":             func(b *builder, l line) { b.vgchange = l },
+	"deactivation_retry_count": func(b *builder, l line) { b.deactivations = l },
+	"operation_sequence":       (*builder).step,
 	"vxvm_dg": func(b *builder, l line) {
 		b.p.Vg = append(b.p.Vg, l.value)
 		b.report(l, foreign.DiskGroup)
@@ -156,6 +161,7 @@ var keywords = map[string]func(*builder, line){
 	"fs_fsck_opt": of("fs_name", mount, func(b *builder, m *v1.PackageMount, l line) {
 		if m.FsckOpt = l.value; !slices.ContainsFunc(strings.Fields(l.value), answers.MatchString) {
 			m.FsckOpt += " -y" // nobody is there to answer
+			b.report(l, fsckRepairs)
 		}
 	}),
 	"fs_mount_retry_count":  func(b *builder, l line) { b.mountRetries = new(uint32(b.number(l, 1000))) },
@@ -382,7 +388,11 @@ var usesProduct = regexp.MustCompile(`(?m)^[^#\n]*(SG_UTILS|sg_source_pkg_env|sg
 
 func (b *builder) command(s *v1.PackageService, l line) {
 	b.From(b.path.Object("service", s.Name).Field("cmd"), l.at)
-	s.Cmd = foreign.Command(b.expand(l))
+	command := b.expand(l)
+	s.Cmd = foreign.Command(command)
+	if !ownMonitor.MatchString(command) && (strings.ContainsAny(command, "$`") || !path.IsAbs(command)) {
+		b.report(l, runTimeValue)
+	}
 }
 
 func (b *builder) restart(s *v1.PackageService, l line) {

@@ -14,7 +14,7 @@ var (
 	longTimeout = warning("This long timeout is left out: Holdfast takes a node for lost after at most 2 s",
 		"Somebody raised it above the default, perhaps because nodes or networks pause",
 		"If they still do, set timers.peerinact, up to 60s")
-	wholeCapacity = note("The capacity is rounded up to a whole number", "It had decimals",
+	wholeCapacity = warning("The capacity is rounded up to a whole number", "It had decimals",
 		"Multiply capacities and weights by 1000 to keep them")
 	noCapacity = warning("Weights are left out, because no node has such a capacity",
 		"They kept a node from running too much", "Import the cluster's file together with the packages")
@@ -43,14 +43,31 @@ var (
 		"Compare with blkid, and correct type")
 	mountFlag = warning("Flags of mount other than -o and -r are left out", "They were given to the mount command",
 		"Write them as options in mountOpt")
-	volumeMonitor = note("This monitor of Serviceguard is left out", "It failed the package when its disks were lost",
-		"Holdfast's Mount fails when its file system turns read-only after an error")
+	volumeMonitor = warning("This monitor is left out, so the loss of its disks no longer moves the package by itself",
+		"It read the devices, and failed the package when they were lost",
+		"Add a service that reads them. A Mount fails only after its file system has met an error")
+	fsckRepairs = warning("fsck also gets -y, so it repairs whatever it finds", "It had no option that answers",
+		"Write -p into fsckOpt for safe repairs only, or -n for none")
+	lostStep = warning("This step of the start and the halt is left out", "The master control script ran it",
+		"Call it from an external script")
+	otherOrder = warning("The package starts in Holdfast's order, in which this step comes earlier",
+		"operation_sequence had another order",
+		"Use externalPreScript, or write a group with requires (docs/reference/packages.md)")
+	sharedVolumeGroup = severe("The volume groups are left out, and the package is frozen",
+		"Several nodes activated them at once",
+		"Activate local ones in an external pre-script, and move shared ones to a shared disk group "+
+			"(docs/tasks/volumes-cluster.md). Then run holdfast group unfreeze")
+	lostActivation = warning("This is left out: the script runs vgchange -a y and -a n, once and without options",
+		"It changed how the volume groups were activated or deactivated", "Write it into the script for LVM")
+	ownDirectory = warning("The customer defined functions still look into %[1]s, which must stay on every node",
+		"They found it by $0", "Keep it when you remove Serviceguard, or write other paths into the script")
 	installation = warning("$%[1]s is taken to be %[2]s, and its programs must stay when you remove Serviceguard",
 		"cmcluster.conf set it", "Move the programs to a directory of their own, and correct the paths")
 	externalScript = warning("The script gets start, stop and its PEV_ variables as before, but none of the shell "+
 		"functions of Serviceguard", "Scripts from the template read cmcluster.conf and $SG_UTILS, for sg_log and "+
 		"sg_source_pkg_env", "If it has those lines, remove them, and replace sg_log by echo")
-	runTimeValue = warning("The command uses a value that only the control script knew. The service does not get it",
+	runTimeValue = warning("The command uses a value that only the control script knew, such as a variable or PATH. "+
+		"The service does not get it",
 		"The script found that value when it ran", "Write the value itself into the service's cmd")
 	unstartedService = warning("The service is left out: no control script has a SERVICE_CMD for it",
 		"A script may have started it with cmrunserv", "Add it under services, with its command")
@@ -128,12 +145,12 @@ var packageTopics = foreign.ByName(map[string]foreign.Topic{
 		"Holdfast ends the processes that use the file system, and tries again"),
 	"kill_processes_accessing_raw_devices": warning("Processes that were started outside the package are not "+
 		"killed for using its volumes", "They were, at a halt", "Kill them in an external script"),
-	"local_lan_failover_allowed net_switching_enabled": note("Addresses do not move to a standby card",
+	"local_lan_failover_allowed net_switching_enabled": warning("Addresses do not move to a standby card",
 		"HP-UX switched cards by itself", "Use a bond"),
 	"service_halt_on_maintenance": warning("The service goes on running in maintenance", "It was halted then",
 		"Stop it with holdfast resource offline"),
-	"module_version package_description operation_sequence log_level user_host user_role vgchange_cmd " +
-		"cvm_activation_cmd vxvol_cmd vxvm_dg_retry deactivation_retry_count enable_threaded_vgchange " +
+	"module_version package_description log_level user_host user_role " +
+		"cvm_activation_cmd vxvol_cmd vxvm_dg_retry enable_threaded_vgchange " +
 		"concurrent_vgchange_operations concurrent_fsck_operations concurrent_mount_and_umount_operations " +
 		"resource_polling_interval resource_start resource_up_value": silent,
 })

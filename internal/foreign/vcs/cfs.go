@@ -72,7 +72,11 @@ func cfsOptionsIn(c *conversion) {
 	}
 	c.out["MountOpt"] = strings.Join(kept, ",")
 	if given.Value = cf.Scalar(tuning); tuning != "" {
-		c.report(given, cfsTuning)
+		t := foreign.VxFSOptions(tuning)
+		if t.Severity == foreign.Note {
+			t = cfsTuning
+		}
+		c.report(given, t)
 	}
 	if given.Value = cf.Scalar(strings.Join(lost, ",")); len(lost) > 0 {
 		c.report(given, cfsOptions)
@@ -186,6 +190,9 @@ func (im *importer) releaseVolumes(g *v1.Group, r *v1.Resource, devices []string
 		release(r.NodeAttributes[node].Values)
 	}
 	what := strings.Join(released, ", ")
+	if len(valuesOf(r, "CVMVolume")) == 0 {
+		im.reportHeldBack(im.resources[r.Name])
+	}
 	mounts := func(other *v1.Resource) bool { return other.Type == clusterfs.MountType }
 	switch {
 	case len(valuesOf(r, "CVMVolume")) > 0:

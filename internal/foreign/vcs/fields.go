@@ -216,10 +216,18 @@ func seconds(d time.Duration) string {
 	return strconv.FormatInt(int64((d+time.Second-1)/time.Second), 10)
 }
 
+// isOff says that an attribute asks for nothing. FaultPropagation is on by default, so there 0 asks for something.
+func isOff(a cf.Attr) bool {
+	if a.Name == "FaultPropagation" {
+		return a.Word() != "0"
+	}
+	return slices.Contains([]string{"", "0", "none", "disabled"}, strings.ToLower(a.Word()))
+}
+
 // unknown handles an attribute of a cluster, system or group that has no field.
 func (im *importer) unknown(m proto.Message, object string, a cf.Attr, topics map[string]foreign.Topic) {
 	if t, known := topics[a.Name]; known {
-		if !slices.Contains([]string{"", "0", "none", "disabled"}, strings.ToLower(a.Word())) {
+		if !isOff(a) {
 			im.Report.Add(a.At, object, shown(a), t)
 		}
 		return

@@ -39,6 +39,7 @@ func (im *importer) group(in *cf.Group) {
 		g.Resources = append(g.Resources, r)
 		if !keep {
 			gone = append(gone, r.Name)
+			im.reportHeldBack(o)
 		}
 	}
 	im.links(in, g)

@@ -34,6 +34,15 @@ func (im *importer) requireVolumeGroups(g *v1.Group) {
 	}
 }
 
+// reportHeldBack tells of a resource that is left out, and that VCS did not start with its group.
+func (im *importer) reportHeldBack(o *cf.Object) {
+	for _, a := range o.Attrs {
+		if slices.Contains([]string{"Enabled=0", "AutoStart=0", "MonitorOnly=1"}, a.Name+"="+a.Word()) {
+			im.Report.Add(a.At, o.Kind+" "+o.Name, shown(a), notHeldBack)
+		}
+	}
+}
+
 // checkProxies holds the groups whose proxy mirrors a resource that is left out. It would never come online.
 func (im *importer) checkProxies() {
 	var kept []string

@@ -21,7 +21,7 @@ type mapping struct {
 	// same are attributes that keep their values, by name or as THEIRS=OURS. With all, that holds for each of ours.
 	same string
 	all  bool
-	// idle attributes steer what Holdfast does in its own way.
+	// idle attributes steer what Holdfast does in its own way. With NAME=VALUE, only that value is harmless.
 	idle string
 	// in converts the other attributes, and out converts them back. Export uses the mappings that have out.
 	in  func(*conversion)
@@ -50,9 +50,9 @@ func nothing(*reversal) {}
 
 var mappings = map[string]mapping{
 	"Application": {to: "Application", same: "User PidFiles", noRestart: true, in: applicationIn, out: applicationOut},
-	"Process": {to: "Process", same: "PathName Arguments PidFile UserName=User", idle: "IgnoreArgs", noRestart: true,
-		out: nothing},
-	"ProcessOnOnly": {to: "Process", same: "PathName Arguments PidFile UserName=User", idle: "IgnoreArgs",
+	"Process": {to: "Process", same: "PathName Arguments PidFile UserName=User", idle: "IgnoreArgs=0",
+		noRestart: true, out: nothing},
+	"ProcessOnOnly": {to: "Process", same: "PathName Arguments PidFile UserName=User", idle: "IgnoreArgs=0",
 		noRestart: true, in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, onOnly) }},
 	"FileOnOff":  {to: "FileOnOff", same: "PathName", out: nothing},
 	"FileOnOnly": {to: "FileOnOnly", same: "PathName", out: nothing},
@@ -67,56 +67,56 @@ var mappings = map[string]mapping{
 	"MultiNICA": {to: "MultiNIC", same: "NetworkHosts Failback", in: multiNICIn, out: multiNICOut,
 		idle: "HandshakeInterval RetestInterval PingOptimize Mii ArpDelay IfconfigTwice"},
 	"MultiNICB": {to: "MultiNIC", same: "NetworkHosts Failback OfflineTestRepeatCount OnlineTestRepeatCount",
-		idle: "LinkTestRatio IgnoreLinkStatus NetworkTimeout UseMpathd ConfigCheck NoBroadcast",
+		idle: "LinkTestRatio IgnoreLinkStatus UseMpathd=0 ConfigCheck NoBroadcast",
 		in:   func(c *conversion) { c.out["Devices"] = foreign.Join(c.take("Device").Words()) }},
 	"IPMultiNIC":  {to: "IPMultiNIC", idle: "IfconfigTwice", in: onMultiNICIn, out: onMultiNICOut},
-	"IPMultiNICB": {to: "IPMultiNIC", idle: "DeviceChoice", in: onMultiNICIn},
+	"IPMultiNICB": {to: "IPMultiNIC", idle: "DeviceChoice=0", in: onMultiNICIn},
 
 	"Mount": {to: "Mount", same: "MountPoint MountOpt FsckOpt", in: mountIn, out: mountOut,
-		idle: "SnapUmount CkptUmount VxFSMountLock ReuseMntPt OptCheck RecursiveMnt SecondLevelMonitor " +
+		idle: "SnapUmount CkptUmount VxFSMountLock ReuseMntPt OptCheck=0 RecursiveMnt=0 SecondLevelMonitor=0 " +
 			"SecondLevelTimeout CacheRestoreAccess"},
 	"DiskGroup": {to: "DiskGroup", same: "DiskGroup", in: diskGroupIn("DiskGroup"), out: nothing,
-		idle: "StartVolumes StopVolumes UmountVolumes MonitorReservation Reservation ClearClone DiskGroupType"},
+		idle: "StartVolumes StopVolumes UmountVolumes=0 MonitorReservation Reservation ClearClone DiskGroupType"},
 	"Volume":       {to: "Volume", same: "DiskGroup Volume", out: nothing},
 	"CVMVxconfigd": {to: "VolumeDaemon", idle: "CVMVxconfigdArgs", out: nothing},
 	"CVMCluster": {to: "CVMCluster", out: nothing,
 		idle: "CVMClustName CVMNodeId CVMNodeAddr CVMTransport CVMTimeout PortConfigd PortKmsgd"},
 	"CVMVolDg": {to: "CVMVolDg", same: "CVMDiskGroup CVMVolume CVMActivation", in: diskGroupIn("CVMDiskGroup"),
-		idle: "CVMVolumeIoTest CVMDGAction CVMDeportOnOffline CVMDeactivateOnOffline ClearClone",
+		idle: "CVMDGAction CVMDeportOnOffline CVMDeactivateOnOffline ClearClone",
 		out:  func(r *reversal) { r.asList("CVMVolume") }},
 	"CFSMount": {to: "CFSMount", in: cfsMountIn, out: cfsMountOut,
 		idle: "Primary SetPrimary RemountRes ForceOff MountType AMFMountType"},
-	"RVG": {to: "Replica", same: "DiskGroup RVG=Replica", idle: "StorageDG StorageRVG StorageHostIds SRL RLinks",
+	"RVG": {to: "Replica", same: "DiskGroup RVG=Replica", idle: "SRL RLinks",
 		in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, replica) }, out: nothing},
-	"RVGPrimary": {to: "ReplicaPrimary", idle: "AutoResync BunkerSyncTimeOut", in: primaryIn, out: primaryOut},
+	"RVGPrimary": {to: "ReplicaPrimary", idle: "AutoResync=0 BunkerSyncTimeOut", in: primaryIn, out: primaryOut},
 	// It was online on all nodes. A Replica resource is online only on the master, and the replica needs none.
 	"RVGShared": {dissolves: true, idle: "DiskGroup RVG",
 		in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, replica) }},
-	"RVGSharedPri": {to: "ReplicaPrimary", idle: "AutoResync VCSResLock", in: func(c *conversion) {
+	"RVGSharedPri": {to: "ReplicaPrimary", idle: "AutoResync=0 VCSResLock", in: func(c *conversion) {
 		primaryIn(c)
 		c.out["Shared"] = "true"
 	}},
 
 	"LVMVolumeGroup": {to: "LVMVolumeGroup", same: "VolumeGroup", idle: "StartVolumes EnableLVMTagging", out: nothing,
 		in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, lvmSystemID) }},
-	"NFS": {to: "NFS", same: "Nproc", idle: "Protocol NFSv4Support LockFileTimeout",
-		in: nfsIn, out: func(r *reversal) { r.take("Version3") }},
+	"NFS": {to: "NFS", same: "Nproc", idle: "Protocol=tcp Protocol=all LockFileTimeout",
+		in: nfsIn, out: nfsOut},
 	"NFSRestart": {to: "NFSRestart", same: "LocksPathName=StateDir", idle: "NFSRes Lower NFSLockFailover",
 		in: nfsRestartIn},
 	"Share": {to: "Share", same: "PathName Client OtherClients Options", idle: "NFSRes", in: shareIn, out: nothing},
 	"SambaServer": {to: "SambaServer", same: "ConfFile=ConfigFile", out: nothing,
 		idle: "LockDir PidFile IndepthMonitorCyclePeriod ResponseTimeout"},
 	"Apache": {to: "Apache", same: "ConfigFile", in: apacheIn, out: nothing,
-		idle: "PidFile ResLogLevel SecondLevelTimeout IntentionalOffline"},
-	"DNS": {to: "DNS", same: "Domain ResRecord TTL StealthMasters TSIGKeyFile OffDelRR", idle: "RefreshInterval",
+		idle: "PidFile ResLogLevel SecondLevelTimeout IntentionalOffline=0"},
+	"DNS": {to: "DNS", same: "Domain ResRecord TTL StealthMasters TSIGKeyFile OffDelRR", idle: "RefreshInterval=0",
 		in: dnsIn, out: nothing},
-	"KVMGuest": {to: "Libvirt", same: "GuestName=Domain", idle: "DelayAfterGuestOnline DelayAfterGuestOffline",
-		out: nothing},
-	"CoordPoint": {to: "CoordPoint", same: "FaultTolerance", idle: "ActionOnCoordPointFault", out: nothing},
+	"KVMGuest": {to: "Libvirt", same: "GuestName=Domain", idle: "DelayAfterGuestOnline=5", out: nothing,
+		in: func(c *conversion) { c.take("DelayAfterGuestOffline") }},
+	"CoordPoint": {to: "CoordPoint", same: "FaultTolerance", idle: "ActionOnCoordPointFault=None", out: nothing},
 	"RemoteGroup": {to: "RemoteGroup", same: "GroupName ControlMode", in: remoteGroupIn,
-		idle: "Port Username Password DomainType BrokerIp OfflineWaitTime"},
+		idle: "Port Username Password DomainType BrokerIp OfflineWaitTime=0"},
 	"NotifierMngr": {dissolves: true, in: notifiers, idle: "MessagesQueue EngineListeningPort NotifierListeningPort " +
-		"SmtpServerTimeout SmtpServerVrfyOff SmtpReturnPath MessageExpiryInterval NotifierSourceIP"},
+		"SmtpServerTimeout SmtpServerVrfyOff MessageExpiryInterval"},
 }
 
 // other finds a resource that an attribute names.
@@ -129,32 +129,6 @@ func (c *conversion) other(name string) *cf.Object {
 			name), "")
 	}
 	return &cf.Object{}
-}
-
-var programs = []string{"StartProgram", "StopProgram", "MonitorProgram", "CleanProgram"}
-
-// applicationIn names the shell where the programs relied on that of su.
-func applicationIn(c *conversion) {
-	before := ""
-	if c.word("UseSUDash") == "1" {
-		before = "[ ! -r /etc/profile ] || . /etc/profile; [ ! -r ~/.profile ] || . ~/.profile; "
-	}
-	if file := c.word("EnvFile"); file != "" {
-		before += ". " + foreign.Quote(file) + "; "
-	}
-	for _, name := range programs {
-		if line := c.word(name); line != "" {
-			c.out[name] = foreign.Command(before + line)
-		}
-	}
-	if c.out["User"] == "root" {
-		delete(c.out, "User")
-	}
-	var processes []string
-	for _, line := range c.take("MonitorProcesses").Words() {
-		processes = append(processes, foreign.Join(strings.Fields(line)))
-	}
-	c.out["MonitorProcesses"] = strings.Join(processes, "; ")
 }
 
 func applicationOut(r *reversal) {
@@ -354,18 +328,32 @@ func recoversLocks(o *cf.Object) bool {
 
 func nfsIn(c *conversion) {
 	c.out["Version3"] = "true"
+	if a := c.take("NFSv4Support"); a.Word() != "1" {
+		c.report(a, nfsVersion4)
+	}
 	if a := c.take("NFSSecurity"); a.Word() == "1" {
 		c.report(a, nfsSecurity)
 	}
 }
 
+func nfsOut(r *reversal) {
+	r.take("Version3")
+	r.put("NFSv4Support", "1")
+}
+
 func nfsRestartIn(c *conversion) {
 	c.report(cf.Attr{At: c.res.At, Name: "LocksPathName", Value: cf.Scalar(c.out["StateDir"])}, nfsLocks)
-	for _, o := range c.groups[c.group.Name].Resources {
-		if a, ok := o.Find("Address"); ok && strings.HasPrefix(o.Kind, "IP") && c.out["Address"] == "" {
-			c.out["Address"] = a.Word()
+	c.out["Address"] = c.addressOf(c.group.Name)
+}
+
+// addressOf is the first service address of a group; empty: it has none.
+func (im *importer) addressOf(group string) string {
+	for _, o := range im.groups[group].Resources {
+		if a, ok := o.Find("Address"); ok && strings.HasPrefix(o.Kind, "IP") {
+			return a.Word()
 		}
 	}
+	return ""
 }
 
 func shareIn(c *conversion) {
@@ -378,8 +366,8 @@ func apacheIn(c *conversion) {
 		c.out["Program"] = path.Join(dir, "httpd")
 	}
 	host, port := c.word("HostName"), c.word("Port")
-	if deep := c.word("SecondLevelMonitor"); deep == "1" && host != "" {
-		c.out["URL"] = "http://" + net.JoinHostPort(host, cmp.Or(port, "80")) + "/"
+	if deep := c.word("SecondLevelMonitor"); deep == "1" {
+		c.out["URL"] = "http://" + net.JoinHostPort(cmp.Or(host, "localhost"), cmp.Or(port, "80")) + "/"
 	}
 }
 

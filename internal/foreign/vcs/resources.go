@@ -51,6 +51,9 @@ func (im *importer) resource(g *v1.Group, o *cf.Object) (r *v1.Resource, keep bo
 		values[node] = im.convert(g, o, m, t, own, node)
 	}
 	foreign.SetAttributes(r, g.SystemList, values)
+	if !m.all {
+		im.stopWait(o, r, t)
+	}
 	foreign.TrimLimits(r, t)
 	for _, a := range own {
 		im.From(at.Field("attributes").Field(a.Name), a.At)
@@ -104,7 +107,7 @@ func (im *importer) typeLimits(r *v1.Resource, m mapping, def *cf.Type) {
 		if !d.Static || len(d.Items) == 0 || im.set(r.Limits, "type "+def.Name, d.Attr) {
 			continue
 		}
-		if !slices.Contains(agentSettings, d.Name) && d.Word() != "0" && d.Word() != "" {
+		if !slices.Contains(agentSettings, d.Name) && !isOff(d.Attr) {
 			im.Report.Add(d.At, "type "+def.Name, shown(d.Attr), lostTypeSetting)
 		}
 	}
@@ -114,7 +117,7 @@ func (im *importer) typeLimits(r *v1.Resource, m mapping, def *cf.Type) {
 var agentSettings = strings.Fields(`ArgList Operations SupportedActions SupportedOperations RegList IMF IMFRegList
 	AgentFile AgentDirectory AgentClass AgentPriority AgentReplyTimeout AgentStartTimeout AgentFailedOn ScriptClass
 	ScriptPriority EPClass EPPriority OnlineClass OnlinePriority NumThreads AEPTimeout LogDbg LogFileSize LogViaHalog
-	MonitorStatsParam FireDrill ContainerOpts AdvDbg SourceFile TypeOwner IntentionalOffline`)
+	MonitorStatsParam FireDrill ContainerOpts AdvDbg SourceFile TypeOwner`)
 
 // typeOf decides what runs a resource. Without a type it is left out, and that has been said.
 func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType) {
@@ -124,6 +127,8 @@ func (im *importer) typeOf(g *v1.Group, o *cf.Object) (mapping, *v1.ResourceType
 	switch {
 	case o.Kind == "NFSRestart" && !recoversLocks(o):
 		lack = noLocks
+	case o.Kind == "NFSRestart" && im.addressOf(g.Name) == "":
+		lack = noLockAddress
 	case o.Kind == "LVMLogicalVolume" && im.volumeGroupOf(o) == "":
 		lack = loneLogicalVolume
 	case isConnector(o):
@@ -351,7 +356,7 @@ func (c *conversion) leftOver(m mapping, a cf.Attr) {
 		}
 		c.Errors.Add(a.At, fmt.Sprintf("type %s has no attribute %s", def.Name, a.Name), fix)
 	case a.Word() == "" && len(a.Items) < 2 || declared && (d.Temp || slices.Equal(d.Items, a.Items)):
-	case slices.Contains(known, a.Name):
+	case slices.Contains(known, a.Name) || slices.Contains(known, a.Name+"="+a.Word()):
 		c.report(a, idleAttribute)
 	default:
 		c.report(a, lostAttribute.With(c.res.Kind, cmp.Or(m.to, c.res.Kind)))

@@ -6,7 +6,7 @@ var note, warning, severe = foreign.Note.Topic, foreign.Warning.Topic, foreign.S
 
 // Each topic says what became of something, what it meant, and what comes nearest.
 var (
-	vendorTypesMissing = note("A types file of the product is not here, so its standard types are assumed",
+	vendorTypesMissing = warning("A types file of the product is not here, so its standard types are assumed",
 		"It defines the bundled agents, with the times and limits that you may have changed by hatype",
 		"Copy it beside main.cf and import again, to keep such changes")
 	unknownAttribute = warning("This attribute is not known to the importer, and is left out",
@@ -90,6 +90,18 @@ var (
 	autoTakeover = warning("The group does not take over by itself while the Primary is out of reach",
 		"With AutoTakeover, the default, going online made this site the Primary",
 		"Run holdfast replica takeover, or set AutoTakeover for a group that only people start")
+	otherShell = warning("The programs now run in %[1]s, whatever the user's shell is",
+		"su ran them in the user's shell, which read its own files",
+		"Check that they get the same variables and limits. Else name the user's shell in the commands")
+	semicolon = severe("MonitorProcesses can't hold a semicolon. The entry ends there, and the group is frozen",
+		"It was part of the process's arguments",
+		"Use PidFiles or a MonitorProgram instead. Then run holdfast group unfreeze")
+	notHeldBack = warning("This is left out with its resource. What replaces that, and what required it, now starts",
+		"VCS did not start the resource with its group", "Disable those resources, if they must stay down")
+	nfsVersion4 = warning("The server now offers version 4 of NFS too, and clients prefer that",
+		"Without NFSv4Support it offered only older versions", "Mount with vers=3 where clients rely on it")
+	noLockAddress = warning("This NFSRestart resource is left out, because its group has no address",
+		"It told clients of NFS version 3 to reclaim their locks", "Add it with the Address by which they mount")
 	nfsLocks = warning("NFS locks do not move with the group yet", "The lock state lay on shared storage",
 		"Set StateDir of the NFS resource to this directory, and make it require the Mount")
 	loneLogicalVolume = severe("The resource is left out, and its group is frozen: it has no LVMVolumeGroup for it",
@@ -132,8 +144,10 @@ var clusterTopics = foreign.ByName(map[string]foreign.Topic{
 		"Nothing to do"),
 	"ClusterAddress Stewards WACPort ConnectorState": remoteCluster,
 	"ClusterRecipients": recipients,
+	"EngineShutdown": warning("Nothing keeps an administrator from stopping the cluster",
+		"It could refuse hastop, or ask first", "Give the role administrator to few users"),
 	"CounterInterval CounterMissTolerance CounterMissAction HacliUserLevel BackupInterval AutoStartTimeout " +
-		"AutoAddSystemtoCSG DeleteOnlineResource LockMemory PanicOnNoMem EngineShutdown LogClusterUUID PrintMsg " +
+		"AutoAddSystemtoCSG DeleteOnlineResource LockMemory PanicOnNoMem LogClusterUUID PrintMsg " +
 		"OpenExternalCommunicationPort ClusterLocation ClusterOwner SiteAware MeterUnit MeterControl HostMeters " +
 		"ProtocolNumber CredRenewFrequency LogSize GroupLimit TypeLimit ClusterTimeout EnableFFDF EnablePBF " +
 		"EnableVMAutoDiscovery ReadOnly CID": noEffect,
@@ -143,8 +157,10 @@ var systemTopics = foreign.ByName(map[string]foreign.Topic{
 	"SystemRecipients": recipients,
 	"DynamicLoad": warning("A load that is set from outside is left out", "hasys -load replaced the sum of loads",
 		"Use failOverPolicy: biggestAvailable, which measures"),
-	"ShutdownTimeout NoAutoDisable LLTNodeId SystemLocation SystemOwner UserInt UserStr CPUUsageMonitoring " +
-		"CPUThresholdLevel MemThresholdLevel SwapThresholdLevel CPUBinding": noEffect,
+	"CPUUsageMonitoring CPUThresholdLevel MemThresholdLevel SwapThresholdLevel": warning(
+		"These thresholds are left out", "VCS sent a message, ran a trigger or rebooted the system above them",
+		"Use the alerts of your monitoring (docs/tasks/monitoring.md)"),
+	"ShutdownTimeout NoAutoDisable LLTNodeId SystemLocation SystemOwner UserInt UserStr CPUBinding": noEffect,
 })
 
 var groupTopics = foreign.ByName(map[string]foreign.Topic{
@@ -176,7 +192,9 @@ var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 		"It chose the node that wrote the log of a shared RVG", "Nothing to do"),
 	"LVMLogicalVolume": note("The resource is left out: LVMVolumeGroup activates all volumes of its group",
 		"It activated one logical volume", "Nothing to do"),
-	"HostMonitor RestServer VRTSWebApp": note("This part of VCS is left out", "It served VCS itself",
+	"RestServer": warning("The REST server of VCS is left out", "Programs managed the cluster through it",
+		"Let them use Holdfast's API"),
+	"HostMonitor VRTSWebApp": note("This part of VCS is left out", "It served VCS itself",
 		"Nothing to do"),
 	"SambaShare NetBios": warning("The resource is left out: SambaServer serves what its ConfigFile has",
 		"It added a share or a NetBIOS name to a running Samba", "Write it into that file on every node"),

@@ -1,0 +1,170 @@
+package corpus
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/foreign"
+)
+
+// I2: where the effect may differ, the import keeps it or says so.
+
+// A pitfall is a small input, with patterns that its documents and report must match. One with ! first must not.
+type pitfall struct {
+	name, input string
+	want        []string
+}
+
+func differs(name, input string, want ...string) pitfall { return pitfall{name, input, want} }
+
+func importText(product, text string) *foreign.Result {
+	files := splitFiles(text)
+	return importers[product](files, foreign.Options{Addresses: addresses("n1", "n2", "n3"), Scripts: "/opt/packages"})
+}
+
+func checkDifferences(t *testing.T, product, before string, all ...pitfall) {
+	for _, d := range all {
+		t.Run(d.name, func(t *testing.T) {
+			got := describe(t, importText(product, before+d.input), false)
+			for _, want := range d.want {
+				pattern, absent := strings.CutPrefix(want, "!")
+				if regexp.MustCompile(pattern).MatchString(got) == absent {
+					t.Errorf("want %s in:\n%s", want, got)
+				}
+			}
+		})
+	}
+}
+
+const crmNodes = "-- crm\nnode n1\nnode n2\nnode n3\n"
+
+func TestFenceDevicesHitTheirNodes(t *testing.T) {
+	const vm, pdu = "primitive f stonith:fence_virsh params ip=h ", "primitive f stonith:fence_apc params ip=h "
+	checkDifferences(t, "pacemaker", crmNodes,
+		differs("untested", vm+`pcmk_host_list=n1`, `warning.*Test this fence device`),
+		differs("escapes", vm+`pcmk_host_map="n1:db\ (a);n2:fd\:\:1"`, `n1: db \(a\)`, `n2: "?fd::1`),
+		differs("case", vm+`pcmk_host_map="N1:a" pcmk_host_list=N2`, `n1: a`, `n2: n2`),
+		differs("a blank", vm+`pcmk_host_map="n1:VM one;n2:b"`, `warning.*: one: This entry`, `!n1: VM`, `n2: b`),
+		differs("commas", pdu+`pcmk_host_map="n1:1,n2:2"`, `warning.*This entry`, `!fenceDevices`),
+		differs("stranger", vm+`pcmk_host_list="n1 n2.example"`, `warning.*n2.example: This entry`),
+		differs("board without hosts", "primitive f stonith:fence_ipmilan params ip=h\nlocation l f -inf: n1",
+			`warning.*do not tell which node`, `!fenceDevices`),
+		differs("board of two", `primitive f stonith:fence_ipmilan params ip=h pcmk_host_list="n1 n2"`,
+			`warning.*do not tell which node`, `!fenceDevices`),
+		differs("one port for two", pdu+`port=5 pcmk_host_list="n2 n3"`, `do not tell which`, `!fenceDevices`),
+		differs("port against map", pdu+`port=5 pcmk_host_map=n2:7`, `!fenceDevices`),
+		differs("two ports", pdu+`port=3,4 pcmk_host_list=n1`, `n1: "3"`, `n1: "4"`),
+		differs("dynamic port", pdu+`port=dynamic pcmk_host_list=n1`, `n1: n1`),
+		differs("host check", vm+`pcmk_host_list=n1 pcmk_host_check=none`, `warning.*pcmk_host_check=none`),
+		differs("early off", vm+`pcmk_host_list=n1 missing_as_off=1 network-fencing=on`,
+			`warning.*missing_as_off`, `warning.*network-fencing`, `!missing_as_off:`),
+		differs("long timeout", vm+`pcmk_host_list=n1 pcmk_reboot_timeout=900`, `warning.*at most 10 minutes`),
+		differs("one index twice", pdu+"pcmk_host_map=n1:1\nprimitive g stonith:fence_apc params ip=i "+
+			"pcmk_host_map=n1:1\nfencing_topology N1: f,g n9: f", `devices: \[f, g\]`, `warning.*n9`),
+	)
+}
+
+func TestLevelsOfOneIndexAreOne(t *testing.T) {
+	device := func(id string) string {
+		return `<primitive id="` + id + `" class="stonith" type="fence_apc"><instance_attributes>` +
+			`<nvpair name="pcmk_host_map" value="n1:` + id + `"/></instance_attributes></primitive>`
+	}
+	checkDifferences(t, "pacemaker", "-- cib\n<configuration><resources>"+device("a")+device("b")+"</resources>",
+		differs("two supplies", `<fencing-topology><fencing-level index="1" target="n1" devices="a"/>`+
+			`<fencing-level index="1" target="n1" devices="b"/></fencing-topology></configuration>`,
+			`devices: \[a, b\]`))
+}
+
+func TestDifferencesFromPacemaker(t *testing.T) {
+	const app = "primitive app systemd:app\n"
+	checkDifferences(t, "pacemaker", crmNodes,
+		differs("bootstrap options", app+"property extra: 5: stonith-enabled=false\n"+
+			"property cib-bootstrap-options: stonith-enabled=true", `takeover: storage`),
+		differs("a later command", app+"property stonith-enabled=false\nproperty stonith-enabled=true",
+			`takeover: storage`),
+		differs("equal sets", "primitive d Dummy params state=/a params state=/b", `state: /b`),
+		differs("template's operation", "rsc_template t Dummy op stop timeout=600\nprimitive d @t op stop timeout=40",
+			`offlineTimeout: 40s`),
+		differs("slow database", "primitive pg pgsqlms op start timeout=60 op demote timeout=1800\nms m pg",
+			`StopWait: 30m`, `!onlineTimeout`, `(?s)offlineTimeout: 30m30s.*offlineTimeout: 30m30s`),
+		differs("slow init script", "primitive o lsb:o op stop timeout=1800", `warning.*leaves running`),
+		differs("a week", "primitive d Dummy meta failure-timeout=P7D", `warning.*P7D`),
+		differs("demote", "primitive d Stateful op monitor interval=5 role=Master on-fail=demote\nms m d",
+			`warning.*on-fail=demote`),
+		differs("dependents", app+"primitive b systemd:b\ngroup g app b", `warning.*resource app: .*What requires`),
+		differs("startup fencing", "property startup-fencing=false", `warning.*startup-fencing`),
+		differs("cloned mount", "primitive fs Filesystem params device=/dev/sdb directory=/d fstype=xfs\nclone c fs",
+			`severe.*does not mount`, `frozen: true`),
+	)
+}
+
+func TestDifferencesFromVCS(t *testing.T) {
+	const (
+		group = "group g ( SystemList = { n1, n2 } )\n"
+		app   = group + `Application a ( StartProgram = "/start" StopProgram = "/stop" PidFiles = { "/pid" } `
+		mount = `Mount m ( MountPoint = "/m" BlockDevice = "/dev/sdb" FSType = ext4 `
+	)
+	checkDifferences(t, "vcs", "-- main.cf\ncluster c ( )\nsystem n1 ( )\nsystem n2 ( )\nsystem n3 ( )\n",
+		differs("parallel mount", "group g ( SystemList = { n1, n2 } Parallel = 1 )\n"+mount+")",
+			`severe.*does not mount`, `frozen: true`),
+		differs("slow guest", group+"KVMGuest v ( GuestName = v DelayAfterGuestOffline = 900 )",
+			`StopWait: 15m`, `offlineTimeout: 15m30s`),
+		differs("slow process", group+`Process p ( PathName = "/p" OfflineTimeout = 600 )`, `StopWait: 9m30s`),
+		differs("asked to stop", app+"OfflineTimeout = 1800 OfflineWaitLimit = 20 )",
+			`StopWait: 20m`, `offlineTimeout: 50m`),
+		differs("long stop", app+"OfflineTimeout = 1800 )", `warning.*leaves running`),
+		differs("login", app+"User = u UseSUDash = 1 )", `/bin/bash -l -c`, `warning.*UseSUDash`),
+		differs("csh", app+`EnvFile = "/u/.cshrc" )`, `/bin/csh -c 'source /u/.cshrc; /start'`, `warning.*EnvFile`),
+		differs("semicolon", app+`MonitorProcesses = { "/srv -c a;b" } )`, `severe.*semicolon`),
+		differs("raw volume", app+`CleanProgram = "/c /dev/vx/rdsk/d/v" )`, `warning.*/dev/vx`),
+		differs("propagation", app+"FaultPropagation = 0 )", `warning.*FaultPropagation`),
+		differs("deeper check", group+mount+"SecondLevelMonitor = 1 )", `warning.*SecondLevelMonitor`),
+		differs("NFS 3", group+"NFS n ( NFSv4Support = 0 )", `warning.*version 4`),
+		differs("locks without an address", group+`NFSRestart r ( LocksPathName = "/l" )`, `warning.*NFSRestart r`),
+		differs("disabled volume", group+"LVMVolumeGroup vg ( VolumeGroup = v )\n"+
+			"LVMLogicalVolume lv ( VolumeGroup = v LogicalVolume = l Enabled = 0 )", `warning.*Enabled = 0`),
+		differs("durable writes", "group g ( SystemList = { n1, n2 } Parallel = 1 )\n"+`CFSMount m ( MountPoint = "/m"`+
+			` BlockDevice = "/dev/vx/dsk/d/v" MountOpt = "mincache=dsync" )`, `warning.*mincache`),
+		differs("types", `include "types.cf"`, `warning.*types.cf`),
+	)
+}
+
+const sgPackage = "-- p.conf\npackage_name p\nnode_name n1\nnode_name n2\n"
+
+func TestDifferencesFromServiceguard(t *testing.T) {
+	checkDifferences(t, "serviceguard", sgPackage,
+		differs("mount on all", "package_type multi_node\nfs_name /dev/l\nfs_directory /l\nfs_type ext4",
+			`severe.*does not mount`, `frozen: true`),
+		differs("disk monitor", "service_name m\nservice_cmd \"/bin/cmresserviced /dev/sdd1\"", `warning.*name m`),
+		differs("volume group on all", "package_type multi_node\nvg v", `severe.*vg v`, `!deltag`),
+		differs("shared activation", "vg v\nvgchange_cmd \"vgchange -a s\"", `severe.*vgchange -a s`, `!deltag`),
+		differs("own activation", "vg v\nvgchange_cmd \"vgchange -a e -q n\"", `warning.*-q n`),
+		differs("order", "operation_sequence $SGCONF/scripts/sg/external.sh\n"+
+			"operation_sequence $SGCONF/scripts/sg/package_ip.sh", `warning.*package_ip.sh`),
+		differs("own step", "operation_sequence /opt/mine.sh", `warning.*mine.sh`),
+		differs("variable", "service_name s\nservice_cmd \"/s $LEVEL\"", `warning.*LEVEL`),
+		differs("fsck", "fs_name /dev/l\nfs_directory /l\nfs_type ext4\nfs_fsck_opt -f", `warning.*fs_fsck_opt`),
+	)
+}
+
+func TestCustomerFunctionsFindTheirDirectory(t *testing.T) {
+	r := mustApply(t, importText("serviceguard", sgPackage+"run_script /etc/p/p.cntl\n-- p.cntl\n"+
+		"function customer_defined_run_cmds\n{\necho ${0%/*}\n}"))
+	script := filepath.Join(t.TempDir(), "commands.sh")
+	if err := os.WriteFile(script, []byte(r.Scripts[0].Text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := exec.Command("/bin/bash", script, "start").CombinedOutput(); string(got) != "/etc/p\n" {
+		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestAgentThatRunsOnlyPromotableIsDescribed(t *testing.T) {
+	if _, err := foreign.Machine(t.Context(), "").OCF("heartbeat", "sg_persist"); err != nil {
+		t.Error(err)
+	}
+}
