@@ -15,7 +15,7 @@ export GOFLAGS := -trimpath $(shell $(GO) env GOFLAGS)
 .PHONY: build demo demo-web demo-volume demo-day2 test test-vm explore model bench bench-ocf bench-volumes sim sim-volumes generate lint
 .PHONY: sim-databases sim-snapshots sim-replica demo-replica bench-replica demo-guest demo-fs sim-fs test-fs
 .PHONY: package install test-all test-install test-reboots test-apparmor test-arm64 test-import test-upgrade tidy-check test-vm-agents
-.PHONY: test-import-meaning test-recipes test-agents demo-sites sim-sites test-sites
+.PHONY: test-monitors test-import-meaning test-recipes test-agents demo-sites sim-sites test-sites
 .PHONY: sim-tickets test-fs-many console test-console console-pictures bench-console bench-all bench-fs test-vm-gfs2
 
 build: ## bin/holdfast
@@ -90,6 +90,9 @@ test-import: ## as root: imports nine sample clusters, DRBD, GFS2, bundles and S
 	$(GO) run ./internal/dev/testrun -only needs
 	$(GO) test -count=1 -timeout 30m -v -run '^TestImportedClusters$$' ./internal/lab -samples .
 	$(GO) test -count=1 -tags long -timeout 20m -v -run '^Test(DRBD|Pacemaker)' ./internal/lab
+
+test-monitors: ## shows crm_mon, pcs, hares and cmviewcl all pairs of troubles
+	$(GO) test -count=1 -timeout 30m -run '^TestNoMonitorHidesTrouble$$' ./internal/cli -mixtures 420
 
 test-import-meaning: ## compares imports with crm_simulate: 150 random ones, and the CIBs in the directory SUITE
 	$(GO) test -count=1 -timeout 1h -run '^TestRandomConfigurations$$' ./internal/dev/corpus -seeds 150

@@ -141,12 +141,11 @@ func detachedNode(n *v1.NodeInfo) bool {
 func (l *look) judgeGroups(groups []*v1.GroupInfo) (found []finding) {
 	for _, g := range groups {
 		for _, i := range g.GetInstances() {
-			if f := l.judgeInstance(g, i); f.text != "" {
-				found = append(found, f)
-			}
+			found = append(found, l.judgeCopies(g, i), l.judgeInstance(g, i))
 		}
+		found = append(found, l.judgeDisabled(g))
 	}
-	return together(found)
+	return together(slices.DeleteFunc(found, func(f finding) bool { return f.text == "" }))
 }
 
 // together names several that have failed alike in one finding: their causes are in the list of groups.

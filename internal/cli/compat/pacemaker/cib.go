@@ -23,7 +23,8 @@ type cibWriter struct {
 
 const cibFeatureSet = "3.10.2"
 
-func newCIB(v *tool.View, attributes []*v1.NodeAttribute) *element {
+// newCIBWriter gives resources and groups their ids.
+func newCIBWriter(v *tool.View, attributes []*v1.NodeAttribute) *cibWriter {
 	w := &cibWriter{v: v, attributes: attributes,
 		taken: map[string]bool{}, resources: map[string]string{}, groups: map[string]string{}}
 	// These come first, so that they keep their names.
@@ -35,6 +36,11 @@ func newCIB(v *tool.View, attributes []*v1.NodeAttribute) *element {
 			w.groups[name] = w.id(name + kit.Either(w.taken[name], "-group", ""))
 		}
 	}
+	return w
+}
+
+func newCIB(v *tool.View, attributes []*v1.NodeAttribute) *element {
+	w := newCIBWriter(v, attributes)
 	cib := newElement("cib", "crm_feature_set", cibFeatureSet, "validate-with", "pacemaker-3.5",
 		"epoch", fmt.Sprint(v.GetConfigRevision()), "num_updates", "0", "admin_epoch", "0",
 		"have-quorum", kit.Either(v.GetSource().GetQuorum(), "1", "0"))
@@ -94,7 +100,7 @@ func (w *cibWriter) pairs(set *element, values map[string]string) {
 func (w *cibWriter) group(resources *element, g *v1.GroupInfo) {
 	id, members := w.groups[g.GetName()], w.v.ResourcesOf(g.GetName())
 	meta := map[string]string{}
-	if g.GetFrozen() {
+	if tool.Unmanaged(g) {
 		meta["is-managed"] = "false"
 	}
 	if g.GetHeldOffline() {
@@ -129,7 +135,7 @@ func (w *cibWriter) primitive(parent *element, g *v1.GroupInfo, info *v1.Resourc
 	}
 	w.values(primitive, "instance_attributes", id+"-instance_attributes", r.GetAttributes())
 	meta := map[string]string{"migration-threshold": strconv.Itoa(migrationThreshold(w.v, info))}
-	if !g.GetHeldOffline() && crmResourceOf(w.v, g, info, "").Target != "" {
+	if !g.GetHeldOffline() && isHeldOffline(g, info) {
 		meta["target-role"] = "Stopped"
 	}
 	w.values(primitive, "meta_attributes", id+"-meta_attributes", meta)
@@ -188,7 +194,7 @@ func (w *cibWriter) nodeState(status *element, n *v1.NodeInfo) {
 	values := attributesOf(w.attributes, n.GetName(), true)
 	history := state.add("lrm", "id", id).add("lrm_resources")
 	for _, info := range w.v.Resources {
-		if count := failCount(tool.StatusOn(info, n.GetName())); count > 0 {
+		if count := failCount(w.v.See(info, n.GetName())); count > 0 {
 			values["fail-count-"+w.resources[info.GetResource().GetName()]+"#monitor_0"] = strconv.Itoa(count)
 		}
 		w.lastOperation(history, info, n.GetName())
@@ -199,16 +205,18 @@ func (w *cibWriter) nodeState(status *element, n *v1.NodeInfo) {
 // lastOperation is the one from which Pacemaker's tools infer the role that a resource has on a node.
 func (w *cibWriter) lastOperation(history *element, info *v1.ResourceInfo, node string) {
 	g := kit.ByName(w.v.GetGroups(), info.GetGroup())
-	if !slices.Contains(crmPlaces(g), node) {
-		return
-	}
+	s := w.v.See(info, node)
 	operation, code := "start", "0"
-	switch r := crmResourceOf(w.v, g, info, node); {
-	case r.Blocked:
+	switch {
+	case s.Status.GetUnableToOffline() || tool.GroupOn(g, node).GetDetached():
 		operation, code = "stop", strconv.Itoa(ocfError)
-	case r.Role == "Promoted":
+	case !listedOn(g, info, node):
+		return
+	case s.Online && (s.Failed || s.Unsure):
+		operation, code = "monitor", strconv.Itoa(ocfError)
+	case crmRole(s, promotedOn(info, node)) == "Promoted":
 		operation = "promote"
-	case !kit.IsOnline(tool.StatusOn(info, node)):
+	case !s.Online:
 		return
 	}
 	const key = "1:1:0:00000000-0000-0000-0000-000000000000" // its third field is the code that was expected

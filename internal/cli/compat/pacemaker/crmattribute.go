@@ -80,7 +80,11 @@ func crmUse(x *tool.Call, name, section string) error {
 	if x.Has("-v") || x.Has("-D") {
 		return setNodeAttribute(x, a)
 	}
-	value := cmp.Or(valueOf(known, a), x.Value("-d"))
+	own, err := switchValue(x, a)
+	if err != nil {
+		return err
+	}
+	value := cmp.Or(own, valueOf(known, a), x.Value("-d"))
 	switch {
 	case value == "":
 		return &kit.Exit{Status: crmNoSuch}
@@ -110,6 +114,21 @@ var crmSwitches = map[string]string{
 	"standby": "node freeze", "maintenance": "group freeze", "maintenance-mode": "group freeze",
 	"stop-all-resources": "group offline", "terminate": "fence", "stonith-enabled": "fence",
 	"no-quorum-policy": "quorum",
+}
+
+// switchValue is what the CIB has for one of the crmSwitches, and else empty.
+func switchValue(x *tool.Call, a *v1.NodeAttribute) (string, error) {
+	if crmSwitches[a.Name] == "" || a.UntilReboot {
+		return "", nil
+	}
+	v, err := x.View()
+	switch {
+	case err != nil:
+		return "", err
+	case a.Node == "":
+		return clusterProperties(v)[a.Name], nil
+	}
+	return lastingAttributes(nil, kit.ByName(v.GetNodes(), a.Node))[a.Name], nil
 }
 
 func setNodeAttribute(x *tool.Call, a *v1.NodeAttribute) error {
@@ -221,11 +240,12 @@ func crmResourceTool() tool.Command {
 	return tool.Command{Name: "crm_resource", Short: "Find a resource, or keep it away from a node", Native: "group",
 		Getopt: true,
 		Aliases: map[string]string{"--ban": "-B", "--clear": "-U", "--locate": "-W", "--resource": "-r", "--node": "-N",
-			"--quiet": "-Q", "--meta": "-m", "--get-parameter": "-g"},
+			"--quiet": "-Q", "--meta": "-m", "--get-parameter": "-g", "--list": "-L"},
 		Forms: []tool.Form{
 			form("-B", "group disable", crmBan),
 			form("-U", "group enable", crmUnban),
 			tool.NewForm("-W -r ID [-Q]", "resource list", withCrmStatuses(crmLocate)),
+			tool.NewForm("-L", "resource list", withCrmStatuses(crmList)),
 			crmMetaForm(),
 		}}
 }

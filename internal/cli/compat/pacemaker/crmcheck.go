@@ -2,6 +2,7 @@ package pacemaker
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -48,7 +49,7 @@ func crmWarnings(v *tool.View) (warnings []string) {
 	}
 	var offline []string
 	for _, n := range v.GetNodes() {
-		if !isUp(n) || n.GetEngineDown() {
+		if !isUp(n) {
 			offline = append(offline, "offline node: "+n.GetName())
 		}
 	}
@@ -62,19 +63,58 @@ func crmWarnings(v *tool.View) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("failed resource: %s on %s", f.GetResource(), f.GetNode()))
 	}
 	for _, r := range v.Resources {
-		for _, on := range r.GetNodes() {
-			if on.GetStatus().GetStartFailed() {
-				warnings = append(warnings, "failed start: "+r.GetResource().GetName()+" on "+on.GetNode())
-			}
-		}
+		warnings = append(warnings, resourceWarnings(v, r)...)
 	}
 	for _, g := range v.GetGroups() {
-		if g.GetFrozen() {
+		if tool.Unmanaged(g) {
 			warnings = append(warnings, "unmanaged group: "+g.GetName())
 		}
 	}
-	if len(warnings) == 0 && v.GetHealth() == v1.Health_HEALTH_FAILED {
+	degraded := v.GetHealth() == v1.Health_HEALTH_DEGRADED && !atRest(v)
+	if len(warnings) == 0 && (v.GetHealth() == v1.Health_HEALTH_FAILED || degraded) {
 		warnings = append(warnings, v.GetVerdict())
 	}
 	return warnings
+}
+
+// resourceWarnings are those that the status does not list among the failed resources.
+func resourceWarnings(v *tool.View, r *v1.ResourceInfo) (warnings []string) {
+	name := r.GetResource().GetName()
+	var twice []string
+	for _, on := range r.GetNodes() {
+		s := v.See(r, on.GetNode())
+		if s.Status.GetStartFailed() {
+			warnings = append(warnings, "failed start: "+name+" on "+on.GetNode())
+		}
+		listed := slices.ContainsFunc(v.GetFailed(), func(f *v1.FailedResource) bool {
+			return f.GetResource() == name && f.GetNode() == on.GetNode()
+		})
+		if s.Unsure && !listed {
+			warnings = append(warnings, "unknown state: "+name+" on "+on.GetNode())
+		}
+		if s.Twice {
+			twice = append(twice, on.GetNode())
+		}
+	}
+	if len(twice) > 0 {
+		warnings = append(warnings, "multiple active: "+name+" on "+strings.Join(twice, " "))
+	}
+	return warnings
+}
+
+// atRest: no node leaves, and each group is plainly online or offline. What degrades the cluster then is a loss of
+// redundancy, such as that of a link.
+func atRest(v *tool.View) bool {
+	for _, g := range v.GetGroups() {
+		for _, i := range g.GetInstances() {
+			plain := i.GetState() == v1.GroupState_GROUP_STATE_ONLINE ||
+				i.GetState() == v1.GroupState_GROUP_STATE_OFFLINE
+			if !plain || i.GetMessage() != "" || v.SeeGroup(g, i.GetNode()) != (tool.GroupSight{}) {
+				return false
+			}
+		}
+	}
+	return !slices.ContainsFunc(v.GetNodes(), func(n *v1.NodeInfo) bool {
+		return n.GetPhase() == v1.NodePhase_NODE_PHASE_LEAVING
+	})
 }

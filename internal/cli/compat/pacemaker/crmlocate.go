@@ -3,7 +3,6 @@ package pacemaker
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
@@ -42,8 +41,9 @@ func crmLocate(x *tool.Call, v *tool.View) error {
 			Message: fmt.Sprintf("%s has no quorum, so it does not know where %s runs", v.Self(), id)}
 	}
 	nowhere := true
-	for _, node := range crmPlaces(t.group) {
-		if !t.runsOn(node) {
+	for _, on := range t.group.GetNodes() {
+		node := on.GetNode()
+		if !t.runsOn(v, node) {
 			continue
 		}
 		nowhere = false
@@ -64,18 +64,19 @@ func crmLocate(x *tool.Call, v *tool.View) error {
 	return nil
 }
 
-// located finds what has an id in the CIB. There a resource keeps its name, and a group of that name is NAME-group.
+// located finds what has an id in the CIB, or else that name. In the CIB, a group that shares its name with a resource
+// is NAME-group.
 func located(v *tool.View, id string) (crmTarget, error) {
-	resource := func(name string) int {
-		return slices.IndexFunc(v.Resources, func(r *v1.ResourceInfo) bool { return r.GetResource().GetName() == name })
+	ids := newCIBWriter(v, nil)
+	for _, r := range v.Resources {
+		if ids.resources[r.GetResource().GetName()] == id {
+			return crmTarget{group: kit.ByName(v.GetGroups(), r.GetGroup()), member: r}, nil
+		}
 	}
-	if i := resource(id); i >= 0 && kit.ByName(v.GetGroups(), id) != nil {
-		r := v.Resources[i]
-		return crmTarget{group: kit.ByName(v.GetGroups(), r.GetGroup()), resources: []*v1.ResourceInfo{r}}, nil
-	}
-	if name, renamed := strings.CutSuffix(id, "-group"); renamed && resource(name) >= 0 && resource(id) < 0 &&
-		kit.ByName(v.GetGroups(), id) == nil && kit.ByName(v.GetGroups(), name) != nil {
-		id = name
+	for _, g := range v.GetGroups() {
+		if ids.groups[g.GetName()] == id {
+			return crmTarget{group: g, resources: v.ResourcesOf(g.GetName())}, nil
+		}
 	}
 	all, err := targets(v, []string{id})
 	if err != nil {
@@ -85,10 +86,12 @@ func located(v *tool.View, id string) (crmTarget, error) {
 }
 
 // runsOn: as in Pacemaker, a group runs where a part of it does. What is only watched, such as a NIC, is no such part.
-func (t crmTarget) runsOn(node string) bool {
-	online := func(r *v1.ResourceInfo) bool { return kit.IsOnline(tool.StatusOn(r, node)) }
+func (t crmTarget) runsOn(v *tool.View, node string) bool {
+	online := func(r *v1.ResourceInfo) bool {
+		return v.See(r, node).Online && tool.Has(t.group, node) && listedOn(t.group, r, node)
+	}
 	if t.member != nil {
-		return online(t.member) && slices.Contains(t.group.GetActiveOn(), node)
+		return online(t.member)
 	}
 	started := slices.DeleteFunc(slices.Clone(t.resources), func(r *v1.ResourceInfo) bool {
 		return r.GetOperations() == v1.Operations_OPERATIONS_NONE

@@ -17,15 +17,24 @@ import (
 func crmMon() tool.Command {
 	return tool.Command{Name: "crm_mon", Short: "Show the state of the cluster", Native: "status", Getopt: true,
 		Aliases: map[string]string{"--one-shot": "-1", "--inactive": "-r", "--failcounts": "-f", "--as-xml": "-X",
-			"--show-node-attributes": "-A", "--group-by-node": "-n", "--interval": "-i", "--simple-status": "-s"},
+			"--show-node-attributes": "-A", "--group-by-node": "-n", "--interval": "-i", "--simple-status": "-s",
+			"--show-detail": "-R", "--hide-headers": "-D"},
 		Forms: []tool.Form{
-			tool.NewForm("[-1] [-r] [-f] [-A] [-n] [-X] [--output-as FORMAT] [-i SECONDS]", "status", crmMonitor),
+			tool.NewForm("[-1] [-r] [-f] [-A] [-n] [-R] [-D] [-X] [--output-as FORMAT] [-i SECONDS]", "status",
+				crmMonitor),
 			tool.NewForm("-s [-1]", "status --check", crmCheck),
+			tool.NewForm("--version", "version", crmVersion),
 		},
 		Instead: map[string]string{
 			"-d": "notifiers send events: holdfast notifier --help",
 			"-E": "notifiers send events: holdfast notifier --help",
 		}}
+}
+
+// crmVersion prints the release whose formats these are.
+func crmVersion(x *tool.Call) error {
+	x.Printf("Pacemaker 2.1.5\nHoldfast answers in the formats of this release")
+	return nil
 }
 
 func crmMonitor(x *tool.Call) error {
@@ -56,69 +65,6 @@ func crmMonitor(x *tool.Call) error {
 	return nil
 }
 
-// A crmResource is a resource in the words of Pacemaker: in a failover group once, else once for each node.
-type crmResource struct {
-	ID      string    `xml:"id,attr"`
-	Agent   string    `xml:"resource_agent,attr"`
-	Role    string    `xml:"role,attr"`
-	Target  string    `xml:"target_role,attr,omitempty"`
-	Active  bool      `xml:"active,attr"`
-	Orphan  bool      `xml:"orphaned,attr"`
-	Blocked bool      `xml:"blocked,attr"`
-	Managed bool      `xml:"managed,attr"`
-	Failed  bool      `xml:"failed,attr"`
-	Ignored bool      `xml:"failure_ignored,attr"`
-	Running int       `xml:"nodes_running_on,attr"`
-	Nodes   []crmHost `xml:"node"`
-}
-
-// A crmHost is the node of an active resource.
-type crmHost struct {
-	crmName
-	Cached bool `xml:"cached,attr"`
-}
-
-type crmName struct {
-	Name string `xml:"name,attr"`
-	ID   int    `xml:"id,attr"`
-}
-
-func crmNameOf(v *tool.View, node string) crmName { return crmName{node, v.NodeID(node) + 1} }
-
-// crmResourceOf describes a resource on a node; the node is empty if its group is nowhere.
-func crmResourceOf(v *tool.View, g *v1.GroupInfo, info *v1.ResourceInfo, node string) crmResource {
-	name, s := info.GetResource().GetName(), tool.StatusOn(info, node)
-	r := crmResource{ID: name, Agent: "holdfast:" + info.GetResource().GetType(), Role: "Stopped",
-		Managed: !g.GetFrozen(), Blocked: s.GetUnableToOffline(), Failed: kit.IsFaulted(s) || s.GetUnableToOffline()}
-	if ocf := kit.ByName(v.Cfg.GetTypes(), info.GetResource().GetType()).GetOcf(); ocf != nil {
-		r.Agent = "ocf:" + ocf.GetProvider() + ":" + ocf.GetAgent()
-	}
-	promoted := promotedOn(info, node)
-	switch {
-	case promoted != nil && *promoted:
-		r.Role = "Promoted"
-	case s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE:
-		r.Role = "Starting"
-	case s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE:
-		r.Role = "Stopping"
-	case kit.IsOnline(s):
-		r.Role = kit.Either(promoted != nil, "Unpromoted", "Started")
-	}
-	if r.Active = r.Role != "Stopped"; r.Active {
-		r.Running, r.Nodes = 1, []crmHost{{crmNameOf(v, node), true}}
-	}
-	detached := func(on *v1.GroupOnNodeInfo) bool { return on.GetNode() == node && on.GetDetached() }
-	if slices.ContainsFunc(g.GetNodes(), detached) { // nobody watches it, and it may have died
-		r.Managed, r.Blocked = false, true
-	}
-	if g.GetHeldOffline() || slices.ContainsFunc(g.GetHolds(), func(h *v1.Hold) bool {
-		return h.GetKind() == v1.HoldKind_HOLD_KIND_RESOURCE_OFFLINE && h.GetResource() == name
-	}) {
-		r.Target = "Stopped"
-	}
-	return r
-}
-
 // promotedOn is nil unless a Leader promotes the resource.
 func promotedOn(info *v1.ResourceInfo, node string) *bool {
 	for _, on := range info.GetNodes() {
@@ -139,54 +85,14 @@ func crmPromotable(v *tool.View, group string) *v1.ResourceInfo {
 	return nil
 }
 
-func (r crmResource) String() string {
-	text := fmt.Sprintf("%s\t(%s):\t %s", r.ID, r.Agent, kit.Either(r.Failed, "FAILED", r.Role))
-	for _, n := range r.Nodes {
-		text += " " + n.Name
-	}
-	notes := slices.DeleteFunc([]string{kit.Either(r.Target != "", "disabled", ""),
-		kit.Either(r.Blocked, "blocked", ""),
-		kit.Either(r.Managed, "", "unmanaged")}, func(s string) bool { return s == "" })
-	return text + kit.Either(len(notes) > 0, " ("+strings.Join(notes, ", ")+")", "")
-}
-
-// crmPlaces are the nodes for which a group's resources are listed.
-func crmPlaces(g *v1.GroupInfo) (nodes []string) {
-	if !kit.Several(g) {
-		return []string{g.GetNode()}
-	}
-	for _, on := range g.GetNodes() {
-		nodes = append(nodes, on.GetNode())
-	}
-	return nodes
-}
-
-func crmInstances(v *tool.View) (all []crmResource) {
-	for _, g := range v.GetGroups() {
-		all = append(all, crmInstancesOf(v, g)...)
-	}
-	return all
-}
-
-func crmInstancesOf(v *tool.View, g *v1.GroupInfo) (all []crmResource) {
-	for _, node := range crmPlaces(g) {
-		for _, r := range v.ResourcesOf(g.GetName()) {
-			all = append(all, crmResourceOf(v, g, r, node))
-		}
-	}
-	return all
-}
-
 func crmNodeState(n *v1.NodeInfo) string {
-	switch {
-	case n.GetWaitingForProof() != "":
+	switch sight := tool.SeeNode(n); {
+	case sight.Unclean():
 		return "UNCLEAN (offline)"
-	case n.GetPhase() == v1.NodePhase_NODE_PHASE_JOINING:
+	case sight == tool.NodeJoining:
 		return "pending"
-	case !kit.IsMember(n):
+	case sight == tool.NodeDown:
 		return kit.Either(n.GetFrozen(), "OFFLINE (standby)", "OFFLINE")
-	case !kit.IsHeard(n):
-		return "UNCLEAN (offline)"
 	case n.GetFrozen():
 		return kit.Either(len(n.GetGroups()) > 0, "standby (with active resources)", "standby")
 	}
@@ -203,20 +109,27 @@ func crmSummary(x *tool.Call, v *tool.View) {
 		"  * %s configured %s", leader, kit.Either(v.GetSource().GetQuorum(), "with", "WITHOUT"),
 		human.Count(len(v.GetNodes()), "node"), human.Count(len(instances), "resource instance"),
 		kit.Either(disabled > 0, fmt.Sprintf("(%d DISABLED)", disabled), ""))
+	if inMaintenanceMode(v) {
+		x.Printf("\n              *** Resource management is DISABLED ***\n" +
+			"  The cluster will not attempt to start, stop or recover services")
+	}
 }
 
 func crmNodes(x *tool.Call, v *tool.View) {
 	x.Printf("\nNode List:")
-	plain := map[string][]string{}
+	plain, instances := map[string][]string{}, crmInstances(v)
 	for _, n := range v.GetNodes() {
-		state := crmNodeState(n)
+		state, name := crmNodeState(n), n.GetName()
+		if x.Has("-R") {
+			name += " (" + nodeID(v, name) + ")"
+		}
 		if !x.Has("-n") && (state == "online" || state == "OFFLINE") {
-			plain[state] = append(plain[state], n.GetName())
+			plain[state] = append(plain[state], name)
 			continue
 		}
-		x.Printf("  * Node %s: %s", n.GetName(), state+kit.Either(x.Has("-n"), ":", ""))
-		for _, r := range crmInstances(v) {
-			if x.Has("-n") && r.Active && r.Nodes[0].Name == n.GetName() {
+		x.Printf("  * Node %s: %s", name, state+kit.Either(x.Has("-n"), ":", ""))
+		for _, r := range instances {
+			if x.Has("-n") && r.isOn(n.GetName()) {
 				r.Nodes = nil
 				x.Printf("    * %s", r)
 			}
@@ -236,42 +149,20 @@ func crmGroups(x *tool.Call, v *tool.View, inactive bool, only string) {
 		resources := slices.DeleteFunc(v.ResourcesOf(g.GetName()), func(r *v1.ResourceInfo) bool {
 			return only != "" && only != g.GetName() && only != r.GetResource().GetName()
 		})
-		if len(resources) == 0 || !inactive && len(g.GetActiveOn()) == 0 {
+		instances := crmInstancesOf(v, g, resources)
+		present := slices.ContainsFunc(g.GetNodes(), func(on *v1.GroupOnNodeInfo) bool { return tool.Has(g, on.Node) })
+		if len(resources) == 0 || !inactive && !present && !slices.ContainsFunc(instances, crmResource.troubled) {
 			continue
 		}
 		listed = true
-		if !kit.Several(g) {
-			x.Printf("  * Resource Group: %s%s:", g.GetName(), kit.Either(g.GetFrozen(), " (unmanaged)", ""))
-			for _, info := range resources {
-				if r := crmResourceOf(v, g, info, g.GetNode()); inactive || r.Active || r.Failed {
-					x.Printf("    * %s", r)
-				}
-			}
+		if kit.Several(g) {
+			crmCloneSet(x, v, g, resources, inactive)
 			continue
 		}
-		led := crmPromotable(v, g.GetName())
-		x.Printf("  * Clone Set: %s [%s]%s:", g.GetName(), resources[0].GetResource().GetName(),
-			kit.Either(led != nil, " (promotable)", "")+kit.Either(g.GetFrozen(), " (unmanaged)", ""))
-		roles := map[string][]string{}
-		for _, on := range g.GetNodes() {
-			switch state := on.GetState(); {
-			case state == v1.GroupState_GROUP_STATE_ONLINE:
-				role := "Started"
-				if promoted := promotedOn(led, on.GetNode()); promoted != nil {
-					role = kit.Either(*promoted, "Promoted", "Unpromoted")
-				}
-				roles[role] = append(roles[role], on.GetNode())
-			case slices.Contains(g.GetActiveOn(), on.GetNode()):
-				for _, info := range resources {
-					x.Printf("    * %s", crmResourceOf(v, g, info, on.GetNode()))
-				}
-			case inactive:
-				roles["Stopped"] = append(roles["Stopped"], on.GetNode())
-			}
-		}
-		for _, role := range []string{"Promoted", "Unpromoted", "Started", "Stopped"} {
-			if len(roles[role]) > 0 {
-				x.Printf("    * %s: [ %s ]", role, strings.Join(roles[role], " "))
+		x.Printf("  * Resource Group: %s%s:", g.GetName(), kit.Either(tool.Unmanaged(g), " (unmanaged)", ""))
+		for _, r := range instances {
+			if inactive || r.Active || r.troubled() {
+				x.Printf("    * %s", r)
 			}
 		}
 	}
@@ -280,8 +171,46 @@ func crmGroups(x *tool.Call, v *tool.View, inactive bool, only string) {
 	}
 }
 
+// crmCloneSet sums up the nodes on which all is well, and has a line for each other copy.
+func crmCloneSet(x *tool.Call, v *tool.View, g *v1.GroupInfo, resources []*v1.ResourceInfo, inactive bool) {
+	led := crmPromotable(v, g.GetName())
+	x.Printf("  * Clone Set: %s [%s]%s:", g.GetName(), resources[0].GetResource().GetName(),
+		kit.Either(led != nil, " (promotable)", "")+kit.Either(tool.Unmanaged(g), " (unmanaged)", ""))
+	roles := map[string][]string{}
+	for _, on := range g.GetNodes() {
+		node := on.GetNode()
+		copies := crmCopies(v, g, resources, node)
+		troubled := slices.ContainsFunc(copies, crmResource.troubled)
+		online := on.GetState() == v1.GroupState_GROUP_STATE_ONLINE && !v.SeeGroup(g, node).Hollow
+		switch {
+		case online && !troubled && !x.Has("-R"):
+			role := "Started"
+			if promoted := promotedOn(led, node); promoted != nil {
+				role = kit.Either(*promoted, "Promoted", "Unpromoted")
+			}
+			roles[role] = append(roles[role], node)
+		case tool.Has(g, node) || troubled:
+			for _, r := range copies {
+				if r.Failed && !r.Active { // the line must say which copy it is
+					r.Nodes = []crmHost{{crmName: crmNameOf(v, node)}}
+				}
+				x.Printf("    * %s", r)
+			}
+		case inactive:
+			roles["Stopped"] = append(roles["Stopped"], node)
+		}
+	}
+	for _, role := range []string{"Promoted", "Unpromoted", "Started", "Stopped"} {
+		if len(roles[role]) > 0 {
+			x.Printf("    * %s: [ %s ]", role, strings.Join(roles[role], " "))
+		}
+	}
+}
+
 func crmStatus(x *tool.Call, v *tool.View, inactive bool) error {
-	crmSummary(x, v)
+	if !x.Has("-D") {
+		crmSummary(x, v)
+	}
 	crmNodes(x, v)
 	if !x.Has("-n") || inactive {
 		x.Printf("\n%s Resources:", kit.Either(inactive, "Full List of", "Active"))
@@ -307,15 +236,14 @@ func crmStatus(x *tool.Call, v *tool.View, inactive bool) error {
 	return nil
 }
 
-// crmFailCounts counts restarts in place. A fault bars the node, as a count of INFINITY does.
 func crmFailCounts(x *tool.Call, v *tool.View, only string) (any bool) {
 	for _, n := range v.GetNodes() {
 		heading := "  * Node: " + n.GetName() + ":\n"
 		for _, r := range v.Resources {
-			s, name := tool.StatusOn(r, n.GetName()), r.GetResource().GetName()
-			if (kit.IsFaulted(s) || s.GetRestarts() > 0) && (only == "" || only == name || only == r.GetGroup()) {
+			count, name := failCount(v.See(r, n.GetName())), r.GetResource().GetName()
+			if count > 0 && (only == "" || only == name || only == r.GetGroup()) {
 				x.Printf("%s    * %s: fail-count=%s", heading, name,
-					kit.Either(kit.IsFaulted(s), "INFINITY", fmt.Sprint(s.GetRestarts())))
+					kit.Either(count == crmInfinity, "INFINITY", fmt.Sprint(count)))
 				heading, any = "", true
 			}
 		}

@@ -3,7 +3,6 @@ package pacemaker
 import (
 	"encoding/xml"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -94,9 +93,12 @@ func crmXML(x *tool.Call, v *tool.View) error {
 	if err != nil {
 		return err
 	}
+	if calledByAgent() {
+		dropDoubts(v)
+	}
 	m := CrmResult{Version: crmAPIVersion, Request: "crm_mon --output-as=xml"}
 	m.Status.Message = "OK" // of the request, not of the cluster
-	instances := blockUnknown(v, crmInstances(v))
+	instances := crmInstances(v)
 	m.Summary = crmTotalsOf(v, instances, lastChange(x))
 	for _, n := range v.GetNodes() {
 		m.Nodes = append(m.Nodes, crmNodeOf(v, n, instances))
@@ -108,12 +110,12 @@ func crmXML(x *tool.Call, v *tool.View) error {
 		}
 	}
 	for _, g := range v.GetGroups() {
-		resources := blockUnknown(v, crmInstancesOf(v, g))
+		resources := crmInstancesOf(v, g, v.ResourcesOf(g.GetName()))
 		if kit.Several(g) {
 			m.Clones = append(m.Clones, crmCloneOf(v, g, resources))
 			continue
 		}
-		m.Groups = append(m.Groups, crmGroup{ID: g.GetName(), Number: len(resources), Managed: !g.GetFrozen(),
+		m.Groups = append(m.Groups, crmGroup{ID: g.GetName(), Number: len(resources), Managed: !tool.Unmanaged(g),
 			Disabled: g.GetHeldOffline(), Resources: resources})
 	}
 	for _, f := range v.GetFailed() {
@@ -124,21 +126,10 @@ func crmXML(x *tool.Call, v *tool.View) error {
 	return printXML(x, m)
 }
 
-// blockUnknown marks what a node without quorum last knew to run elsewhere. ha_cluster_exporter ignores with_quorum,
-// and would report those resources as healthy.
-func blockUnknown(v *tool.View, instances []crmResource) []crmResource {
-	for i, r := range instances {
-		if !v.GetSource().GetQuorum() && r.Active && r.Nodes[0].Name != v.Self() {
-			instances[i].Blocked = true
-		}
-	}
-	return instances
-}
-
 // lastChange is the time of the last event config.changed, or the year 1970 if the node can't find one. Agents depend
 // on crm_mon, so trouble with the log of events must not fail it.
 func lastChange(x *tool.Call) time.Time {
-	if os.Getenv("OCF_RESOURCE_INSTANCE") != "" { // a monitor has no use for it, and no time to search a long log
+	if calledByAgent() { // a monitor has no use for it, and no time to search a long log
 		return time.UnixMilli(0)
 	}
 	request := &v1.ListEventsRequest{Codes: []string{"config.changed"}, Limit: 1}
@@ -181,30 +172,30 @@ func crmNodeOf(v *tool.View, n *v1.NodeInfo, instances []crmResource) crmNode {
 		Shutdown: n.GetPhase() == v1.NodePhase_NODE_PHASE_LEAVING, Type: "member"}
 	node.Expected = node.Unclean || n.GetPhase() == v1.NodePhase_NODE_PHASE_RUNNING
 	for _, r := range instances {
-		if r.Active && r.Nodes[0].Name == n.GetName() {
+		if r.isOn(n.GetName()) {
 			node.Running++
 		}
 	}
 	return node
 }
 
-func isUp(n *v1.NodeInfo) bool { return kit.IsMember(n) && kit.IsHeard(n) }
+func isUp(n *v1.NodeInfo) bool { return tool.SeeNode(n) == tool.NodeUp }
 
 func nodeID(v *tool.View, node string) string { return strconv.Itoa(crmNameOf(v, node).ID) }
 
 func crmCloneOf(v *tool.View, g *v1.GroupInfo, copies []crmResource) crmClone {
-	clone := crmClone{ID: g.GetName(), Promotable: crmPromotable(v, g.GetName()) != nil, Managed: !g.GetFrozen(),
+	clone := crmClone{ID: g.GetName(), Promotable: crmPromotable(v, g.GetName()) != nil, Managed: !tool.Unmanaged(g),
 		Disabled: g.GetHeldOffline(), Resources: copies}
 	// Stopped copies name no node, so they share their trouble. If they differed, ha_cluster_exporter would make two
 	// values for one series, and fail the whole scrape.
 	for _, troubled := range copies {
 		clone.Failed = clone.Failed || troubled.Failed
-		if troubled.Active || !troubled.Failed {
+		if troubled.Active || !troubled.troubled() {
 			continue
 		}
 		for i, other := range copies {
 			if other.ID == troubled.ID && !other.Active {
-				copies[i].Failed, copies[i].Blocked = true, other.Blocked || troubled.Blocked
+				copies[i].Failed, copies[i].Blocked = other.Failed || troubled.Failed, other.Blocked || troubled.Blocked
 			}
 		}
 	}
@@ -226,23 +217,13 @@ func crmAttributesOf(node string, all []*v1.NodeAttribute) *element {
 func crmHistoryOf(v *tool.View, node string) *element {
 	history := newElement("node", "name", node)
 	for _, info := range v.Resources {
-		if s := tool.StatusOn(info, node); kit.IsOnline(s) || failCount(s) > 0 {
+		if s := v.See(info, node); s.Online || failCount(s) > 0 {
 			history.add("resource_history", "id", info.GetResource().GetName(), "orphan", "false",
 				"migration-threshold", strconv.Itoa(migrationThreshold(v, info)),
 				"fail-count", strconv.Itoa(failCount(s)))
 		}
 	}
 	return history
-}
-
-func failCount(s *v1.ResourceStatus) int {
-	if kit.IsFaulted(s) || s.GetUnableToOffline() {
-		return crmInfinity
-	}
-	if s.GetStartFailed() {
-		return int(s.GetRestarts()) + 1
-	}
-	return int(s.GetRestarts())
 }
 
 // migrationThreshold counts the failure after the last restart, too.

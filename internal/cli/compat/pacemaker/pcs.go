@@ -28,6 +28,7 @@ func pcs() tool.Command {
 		Forms: []tool.Form{
 			tool.NewForm("status [--full]", "status", status),
 			tool.NewForm("status xml", "status", tool.WithView(crmXML)),
+			tool.NewForm("status cluster", "status", tool.WithView(crmCluster)),
 			tool.NewForm("status nodes", "node list", tool.WithView(pcsNodes)),
 			tool.NewForm("status resources [ID]", "resource list", tool.WithView(crmResources)),
 			tool.NewForm("cluster status", "status", tool.WithView(crmCluster)),
@@ -135,6 +136,12 @@ func crmResources(x *tool.Call, v *tool.View) error {
 		return err
 	}
 	crmGroups(x, v, true, x.Operand(0))
+	return nil
+}
+
+func crmList(x *tool.Call, v *tool.View) error {
+	x.Printf("Full List of Resources:")
+	crmGroups(x, v, true, "")
 	return nil
 }
 

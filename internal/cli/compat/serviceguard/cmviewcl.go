@@ -81,20 +81,6 @@ func (r *cmReport) clusterStatus() string {
 	return kit.Either(r.v.GetSource().GetQuorum(), "up", "unknown")
 }
 
-func cmNodeState(v *tool.View, n *v1.NodeInfo) (status, state string) {
-	switch {
-	case v.OutOfSight(n.GetName()):
-		return "unknown", "unknown"
-	case kit.IsMember(n):
-		return "up", kit.Either(n.GetSuspected(), "reforming", "running")
-	case n.GetPhase() == v1.NodePhase_NODE_PHASE_JOINING:
-		return "up", "reforming"
-	case n.GetPhase() == v1.NodePhase_NODE_PHASE_FAULTED:
-		return kit.Either(n.GetWaitingForProof() != "", "unknown", "down"), "failed"
-	}
-	return "down", kit.Either(n.GetDetaching(), "detached", "halted")
-}
-
 // cmSwitching: a package does not go to a node where it is disabled or has failed.
 func cmSwitching(g *v1.GroupInfo, on *v1.GroupOnNodeInfo) string {
 	barred := on.GetFaulted() || tool.Hold(g.GetHolds(), v1.HoldKind_HOLD_KIND_DISABLED, on.GetNode()) != nil
@@ -112,9 +98,9 @@ type cmItem struct {
 func (r *cmReport) items(g *v1.GroupInfo, node string) (items []cmItem) {
 	cfg := kit.ByName(r.v.Cfg.GetGroups(), g.GetName())
 	for _, info := range r.v.ResourcesOf(g.GetName()) {
-		res, s := kit.ByName(cfg.GetResources(), info.GetResource().GetName()), tool.StatusOn(info, node)
-		item := cmItem{kind: "service", title: "Service", name: res.GetName(), status: upDown(kit.IsOnline(s)),
-			restarts: fmt.Sprint(s.GetRestarts()), limit: fmt.Sprint(res.GetLimits().GetRestartLimit())}
+		res, s := kit.ByName(cfg.GetResources(), info.GetResource().GetName()), r.v.See(info, node)
+		item := cmItem{kind: "service", title: "Service", name: res.GetName(), status: cmServiceStatus(s),
+			restarts: fmt.Sprint(s.Status.GetRestarts()), limit: fmt.Sprint(res.GetLimits().GetRestartLimit())}
 		own := strings.TrimPrefix(res.GetName(), g.GetName()+"-")
 		switch service := kit.ByName(cfg.GetPackage().GetServices(), own); {
 		case cfg.GetPackage() == nil:
@@ -211,7 +197,8 @@ func (r *cmReport) pointStatus(p *v1.PointInfo, n *v1.NodeInfo) string {
 }
 
 func (r *cmReport) packageTable(g *v1.GroupInfo, heading bool) {
-	cfg, s := kit.ByName(r.v.Cfg.GetGroups(), g.GetName()), g.GetPackageState()
+	cfg := kit.ByName(r.v.Cfg.GetGroups(), g.GetName())
+	status, state := cmState(r.v, g)
 	last := cmp.Or(g.GetNode(), "unowned")
 	if kit.Several(g) {
 		last = kit.Either(groupcmd.PackageType(cfg, g) == "system_multi_node", "yes", "no")
@@ -220,16 +207,15 @@ func (r *cmReport) packageTable(g *v1.GroupInfo, heading bool) {
 		r.Printf("\n"+cmPackageRow, "PACKAGE", "STATUS", "STATE", "AUTO_RUN",
 			kit.Either(kit.Several(g), "SYSTEM", "NODE"))
 	}
-	r.Printf(cmPackageRow, g.GetName(), groupcmd.PackageStatus(s), groupcmd.PackageState(s), groupcmd.AutoRun(g), last)
+	r.Printf(cmPackageRow, g.GetName(), status, state, groupcmd.AutoRun(g), last)
 	if !r.Has("-v") {
 		return
 	}
 	if kit.Several(g) {
 		for _, on := range g.GetNodes() {
+			status, state := cmStateOn(r.v, g, on)
 			r.Printf("\n      %-12s %-12s %-12s %s\n      %-12s %-12s %-12s %s", "NODE_NAME", "STATUS", "STATE",
-				"SWITCHING",
-				on.GetNode(), groupcmd.PackageStatus(on.GetPackageState()), groupcmd.PackageState(on.GetPackageState()),
-				cmSwitching(g, on))
+				"SWITCHING", on.GetNode(), status, state, cmSwitching(g, on))
 			r.itemTable(g, on.GetNode())
 		}
 	} else {
@@ -239,9 +225,9 @@ func (r *cmReport) packageTable(g *v1.GroupInfo, heading bool) {
 		r.itemTable(g, g.GetNode())
 		r.Printf("\n      Node_Switching_Parameters:\n      NODE_TYPE    STATUS       SWITCHING    NAME")
 		for i, on := range g.GetNodes() {
+			status, _ := cmNodeState(r.v, kit.ByName(r.v.GetNodes(), on.GetNode()))
 			r.Printf("      %-12s %-12s %-12s %s %s", kit.Either(i == 0, "Primary", "Alternate"),
-				upDown(kit.IsMember(kit.ByName(r.v.GetNodes(), on.GetNode()))), cmSwitching(g, on), on.GetNode(),
-				kit.Either(on.GetNode() == g.GetNode(), "(current)", ""))
+				status, cmSwitching(g, on), on.GetNode(), kit.Either(on.GetNode() == g.GetNode(), "(current)", ""))
 		}
 	}
 	for i, d := range cfg.GetDependsOn() {
@@ -300,10 +286,9 @@ func (r *cmReport) lines() {
 	}
 	for _, g := range r.packages {
 		prefix := kit.Either(len(r.Options["-p"]) == 1 && len(r.nodes) == 0, "", "package:"+g.GetName()+"|")
+		status, state := cmState(r.v, g)
 		put(prefix, "name", g.GetName(), "type", groupcmd.PackageType(kit.ByName(r.v.Cfg.GetGroups(), g.GetName()), g),
-			"status", groupcmd.PackageStatus(g.GetPackageState()), "state", groupcmd.PackageState(g.GetPackageState()),
-			"autorun",
-			groupcmd.AutoRun(g))
+			"status", status, "state", state, "autorun", groupcmd.AutoRun(g))
 		if !kit.Several(g) {
 			put(prefix, "owner", cmp.Or(g.GetNode(), "unowned"))
 		}
@@ -314,8 +299,9 @@ func (r *cmReport) lines() {
 		put(prefix, "failover_policy", failover, "failback_policy", failback)
 		for i, on := range g.GetNodes() {
 			node := "node:" + on.GetNode() + "|"
-			put(prefix+node, "name", on.GetNode(), "status", groupcmd.PackageStatus(on.GetPackageState()), "switching",
-				cmSwitching(g, on), "type", kit.Either(i == 0, "Primary", "Alternate"))
+			status, _ := cmStateOn(r.v, g, on)
+			put(prefix+node, "name", on.GetNode(), "status", status, "switching", cmSwitching(g, on),
+				"type", kit.Either(i == 0, "Primary", "Alternate"))
 			for _, item := range r.items(g, on.GetNode()) {
 				path := prefix + item.kind + ":" + item.name + "|"
 				if i == 0 {

@@ -80,13 +80,6 @@ func Hold(holds []*v1.Hold, kind v1.HoldKind, node string) *v1.Hold {
 
 func (v *View) Self() string { return v.GetSource().GetNode() }
 
-// OutOfSight: the node was a member when this one last had a quorum, and is silent now. What was known of it then must
-// not pass for its state, since monitors read the words and ignore the exit status.
-func (v *View) OutOfSight(node string) bool {
-	n := kit.ByName(v.GetNodes(), node)
-	return !v.GetSource().GetQuorum() && kit.IsMember(n) && !kit.IsHeard(n)
-}
-
 // NodeID is a node's place in the order of names. Holdfast's own numbers change with each join.
 func (v *View) NodeID(name string) int { return slices.Index(kit.NamesOf(v.GetNodes()), name) }
 

@@ -64,7 +64,7 @@ func haGroups(v *tool.View) (all []*haObject) {
 		for _, on := range g.GetNodes() {
 			held := func(kind v1.HoldKind) bool { return tool.Hold(g.GetHolds(), kind, on.GetNode()) != nil }
 			o.systems = append(o.systems, on.GetNode())
-			o.setOn(on.GetNode(), "State", "|"+haGroupState(on)+"|")
+			o.setOn(on.GetNode(), "State", "|"+haGroupState(v, g, on)+"|")
 			o.setOn(on.GetNode(), "Probed", haBool(on.GetProbed()))
 			o.setOn(on.GetNode(), "AutoDisabled", haBool(held(v1.HoldKind_HOLD_KIND_AUTO_DISABLED)))
 			o.setOn(on.GetNode(), "Enabled", haBool(!held(v1.HoldKind_HOLD_KIND_DISABLED)))
@@ -74,12 +74,16 @@ func haGroups(v *tool.View) (all []*haObject) {
 	return all
 }
 
-// haGroupState has no word for unknown: VCS says OFFLINE, and not probed.
-func haGroupState(on *v1.GroupOnNodeInfo) string {
-	state := kit.Either(on.GetOnline() > 0, "PARTIAL", "OFFLINE")
-	if on.GetDetached() && on.GetOnline() == on.GetTotal() {
-		state = "ONLINE"
+// haGroupState says OFFLINE for what is not probed, as VCS does. What may still run unwatched is UNKNOWN: scripts that
+// grep for ONLINE or OFFLINE must find neither.
+func haGroupState(v *tool.View, g *v1.GroupInfo, on *v1.GroupOnNodeInfo) string {
+	switch s := v.SeeGroup(g, on.GetNode()); {
+	case s.Stale:
+		return "UNKNOWN"
+	case s.Hollow:
+		return "OFFLINE"
 	}
+	state := kit.Either(on.GetOnline() > 0, "PARTIAL", "OFFLINE")
 	switch on.GetState() {
 	case v1.GroupState_GROUP_STATE_ONLINE:
 		state = "ONLINE"
@@ -104,7 +108,7 @@ func haResources(v *tool.View) (all []*haObject) {
 		for _, on := range info.GetNodes() {
 			node, s := on.GetNode(), on.GetStatus()
 			o.systems = append(o.systems, node)
-			o.setOn(node, "State", haResourceState(s))
+			o.setOn(node, "State", haResourceState(v.See(info, node)))
 			o.setOn(node, "IState", haIState(s))
 			o.setOn(node, "Probed", haBool(s.GetState() > v1.ResourceState_RESOURCE_STATE_UNKNOWN))
 			for _, a := range declared {
@@ -128,13 +132,17 @@ func isLocal(r *v1.Resource, attribute string) bool {
 	return false
 }
 
-func haResourceState(s *v1.ResourceStatus) string {
-	return kit.Either(kit.IsOnline(s), "ONLINE", kit.Either(kit.IsFaulted(s), "FAULTED", "OFFLINE")) +
+func haResourceState(sight tool.Sight) string {
+	s := sight.Status
+	// What is being cleaned has failed, but FAULTED would say that nothing of it runs.
+	cleaned := sight.Online && s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_CLEAN
+	unknown := sight.Stale || cleaned || s.GetMonitorUnsure() || sight.Unsure && !s.GetMonitorTimedOut()
+	return kit.Either(sight.Online, "ONLINE", kit.Either(kit.IsFaulted(s), "FAULTED", "OFFLINE")) +
 		kit.Either(s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_RESTARTING, "|RESTARTING", "") +
-		kit.Either(s.GetMonitorUnsure(), "|STATE UNKNOWN", "") + kit.Either(s.GetMonitorTimedOut(), "|MONITOR TIMEDOUT",
-		"") +
-		kit.Either(s.GetUnableToOffline(), "|UNABLE TO OFFLINE", "") + kit.Either(s.GetAdminWait() != 0, "|ADMIN_WAIT",
-		"")
+		kit.Either(unknown, "|STATE UNKNOWN", "") +
+		kit.Either(s.GetMonitorTimedOut(), "|MONITOR TIMEDOUT", "") +
+		kit.Either(s.GetUnableToOffline(), "|UNABLE TO OFFLINE", "") +
+		kit.Either(s.GetAdminWait() != 0, "|ADMIN_WAIT", "")
 }
 
 func haIState(s *v1.ResourceStatus) string {
@@ -156,7 +164,7 @@ func haSystems(v *tool.View) (all []*haObject) {
 			links = append(links, l.GetName(), kit.Either(kit.LinkIsUp(n, i), "UP", "DOWN"))
 		}
 		maps.Copy(o.global, map[string]string{
-			"SysName": n.GetName(), "SysState": haSystemState(v, n), "NodeId": strconv.Itoa(id), "Site": n.GetSite(),
+			"SysName": n.GetName(), "SysState": haSystemState(n), "NodeId": strconv.Itoa(id), "Site": n.GetSite(),
 			"Frozen": haBool(cfg.GetFrozen()), "TFrozen": haBool(n.GetFrozen() && !cfg.GetFrozen()),
 			"LinkHbStatus": strings.Join(links, "\t"),
 		})
@@ -165,8 +173,8 @@ func haSystems(v *tool.View) (all []*haObject) {
 	return all
 }
 
-func haSystemState(v *tool.View, n *v1.NodeInfo) string {
-	if v.OutOfSight(n.GetName()) {
+func haSystemState(n *v1.NodeInfo) string {
+	if tool.SeeNode(n) == tool.NodeMute {
 		return "UNKNOWN"
 	}
 	return cmp.Or(map[v1.NodePhase]string{

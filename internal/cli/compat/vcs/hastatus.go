@@ -24,7 +24,7 @@ func hastatus() tool.Command {
 func haSummary(x *tool.Call, v *tool.View) error {
 	x.Printf("\n-- SYSTEM STATE\n-- %-20s %-20s %s\n", "System", "State", "Frozen")
 	for _, n := range v.GetNodes() {
-		x.Printf("A  %-20s %-20s %s", n.GetName(), haSystemState(v, n), haBool(n.GetFrozen()))
+		x.Printf("A  %-20s %-20s %s", n.GetName(), haSystemState(n), haBool(n.GetFrozen()))
 	}
 	const groupRow, resourceRow = "%-15s %-20s %-10s %-15s %s", "%-15s %-20s %-20s %-20s %s"
 	sections := map[string][]string{}
@@ -36,7 +36,7 @@ func haSummary(x *tool.Call, v *tool.View) error {
 			unsure := tool.Hold(g.GetHolds(), v1.HoldKind_HOLD_KIND_AUTO_DISABLED, on.GetNode()) != nil
 			add("B", groupRow, g.GetName(), on.GetNode(), kit.Either(on.GetProbed(), "Y", "N"),
 				kit.Either(unsure, "Y", "N"),
-				haGroupState(on))
+				haGroupState(v, g, on))
 		}
 		if g.GetFrozen() {
 			add("C", "%s", g.GetName())
@@ -49,7 +49,7 @@ func haSummary(x *tool.Call, v *tool.View) error {
 			continue
 		}
 		for _, on := range info.GetNodes() {
-			if letter, istate := haSection(v, on); letter != "" {
+			if letter, istate := haSection(v, info, on.GetNode()); letter != "" {
 				add(letter, resourceRow, info.GetGroup(), r.GetType(), r.GetName(), on.GetNode(), istate)
 			}
 		}
@@ -74,12 +74,13 @@ func haSummary(x *tool.Call, v *tool.View) error {
 }
 
 // haSection is the part of the summary in which a resource on a node appears, if any.
-func haSection(v *tool.View, on *v1.ResourceOnNode) (letter, istate string) {
-	switch s := on.GetStatus(); {
-	case kit.IsFaulted(s):
+func haSection(v *tool.View, info *v1.ResourceInfo, node string) (letter, istate string) {
+	sight := v.See(info, node)
+	switch s := sight.Status; {
+	case sight.Failed:
 		return "D", ""
-	case s.GetState() <= v1.ResourceState_RESOURCE_STATE_UNKNOWN &&
-		kit.IsMember(kit.ByName(v.GetNodes(), on.GetNode())):
+	case sight.Unsure,
+		s.GetState() <= v1.ResourceState_RESOURCE_STATE_UNKNOWN && kit.IsMember(kit.ByName(v.GetNodes(), node)):
 		return "E", ""
 	case s.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE:
 		return "F", "W_ONLINE"
@@ -114,16 +115,16 @@ func haFollow(x *tool.Call) error {
 		}
 		tell("", "", "", v.GetSource().GetNote())
 		for _, n := range v.GetNodes() {
-			tell("", "", n.GetName(), haSystemState(v, n))
+			tell("", "", n.GetName(), haSystemState(n))
 		}
 		for _, g := range v.GetGroups() {
 			if !tool.Chosen(x.Options["-group"], g.GetName()) {
 				continue
 			}
 			for _, on := range g.GetNodes() {
-				tell(g.GetName(), "", on.GetNode(), haGroupState(on))
+				tell(g.GetName(), "", on.GetNode(), haGroupState(v, g, on))
 				for _, r := range v.ResourcesOf(g.GetName()) {
-					tell("", r.GetResource().GetName(), on.GetNode(), haResourceState(tool.StatusOn(r, on.GetNode())))
+					tell("", r.GetResource().GetName(), on.GetNode(), haResourceState(v.See(r, on.GetNode())))
 				}
 			}
 		}
