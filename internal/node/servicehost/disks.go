@@ -148,11 +148,12 @@ func (s survey) lostDiskGroup(ctx context.Context, v vold) {
 	}
 }
 
-// volumesOf a disk group, without the caches of snapshots, which hold nothing by themselves.
+// volumesOf a disk group, without the caches and logs of snapshots, which hold nothing by themselves.
 func (v vold) volumesOf(ctx context.Context, group string) (all []*v1.SurveyedVolume, _ error) {
 	list, err := call(ctx, v.volumes.List, &v1.ListVolumesRequest{Group: group})
 	for _, volume := range list.GetVolumes() {
-		if volume.GetRole() != "cache" {
+		snapshotLog := volume.GetRole() == "log" && strings.HasSuffix(volume.GetName(), ".snaplog")
+		if volume.GetRole() != "cache" && !snapshotLog {
 			all = append(all, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags(),
 				Size: volume.GetSize()})
 		}
