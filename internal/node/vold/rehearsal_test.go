@@ -177,6 +177,15 @@ func TestRehearsalsOnAnotherNode(t *testing.T) {
 	refusedAlike(n2, n2.groups.AddDisk, add, "already")
 	replace := &v1.ReplaceDiskRequest{Group: "g", Disk: "g02", Path: larger, Init: true}
 	rehearsed(n2, n2.groups.ReplaceDisk, replace, "n2:"+larger+" would be disk g02")
+
+	t.Log("a disk on the node of the other copy is taken, with a warning")
+	do(n1, n1.volumes.Create, &v1.CreateVolumeRequest{Group: "g", Name: "v", Size: 4 << 20,
+		Rules: &v1.VolumeRules{Mirrors: 2}})
+	replace = &v1.ReplaceDiskRequest{Group: "g", Disk: "g02", Path: n1.blankFile("near", 512, ""), Init: true}
+	n1.foresees(replace, "g/v would have two copies on host n1")
+	if notes := do(n1, n1.groups.ReplaceDisk, replace).Notes; !strings.Contains(fmt.Sprint(notes), "has two copies") {
+		t.Errorf("the notes are %q", notes)
+	}
 }
 
 // e2fsck would write, if only the time of its check.

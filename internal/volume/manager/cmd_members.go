@@ -290,6 +290,7 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 		}
 	}
 	var lost []string
+	before := g.Config()
 	exchange := func(next *recordpb.Group) error {
 		old, err := diskNamed(next, q.Disk)
 		if err != nil {
@@ -318,6 +319,7 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 	if err != nil {
 		return nil, err
 	}
+	notes = append(notes, copiesBroughtTogether(before, g.Config(), "has")...)
 	m := &v1.ReplaceDiskResponse{Disk: s.diskInfo(ctx, g, q.Disk), Lost: lost, Notes: notes}
 	if d := diskByID(g.Config(), old.Id); d.GetLeaving() {
 		m.Former = d.Name

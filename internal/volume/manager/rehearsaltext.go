@@ -25,6 +25,22 @@ func (r *rehearsal) describe(old, next *recordpb.Group) {
 			r.say("%s would be deleted, and can't be brought back.", title(old, was))
 		}
 	}
+	for _, warning := range copiesBroughtTogether(old, next, "would have") {
+		r.say("%s", warning)
+	}
+}
+
+// copiesBroughtTogether warns of the volumes that a change leaves with two copies in one domain. has is the verb.
+func copiesBroughtTogether(old, next *recordpb.Group, has string) (warnings []string) {
+	for _, v := range next.Volumes {
+		was, domain := volumeByID(old, v.Id), layout.SharedDomain(next, v)
+		if was != nil && domain != "" && layout.SharedDomain(old, was) == "" {
+			place := strings.Replace(domain, "=", " ", 1)
+			warnings = append(warnings, fmt.Sprintf("Warning: %s %s two copies on %s. One failure there takes both.",
+				title(next, v), has, place))
+		}
+	}
+	return warnings
 }
 
 // title of a volume at the start of a sentence.
