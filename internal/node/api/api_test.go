@@ -165,6 +165,11 @@ func TestVerdicts(t *testing.T) {
 			s.Groups["web"].Frozen, s.Groups["web"].DependsOn = true, []*v1.GroupDependency{{Group: "db"}}
 		}, "degraded: a dependency of a frozen group is not kept: web is active on n1, and db is online nowhere; " +
 			"quorum survives the loss of any one node"},
+		"a group could not start again": {func(s *statepb.State, _ *api.Local) {
+			s.Groups["db"] = &v1.Group{Name: "db", SystemList: []string{"n1"}}
+			s.Groups["web"].DependsOn = []*v1.GroupDependency{{Group: "db", Rigidity: v1.GroupDependency_SOFT}}
+		}, "healthy: all 3 nodes up, 1 of 2 groups online (the others are not meant to be); " +
+			"but at risk: web can't fail over, since db is offline on n1"},
 		"a link down": {func(_ *statepb.State, l *api.Local) { linkDown(l, "n3", 0) },
 			"degraded: link net1 to n3 is down; the next link failure would lose n3"},
 		"a node evicted": {func(s *statepb.State, _ *api.Local) {

@@ -134,7 +134,7 @@ func (l *look) ifLost(env planner.Env, node string) (out []string) {
 	}
 	for _, g := range sim.GetGroups() {
 		switch before := strings.Split(g.GetBefore(), ", "); {
-		case !slices.Contains(before, node):
+		case !slices.Contains(before, node) && g.GetBefore() == g.GetAfter(): // a group elsewhere may require one here
 		case g.GetAfter() == "":
 			out = append(out, fmt.Sprintf("%s would be online nowhere: %s", g.GetGroup(), g.GetReason()))
 		case len(before) > 1:

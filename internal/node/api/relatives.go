@@ -94,6 +94,35 @@ func (l *look) judgeFrozenParents(groups []*v1.GroupInfo) (found []finding) {
 	return found
 }
 
+// lacksChildToMove names a group that runs, but would start on no other node because a child is offline there; empty:
+// there is none. A soft dependency allows that, and so does a parallel child that is taken off the other nodes.
+func (l *look) lacksChildToMove() string {
+	wanted := func(group, node string) bool {
+		return l.GetGroupStatus()[group].GetNodes()[node].GetWant() == v1.Want_WANT_ONLINE
+	}
+	for _, g := range sortedValues(l.GetGroups()) {
+		if len(g.GetDependsOn()) == 0 {
+			continue
+		}
+		others := slices.DeleteFunc(slices.Clone(g.GetSystemList()), func(n string) bool { return wanted(g.Name, n) })
+		if g.GetParallel() || len(others) == 0 || len(others) == len(g.GetSystemList()) {
+			continue
+		}
+		for _, d := range g.GetDependsOn() {
+			child, needed := l.GetGroups()[d.GetGroup()], others
+			if d = completed(d); !child.GetParallel() || d.GetLocation() != v1.GroupDependency_LOCAL {
+				needed = child.GetSystemList() // it comes along, or serves from anywhere
+			}
+			there := slices.ContainsFunc(needed, func(n string) bool { return wanted(d.GetGroup(), n) })
+			if !there && d.GetCategory() == v1.GroupDependency_ONLINE {
+				return fmt.Sprintf("%s can't fail over, since %s is offline on %s", g.GetName(), d.GetGroup(),
+					strings.Join(needed, ", "))
+			}
+		}
+	}
+	return ""
+}
+
 // brokenBy says why a dependency of an active parent is not kept now; empty: it
 // is, or the parent is offline.
 func (l *look) brokenBy(parent, child *v1.GroupInfo, d *v1.GroupDependency) string {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -66,6 +67,7 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 	case len(found) > 0:
 		return v1.Health_HEALTH_DEGRADED, "degraded: " + enumerate(found) + "; " + outlook
 	case l.atRisk(): // monitors know the first word and the health, so these stay
+		outlook = cmp.Or(l.lacksChildToMove(), outlook)
 		return v1.Health_HEALTH_HEALTHY, fmt.Sprintf("healthy: %s; but at risk: %s", l.allWell(st), outlook)
 	default:
 		return v1.Health_HEALTH_HEALTHY, fmt.Sprintf("healthy: %s; %s", l.allWell(st), outlook)
@@ -304,7 +306,9 @@ func (l *look) neededNodes() string {
 }
 
 // atRisk says whether the loss of one node can stop what the others could run. Such a cluster may be healthy.
-func (l *look) atRisk() bool { return l.tolerance().atOnce == 0 || l.neededNodes() != "" }
+func (l *look) atRisk() bool {
+	return l.tolerance().atOnce == 0 || l.neededNodes() != "" || l.lacksChildToMove() != ""
+}
 
 // outlook says what the next failure would do.
 func (l *look) outlook(nodes []*v1.NodeInfo) string {
