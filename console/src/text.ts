@@ -515,6 +515,8 @@ export const t = {
     enable: ["Enable", (g: string) => `Enable ${g} on a node`],
     drill: ["Drill", (g: string) => `Check whether ${g} would start`],
     probe: ["Probe", (r: string) => `Monitor ${r} now`],
+    stopResource: ["Stop resource", (r: string) => `Take the resource ${r} offline`],
+    startResource: ["Start resource", (r: string) => `Bring the resource ${r} online`],
     evacuate: ["Evacuate", (n: string) => `Move all groups away from ${n}`],
     stop: ["Stop", (n: string) => `Stop ${n}`],
     confirmDown: ["Confirm down", (n: string) => `Confirm that ${n} is down`],
@@ -530,6 +532,10 @@ export const t = {
       freezeNode: "No group comes to the node. What runs there stays.",
       disable: "The group no longer starts there. What runs there stays.",
       drill: "The agents run their checks on that node. Nothing starts or stops.",
+      stopResource:
+        "The rest of its group stays online, and so do groups that require that group. " +
+        "Holdfast refuses if a resource that requires this one is online.",
+      startResource: "Holdfast refuses if a resource that it requires is offline.",
       probe: "The agent looks at the resource. If it finds a fault, the usual rules apply.",
       stop:
         "The node's groups move away, and it leaves the cluster. You can't cancel this. " +

@@ -191,6 +191,23 @@ step("a service is made by a recipe, tested and deleted", async () => {
   await inspect(page, "service-test");
   await close();
   assert.match(await shell("n3", `${client} -c "SELECT * FROM orders"`), /gloves/);
+
+  await go(page, "storage/shop");
+  await finish("Snapshot", { within: row("data"), fields: { Name: "monday" } });
+  await shell("n3", `${client} -c "DROP TABLE orders"`);
+  await go(page, "group/shop");
+  for (const resource of ["shop-server", "shop-files"]) {
+    await button(page, new RegExp(`^${resource}`)).click();
+    await finish("Stop resource", { type: resource, command: `resource offline ${resource}` });
+  }
+  await go(page, "storage/shop");
+  await finish("Restore", { within: row("data.monday"), type: "shop/data.monday" });
+  await finish("Delete", { within: row("data.monday"), type: "shop/data.monday" });
+  await go(page, "group/shop");
+  await button(page, /^shop-files/).click();
+  await finish("Start resource");
+  await finish("Bring online");
+  assert.match(await shell("n3", `${client} -c "SELECT * FROM orders"`), /gloves/);
   await finish("Delete service", { fields: { "Erase its data": true }, type: "shop" });
   assert.doesNotMatch(await on("n1", "status"), /shop/);
 });

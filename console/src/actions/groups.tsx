@@ -2,7 +2,14 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import type { CallOptions } from "@connectrpc/connect";
 import type { Api } from "../api";
-import { type Configuration, type Operation, OperationKind, OperationState, Role } from "../gen/objects_pb";
+import {
+  type Configuration,
+  type Operation,
+  OperationKind,
+  OperationState,
+  ResourceState,
+  Role,
+} from "../gen/objects_pb";
 import * as pb from "../gen/services_pb";
 import { live, may } from "../live";
 import { Notice } from "../parts/basics";
@@ -199,13 +206,36 @@ const drill = (group: string, nodes: string[]): Action => ({
   },
 });
 
-export const probe = (group: string, resource: string, node: string): Action => ({
+const probe = (group: string, resource: string, node: string): Action => ({
   words: a.probe,
   name: resource,
   note: a.notes.probe,
   command: () => ["resource", "probe", resource, ...flag("node", node)],
   run: calls((api, _, o) => api.resources.probe({ group, resource, node }, o)),
 });
+
+function steerResource(verb: "online" | "offline", group: string, resource: string, node: string): Action {
+  const stops = verb === "offline";
+  return {
+    words: stops ? a.stopResource : a.startResource,
+    name: resource,
+    note: stops ? a.notes.stopResource : a.notes.startResource,
+    dangerous: stops,
+    command: () => ["resource", verb, resource, ...flag("node", node)],
+    run: calls((api, _, o) => api.resources[verb]({ group, resource, node }, o)),
+  };
+}
+
+/** The actions on one resource of a group. It starts by itself only where the group is. */
+export function resourceActions(group: string, resource: string, node: string, state?: ResourceState): Action[] {
+  if (!may(Role.OPERATOR, group)) return [];
+  const groupIsThere = live.groups.get(group)?.activeOn.includes(node);
+  return only(
+    probe(group, resource, node),
+    state === ResourceState.ONLINE && steerResource("offline", group, resource, node),
+    state === ResourceState.OFFLINE && groupIsThere && steerResource("online", group, resource, node),
+  );
+}
 
 /** The actions that make sense for a group now, the likeliest first. */
 export function groupActions(g: pb.GroupInfo, migrates: boolean): Action[] {

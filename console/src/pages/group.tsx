@@ -1,6 +1,6 @@
 // A group: its resources as a graph, and why beside it.
 import { useState } from "preact/hooks";
-import { groupActions, probe } from "../actions/groups";
+import { groupActions, resourceActions } from "../actions/groups";
 import { serviceActions } from "../actions/services";
 import { seconds, time } from "../format";
 import { Role } from "../gen/objects_pb";
@@ -54,11 +54,12 @@ const Why = ({ of }: { of: ExplainGroupResponse }) => (
 function Resource({ info, node }: { info: ResourceInfo; node: string }) {
   const { group } = info;
   const resource = info.resource?.name ?? "";
+  const state = info.nodes.find((on) => on.node === node)?.status?.state;
   const why = useQuery(`${resource} ${node}`, (api, o) => api.explain.resource({ group, resource, node }, o));
   return (
     <Card
       title={t.overview.resource(resource, node)}
-      tools={may(Role.OPERATOR, group) && <Actions of={[probe(group, resource, node)]} />}
+      tools={<Actions of={resourceActions(group, resource, node, state)} />}
     >
       <Answer of={why}>
         {({ summary, nodes: [on] }) => (
