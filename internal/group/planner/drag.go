@@ -139,6 +139,9 @@ func (w *work) together(r ranking) ranking {
 		fit := slices.DeleteFunc(slices.Clone(r.nodes), func(n ranked) bool { return !fits(n.node) })
 		rest := slices.DeleteFunc(slices.Clone(r.nodes), func(n ranked) bool { return fits(n.node) })
 		for i := range fit {
+			if sp := p.spot(fit[i].node); sp != nil && p.givesWay(sp) != "" {
+				continue // the parent can't run there now, so it is no reason
+			}
 			if fit[i].node != r.nodes[i].node || d.leads() {
 				fit[i].best = fmt.Sprintf("the first node that can run both it and %s, which requires it%s", p.g.GetName(), order)
 			}
