@@ -113,6 +113,8 @@ func (d *Draft) Finish() *Result {
 		return &Result{Errors: d.Errors}
 	}
 	d.lint(merged, types)
+	d.reportWeakLevels()
+	d.reportExclusiveStorage()
 	d.freeze()
 	d.reportOldDevices()
 	if d.placeholders {
@@ -179,7 +181,9 @@ func (d *Draft) join() {
 	cfg, oldName := d.Config, d.Config.Cluster.Name
 	if base := d.Base.GetCluster(); base != nil {
 		cfg.Cluster.Name = base.GetName()
+		d.keepDevices(base)
 		cfg.Cluster = overlay(base, cfg.Cluster)
+		d.reportReplaced(protoyaml.Object("cluster", ""), base, cfg.Cluster)
 		cfg.Cluster.Uuid = ""
 	}
 	if cfg.Cluster.Name = Name(cfg.Cluster.Name); cfg.Cluster.Name == "" {
@@ -196,7 +200,9 @@ func (d *Draft) join() {
 	for i, n := range cfg.Nodes {
 		if base := find(d.Base.GetNodes(), n.Name); base != nil {
 			n.Links = nil
+			d.keepLevels(base, n)
 			n = overlay(base, n)
+			d.reportReplaced(protoyaml.Object("node", n.Name), base, n)
 			cfg.Nodes[i] = n
 		}
 		if addresses := d.Addresses[n.Name]; len(addresses) > 0 {

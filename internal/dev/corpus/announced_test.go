@@ -42,6 +42,8 @@ var aboutPlacement = []string{
 	"The resource is not critical",
 	"The group is frozen",
 	"The central services fail over",
+	"The avoided group follows its systemList",
+	"The clone now starts before the address",
 }
 
 // ties say which resources are tied together: those have the same root.

@@ -84,6 +84,10 @@ func randomCIB(seed uint64) []byte {
 		g.nodes = append(g.nodes, fmt.Sprint("n", i+1))
 		g.conf.section("nodes").add("node", "id", fmt.Sprint(i+1), "uname", g.nodes[i])
 	}
+	if seed%4 == 0 {
+		g.rivals()
+		return cib.text()
+	}
 	for range 2 + g.IntN(3) {
 		g.resource()
 	}
@@ -180,5 +184,24 @@ func (g *generator) relation() {
 	if kind <= 1 {
 		in.add("rsc_order", "id", g.id("o"), "first", earlier, "then", later, "kind", g.rarely(4, "Optional"),
 			"first-action", g.word(earlier, "promote", "start"), "then-action", g.word(later, "promote", "start"))
+	}
+}
+
+// rivals makes a resource that avoids others, and has few nodes. Whether it outlives the loss of a node depends on
+// where the others go.
+func (g *generator) rivals() {
+	resources, in := g.conf.section("resources"), g.conf.section("constraints")
+	locate := func(name, node, score string) {
+		in.add("rsc_location", "id", g.id("l"), "rsc", name, "node", node, "score", score)
+	}
+	dependent, order := g.primitive(resources, "Dummy"), g.Perm(len(g.nodes))
+	locate(dependent, g.nodes[order[0]], g.pick("100", "INFINITY"))
+	for _, i := range order[2:] {
+		locate(dependent, g.nodes[i], "-INFINITY")
+	}
+	for range 1 + g.IntN(len(g.nodes)-2) {
+		primary := g.primitive(resources, "Dummy")
+		in.add("rsc_colocation", "id", g.id("c"), "rsc", dependent, "with-rsc", primary, "score", "-INFINITY")
+		locate(primary, g.nodes[order[1]], "100")
 	}
 }

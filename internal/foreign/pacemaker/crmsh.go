@@ -349,6 +349,10 @@ func (c *crmsh) rule(in *element) {
 		if !c.peek().is("and", "or") {
 			return
 		}
+		if w := c.peek(); cmp.Or(e.attrs["boolean-op"], w.text) != w.text {
+			c.fail(w, "this rule has both and and or", "import what cibadmin --query prints instead")
+			return
+		}
 		e.attrs["boolean-op"] = c.take().text
 	}
 }
@@ -404,6 +408,10 @@ func (c *crmsh) sets(e *element, suffix string) (plain bool) {
 			id, more, _ := strings.Cut(w.text, ":")
 			if set == nil || len(set.children) > 0 && set.attrs[suffix] != more && !open {
 				set = e.add(w.at, "resource_set")
+			}
+			if len(set.children) > 0 && set.attrs[suffix] != more {
+				c.fail(w, "the resources of a set have one role or action", "put "+id+" into a set of its own")
+				return false
 			}
 			set.attrs[suffix] = more
 			set.add(w.at, "resource_ref", "id", id)
@@ -465,6 +473,9 @@ func (c *crmsh) topology() {
 			target, index = []string{"target-pattern", rest}, 0
 		case kind == "attr" && rest != "":
 			target, index = []string{"target-attribute", name, "target-value", value}, 0
+		case rest != "":
+			c.fail(w, fmt.Sprintf("%q is no target of a fencing level", source.Clip(w.text)),
+				"write NODE: with a blank before its devices, pattern:REGEXP or attr:NAME=VALUE")
 		case kind != w.text:
 			target, index = []string{"target", kind}, 0
 		default:

@@ -1,10 +1,12 @@
 package pacemaker
 
 import (
+	"fmt"
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/config"
 )
 
 // A relation is all that links say of two units. It becomes at most one dependency.
@@ -59,7 +61,36 @@ func (im *importer) dependencies() {
 	for _, r := range im.relations {
 		im.dependency(r)
 		im.hints(r)
+		im.reportPush(r)
 	}
+	depths := map[*unit]int{}
+	for _, r := range im.relations {
+		im.cutChains(r.parent, depths)
+	}
+}
+
+// cutChains drops the dependencies that make too long a chain, and returns how many groups stand in the longest one
+// from u. The check would find them too, but only one of a chain in each run.
+func (im *importer) cutChains(u *unit, depths map[*unit]int) int {
+	if depths[u] > 0 {
+		return depths[u]
+	}
+	depths[u] = 1
+	for _, r := range im.children[u] {
+		i := slices.IndexFunc(u.group.DependsOn, func(d *v1.GroupDependency) bool {
+			return d.Group == r.child.group.Name
+		})
+		if i < 0 {
+			continue
+		}
+		if below := im.cutChains(r.child, depths); below < config.MaxDependencyDepth {
+			depths[u] = max(depths[u], below+1)
+		} else {
+			u.group.DependsOn = slices.Delete(u.group.DependsOn, i, i+1)
+			im.dropDependency(r, fmt.Sprintf("makes a chain of %d groups that depend on each other", below+1))
+		}
+	}
+	return depths[u]
 }
 
 // outward returns the links of a part to other groups. They pass through what is left out, by way of a link of the
@@ -200,6 +231,20 @@ func (im *importer) reportSharedFate(r *relation) {
 	}
 	if slices.ContainsFunc(slices.Concat(im.children[r.parent], im.children[r.child]), tied) {
 		im.Report.Add(r.from.at, constraint(r.from), what, shortDrag)
+	}
+}
+
+// reportPush tells of a group that gives way to another one, and is not free to take just any node that is left.
+func (im *importer) reportPush(r *relation) {
+	nodes := r.child.group.SystemList
+	if !r.is(apart) || r.child.group.Parallel || len(nodes) < 2 {
+		return
+	}
+	own := im.preferences(r.parent.parts)
+	differs := func(n string) bool { return own[n] != own[nodes[0]] }
+	tied := func(other *relation) bool { return other.is(together) && !other.child.group.Parallel }
+	if slices.ContainsFunc(nodes, differs) || slices.ContainsFunc(im.children[r.parent], tied) {
+		im.Report.Add(r.from.at, constraint(r.from), r.parent.group.Name+" not with "+r.child.group.Name, lostPush)
 	}
 }
 

@@ -126,8 +126,20 @@ func (im *importer) limitInstances(p *resource) {
 	im.report(p.outermost(), p.most, "clone-max="+p.most.text, fewerInstances)
 }
 
-// A preference is how good a node is. First counts how many parts could not run if it were taken.
-type preference struct{ harmed, score int }
+// A preference is how good a node is. First counts how many parts could not run if it were taken, and last how many
+// would have to give way there.
+type preference struct {
+	harmed, score, rivals int
+	// pushed is how much those rivals prefer the node. It orders the nodes, and is no reason for a failback.
+	pushed int
+}
+
+func (p preference) rank() int {
+	if p.score == infinity {
+		return infinity
+	}
+	return add(p.score, -p.pushed)
+}
 
 type preferences map[string]preference
 
@@ -144,9 +156,13 @@ func (im *importer) preferences(parts []*resource) preferences {
 			}
 			sum.score = add(sum.score, p.scores[n])
 			for _, l := range p.users {
-				if l.is(apart) && !l.of.down && slices.Equal(l.of.nodes, []string{n}) {
+				if !l.is(apart) || l.of.down || !slices.Contains(l.of.nodes, n) {
+					continue
+				}
+				if sum.rivals++; len(l.of.nodes) == 1 {
 					sum.harmed++
 				}
+				sum.pushed = add(sum.pushed, max(0, l.of.scores[n]))
 			}
 		}
 		out[n] = sum
@@ -157,6 +173,7 @@ func (im *importer) preferences(parts []*resource) preferences {
 // sorted returns nodes with the best first.
 func (p preferences) sorted(nodes []string) []string {
 	return slices.SortedStableFunc(slices.Values(nodes), func(a, b string) int {
-		return cmp.Or(cmp.Compare(p[a].harmed, p[b].harmed), cmp.Compare(p[b].score, p[a].score))
+		return cmp.Or(cmp.Compare(p[a].harmed, p[b].harmed), cmp.Compare(p[b].rank(), p[a].rank()),
+			cmp.Compare(p[a].rivals, p[b].rivals))
 	})
 }

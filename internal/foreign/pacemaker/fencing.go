@@ -31,11 +31,8 @@ func (im *importer) fencing() {
 	slices.SortStableFunc(levels, func(a, b *element) int {
 		return cmp.Compare(im.number(a.value("index")), im.number(b.value("index")))
 	})
-	for _, e := range levels {
-		if target := e.attrs["target"]; target != "" && im.nodeCalled(target) == "" {
-			im.Report.Add(e.at, "node "+target, "level "+e.attrs["index"], lostLevel)
-		}
-	}
+	im.reportTargets(levels)
+	partial := im.partialDevices()
 	for _, n := range im.Config.Nodes {
 		// level adds one, unless a device of it cannot switch this node off.
 		level := func(ids ...string) bool {
@@ -62,7 +59,7 @@ func (im *importer) fencing() {
 					im.Errors.Add(e.at, "there is no stonith resource "+id, similar(id, ids))
 				}
 			}
-			if i+1 < len(own) && own[i+1].attrs["index"] == e.attrs["index"] {
+			if i+1 < len(own) && im.number(own[i+1].value("index")) == im.number(e.value("index")) {
 				continue // they are one level, and all their devices must succeed
 			}
 			if !level(named...) {
@@ -71,9 +68,48 @@ func (im *importer) fencing() {
 			named = nil
 		}
 		for i := 0; len(own) == 0 && i < len(ids); i++ {
-			level(ids[i])
+			switches := func(d *v1.FenceDevice) bool { return d.Plugs[n.Name] != "" }
+			if e := partial[ids[i]]; e == nil {
+				level(ids[i])
+			} else if slices.ContainsFunc(devices[ids[i]], switches) {
+				im.Report.Add(e.at, "node "+n.Name, ids[i], partialDevice)
+			}
 		}
 	}
+}
+
+// targetOf is what a level says of its nodes.
+func targetOf(level *element) string {
+	a := level.attrs
+	return cmp.Or(a["target"], a["target-pattern"], a["target-attribute"]+"="+a["target-value"])
+}
+
+// reportTargets tells of the levels that are for no node.
+func (im *importer) reportTargets(levels []*element) {
+	for _, e := range levels {
+		applies := func(node string) bool { return len(im.levelsOf(node, []*element{e})) > 0 }
+		if !slices.ContainsFunc(im.NodeNames(), applies) {
+			im.Report.Add(e.at, "target "+targetOf(e), "level "+e.attrs["index"], lostTarget)
+		}
+	}
+}
+
+// partialDevices are those that some level needs together with another one, each with such a level. One of them may
+// switch just one of two power supplies, so it is never a level by itself unless the topology says so.
+func (im *importer) partialDevices() map[string]*element {
+	partial, named := map[string]*element{}, map[string][]string{}
+	im.cfg.walk(func(e *element) {
+		if e.name != "fencing-level" {
+			return
+		}
+		key := fmt.Sprint(strings.ToLower(targetOf(e)), " ", im.number(e.value("index")))
+		if named[key] = append(named[key], ports(e.attrs["devices"])...); len(named[key]) > 1 {
+			for _, id := range named[key] {
+				partial[id] = cmp.Or(partial[id], e)
+			}
+		}
+	})
+	return partial
 }
 
 // levelsOf are a node's levels: those that name it, else those whose pattern matches, else those by attribute.
@@ -137,7 +173,7 @@ func (im *importer) devices(r *resource, agent string) (devices []*v1.FenceDevic
 				im.report(r, value{}, name+"="+p[name], earlyOff)
 			}
 		case name == "pcmk_delay_base":
-			im.report(r, value{}, name+"="+p[name], propertyTopics["priority-fencing-delay"])
+			im.report(r, value{}, name+"="+p[name], fixedDelay)
 		case name == "pcmk_delay_max":
 			im.report(r, value{}, name+"="+p[name], fenceDelay)
 		case usualDeviceSetting.MatchString(name + "=" + p[name]):

@@ -158,6 +158,21 @@ func (im *importer) singles() {
 	}
 }
 
+// freeClonesOfAddresses takes out the order of a clone after an address that runs with one of its copies. The address
+// must depend on the clone, and the other copies have always run without it.
+func (im *importer) freeClonesOfAddresses() {
+	for _, p := range im.parts {
+		for _, l := range where(p.links, by(ordered)) {
+			if !p.many || l.on.many || equals[l.on.agent()].to != "IP" || !l.on.runsWith(p) {
+				continue
+			}
+			other := func(other *link) bool { return other != l }
+			p.links, l.on.users = where(p.links, other), where(l.on.users, other)
+			im.lost(l.from, p, l.on.id()+" then "+p.id(), addressAfterClone)
+		}
+	}
+}
+
 // imply finds the orders whose two sides can only be on the same node: the later one is then bound to the nodes of
 // the earlier one.
 func (im *importer) imply() {

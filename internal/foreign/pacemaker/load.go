@@ -36,7 +36,12 @@ func (im *importer) load(u *unit) {
 		if !slices.Contains(stopped, p) || len(stopped) == len(u.parts) {
 			g.Load = im.utilization(p.object(), sets, g.Load)
 		}
-		g.DragPriority = max(g.DragPriority, uint32(max(0, min(im.score(im.meta(p, "priority")), 3000))))
+		v := im.meta(p, "priority")
+		priority := max(0, min(im.score(v), 3000))
+		if priority != im.score(v) {
+			im.report(p, v, "priority="+v.text, cutPriority)
+		}
+		g.DragPriority = max(g.DragPriority, uint32(priority))
 	}
 	if len(g.Load) == 0 {
 		return

@@ -33,6 +33,9 @@ type pcs struct {
 
 var pcsHeading = regexp.MustCompile(`(?m)^\s*(Cluster Name:|Resources:\s*$|Pacemaker Nodes:)`)
 
+// listHeading matches the headings that have all their content below them.
+var listHeading = regexp.MustCompile(`^(Resources|Stonith Devices|Fencing Levels|.* (Constraints|Nodes))$`)
+
 func outline(file, text string) []*block {
 	top := &block{indent: -1}
 	open, number := []*block{top}, 0
@@ -40,7 +43,8 @@ func outline(file, text string) []*block {
 		number++
 		line = strings.ReplaceAll(strings.TrimRight(line, " \t\n"), "\t", "        ")
 		b := &block{text: strings.TrimLeft(line, " ")}
-		if b.text == "" {
+		// A comment, or a warning of pcs itself, must not become the heading of the lines after it.
+		if b.text == "" || strings.HasPrefix(line, "#") || strings.HasPrefix(line, "Warning:") {
 			continue
 		}
 		b.indent = len(line) - len(b.text)
@@ -58,9 +62,13 @@ func readPCS(file, text string, errs *source.Errors) (cfg *element, lost bool) {
 	p := &pcs{errs: errs, cfg: newElement(source.Pos{File: file}, "configuration")}
 	for _, b := range outline(file, text) {
 		if strings.HasPrefix(b.text, "#") {
+			p.unread(b.below...)
 			continue
 		}
 		label, rest := b.label()
+		if rest != "" && listHeading.MatchString(label) {
+			p.unknown(b, "heading of pcs config")
+		}
 		switch label = strings.Replace(label, " Set ", " ", 1); label {
 		case "Cluster Name":
 			p.cfg.section("crm_config").add(b.at, "cluster_property_set").pair(b.at, "cluster-name", rest)
@@ -308,6 +316,8 @@ func (p *pcs) levels(blocks []*block) {
 			target = []string{"target-pattern", rest}
 		} else if ok {
 			target = []string{"target-attribute", name, "target-value", value}
+		} else if strings.ContainsAny(rest, `*+?^$|[(\`) { // older versions do not mark a pattern
+			target = []string{"target-pattern", rest}
 		}
 		for _, line := range b.below {
 			m := level.FindStringSubmatch(remark.ReplaceAllString(line.text, ""))
@@ -317,10 +327,12 @@ func (p *pcs) levels(blocks []*block) {
 			}
 			p.cfg.section("fencing-topology").add(line.at, "fencing-level",
 				append([]string{"index", m[1], "devices", strings.ReplaceAll(m[2], " ", ",")}, target...)...)
-			p.unread(line.below...)
+			for _, more := range line.below { // it may be a device, without which the level proves nothing
+				p.unknown(more, "fencing level")
+			}
 		}
 		if len(b.below) == 0 {
-			p.unread(b)
+			p.unknown(b, "target with fencing levels below it")
 		}
 	}
 }
@@ -329,7 +341,7 @@ var (
 	option    = regexp.MustCompile(`\(([\w-]+)[:=] ?([^()\s]*)\)`)
 	locatedAt = regexp.MustCompile(`^(?:(\w+) )?resource( pattern)? '(.*?)'` +
 		`(?: (prefers|avoids) node '(.*?)' with score (\S+))?$`)
-	ticketed = regexp.MustCompile(`^(?:\w+ )?resource '(.*?)' depends on ticket '(.*?)'`)
+	ticketed = regexp.MustCompile(`^(?:(\w+) )?resource '(.*?)' depends on ticket '(.*?)'`)
 )
 
 // options takes "(name:value)" into attributes, and returns the rest of the text.
@@ -422,7 +434,9 @@ func (p *pcs) rule(in *element, b *block) {
 	e := in.add(b.at, "rule")
 	_, rest := b.label()
 	ws := p.words(b, rest)
-	ws.into(e)
+	if ws.into(e); len(ws) > 0 {
+		p.unknown(b, "rule with its expressions below it")
+	}
 	for _, line := range b.below {
 		label, rest := line.label()
 		ws := p.words(line, rest)
@@ -435,7 +449,7 @@ func (p *pcs) rule(in *element, b *block) {
 			e.add(line.at, "date_expression")
 		case ws.peek().is("resource", "op"):
 			e.add(line.at, "rsc_expression")
-		case !ws.expression(e):
+		case !ws.expression(e) || len(ws) > 0:
 			p.unknown(line, "expression of a rule")
 		case e.children[len(e.children)-1].name == "expression":
 			p.unread(line.below...)
@@ -457,7 +471,7 @@ func (p *pcs) constraints(kind string, blocks []*block) {
 		case strings.HasPrefix(b.text, "set "):
 			oldSets(e, p.words(b, b.text))
 		case m != nil:
-			e.attrs["rsc"], e.attrs["ticket"] = m[1], m[2]
+			e.attrs["rsc-role"], e.attrs["rsc"], e.attrs["ticket"] = m[1], m[2], m[3]
 		default:
 			// "(Options: a=b)" holds the options that have no words of their own.
 			text, more, _ := strings.Cut(options(e, strings.Replace(b.text, "(Options: ", "|", 1)), "|")

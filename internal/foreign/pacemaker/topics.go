@@ -259,6 +259,14 @@ var (
 		"It could take a node on which the clone had failed", "Add such a node to its systemList when you need it")
 	avoidsBlocked = warning("The group may use any of its nodes while the other one is down",
 		"Pacemaker kept a node free for a resource that waited for an order", "Order systemList")
+	lostPush = warning("The avoided group follows its systemList, and may push the other one off its last node",
+		"Pacemaker weighed the nodes of both anew after each failure, and could find room for both",
+		"Check each node's loss with holdfast simulate --fail. Order the avoided group's systemList, or shorten it")
+	addressAfterClone = warning("The clone now starts before the address, and does not restart when that moves",
+		"All copies waited for the address, also those on other nodes",
+		"Let the service listen on all addresses, or set the sysctl ip_nonlocal_bind")
+	cutPriority = warning("When room is short, this priority counts as the nearest one from 0 to 3000",
+		"It ranked the resource against all others", "Set dragPriority of the groups: the greater one wins")
 	joinedPrimaries = warning("These resources now always run together, since a third one needs both",
 		"Pacemaker could place them apart, and the third one then stayed down", "Split the group, if they must part")
 	stopOrder = warning("The order of stops now counts only when both stop at once, and in reverse when both start",
@@ -339,6 +347,15 @@ var (
 		"Check that devices names all shared disks, and try it with holdfast fence test (docs/tasks/fencing.md)")
 	noPlugs = warning("The device names no member of the cluster, and is left out", "It switched other machines",
 		"Add it to fenceDevices, with a plug for each node")
+	lostTarget = warning("The fencing level is left out: its target is no node that the importer knows",
+		"It may have been for nodes by an attribute or a pattern, which pcs does not print in full",
+		"Import what cibadmin --query prints, or write fenceLevels of the nodes")
+	partialDevice = warning("The device is not used for this node: no level names the node, and others need the "+
+		"device together with a second one", "Pacemaker followed a level that the file does not tie to the node, "+
+		"or took this device alone for proof",
+		"Write fenceLevels of the node, with all of its power supplies in one level")
+	fixedDelay = warning("No side is preferred in a split", "The node whose fencing was delayed won",
+		"Set preferredFencing: nodeWeight, and give that node the greater weight")
 	lostLevel = warning("The fencing level is left out: one of its devices is missing, or does not know the node",
 		"All devices of a level had to succeed", "Correct fenceLevels of the node")
 

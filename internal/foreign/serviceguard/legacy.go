@@ -34,6 +34,9 @@ type control struct {
 	commands []line
 	// template is the line at which the product's own code begins; 0: the script has none.
 	template int
+	// depth of the conditions and loops around the line at hand, and the assignments that stand in one.
+	depth    int
+	doubtful []line
 }
 
 var (
@@ -66,7 +69,12 @@ func readControl(file, text string, errs *source.Errors) *control {
 			c.template = number
 		}
 		if inside == "" {
-			c.assign(at, rest, errs)
+			if c.depth > 0 && c.template == 0 {
+				c.doubt(at, rest)
+			} else {
+				c.assign(at, rest, errs)
+			}
+			c.follow(rest)
 			continue
 		}
 		own := strings.HasPrefix(inside, "customer_defined_")
@@ -97,6 +105,7 @@ func (c *control) assign(at source.Pos, rest string, errs *source.Errors) {
 				errs.Add(at, "this assignment to "+name+" cannot be read", `write `+name+`[0]="VALUE", with a number`)
 			} else if rest[0] != '#' && !templateCommand.MatchString(rest) {
 				c.commands = append(c.commands, line{at: at, written: strings.Fields(rest)[0]})
+				c.doubt(at, rest)
 			}
 			return
 		}
@@ -199,6 +208,7 @@ func (b *builder) legacy() {
 		b.customerCommands(c)
 	}
 	b.reportUnread(c)
+	b.reportDoubtful(c)
 }
 
 // controlFile looks beside the package's file first: the files may have been copied from another machine.

@@ -77,6 +77,9 @@ var (
 	unknownVariable = warning("This variable of the control script is left out: nothing that is imported uses it",
 		"A toolkit, another version, or a program that the script started may have read it",
 		"If a program needs it, set it in its command or in an external script")
+	conditionalValue = severe("This assignment depends on a condition. It is left out, and the package is frozen",
+		"The script chose the value when it ran, perhaps another one on each node",
+		"Write one value without a condition, and import again")
 	lostCommand = warning("This part of the package's scripts is left out", "It ran when the package started or halted",
 		"Move it into an external script, unless it belongs to Serviceguard's template")
 	strayScript = warning("This control script is left out, because no package names it",
@@ -141,6 +144,9 @@ var packageTopics = foreign.ByName(map[string]foreign.Topic{
 		"The package had a log file of its own", "See docs/tasks/logs.md"),
 	"vmdk_file_name datastore_name scsi_controller disk_type": severe("The virtual disk is left out, and the package "+
 		"is frozen", "VMware attached it to the node of the package", "Use a disk that all nodes reach, or a mirror"),
+	"pv": warning("Holdfast does not reserve this disk, so only fencing keeps a lost node from writing to it",
+		"Serviceguard protected it by a persistent reservation",
+		"Give the package takeover: storage, and the nodes fence devices (docs/tasks/fencing.md)"),
 	"fs_umount_opt": warning("Options of umount are left out", "They were given to the umount command",
 		"Holdfast ends the processes that use the file system, and tries again"),
 	"kill_processes_accessing_raw_devices": warning("Processes that were started outside the package are not "+

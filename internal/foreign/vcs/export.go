@@ -108,6 +108,9 @@ func (e *exporter) cluster() {
 	for _, n := range e.cfg.GetNodes() {
 		o := &cf.Object{Kind: "system", Name: n.GetName(),
 			Attrs: e.attrs(n, "node "+n.GetName(), "links", "site", "frozen", "frozenReason", "evacuateOnShutdown")}
+		if n.Weight == nil && cl.GetPreferredFencing() == v1.PreferredFencing_PREFERRED_FENCING_NODE_WEIGHT {
+			o.Attrs = append(o.Attrs, scalar("FencingWeight", "1")) // its default is 0
+		}
 		if n.GetFrozen() {
 			o.Attrs = append(o.Attrs, scalar("Frozen", "1"))
 		}
@@ -139,7 +142,8 @@ func (e *exporter) group(g *v1.Group) {
 	list := numbered("SystemList", g.GetSystemList())
 	out.Attrs = append([]cf.Attr{list}, e.attrs(g, object, "systemList", "resources", "dependsOn", "hybrid",
 		"disabledNodes", "frozenReason", "preOnlineVeto", "triggerArguments", "triggerPath", "externalStateChange",
-		"sysDownPolicy", "clusterList", "clusterFailOverPolicy", "takeover")...)
+		"sysDownPolicy", "clusterList", "clusterFailOverPolicy", "takeover", "priority")...)
+	out.Attrs = append(out.Attrs, e.rank(g)...)
 	if g.GetTakeover() != v1.Takeover_TAKEOVER_UNSPECIFIED && !e.fences {
 		e.report.Add(source.Pos{}, object, "takeover", notExported)
 	}

@@ -30,6 +30,12 @@ func (im *importer) group(in *cf.Group) {
 	if in.Broken || len(im.Errors) > before {
 		im.brokenGroup(g, at)
 	}
+	if a, _ := in.Find("AutoFailOver"); g.GetAutoFailOver() == 2 {
+		im.Optional(at.Field("autoFailOver"), func(string) {
+			g.AutoFailOver = nil
+			im.Report.Add(a.At, "group "+g.Name, shown(a), noZones)
+		})
+	}
 	im.fitClusterPolicy(in, g)
 	im.triggers(in, g)
 	im.capacities(g)
@@ -111,6 +117,9 @@ func (im *importer) groupAttribute(g *v1.Group, a cf.Attr) {
 	case "PreonlineTimeout": // as some versions spell it
 		a.Name = "PreOnlineTimeout"
 		im.set(g, object, a)
+	case "Priority":
+		im.priority(g, a)
+		im.everywhere(object, a)
 	case "ClusterList":
 		im.clusterList(g, a)
 	case "ClusterFailOverPolicy":

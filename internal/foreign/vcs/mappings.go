@@ -51,9 +51,12 @@ func nothing(*reversal) {}
 var mappings = map[string]mapping{
 	"Application": {to: "Application", same: "User PidFiles", noRestart: true, in: applicationIn, out: applicationOut},
 	"Process": {to: "Process", same: "PathName Arguments PidFile UserName=User", idle: "IgnoreArgs=0",
-		noRestart: true, out: nothing},
+		noRestart: true, in: processIn, out: nothing},
 	"ProcessOnOnly": {to: "Process", same: "PathName Arguments PidFile UserName=User", idle: "IgnoreArgs=0",
-		noRestart: true, in: func(c *conversion) { c.report(cf.Attr{At: c.res.At}, onOnly) }},
+		noRestart: true, in: func(c *conversion) {
+			processIn(c)
+			c.report(cf.Attr{At: c.res.At}, onOnly)
+		}},
 	"FileOnOff":  {to: "FileOnOff", same: "PathName", out: nothing},
 	"FileOnOnly": {to: "FileOnOnly", same: "PathName", out: nothing},
 	"FileNone":   {to: "FileNone", same: "PathName", out: nothing},
@@ -129,6 +132,13 @@ func (c *conversion) other(name string) *cf.Object {
 			name), "")
 	}
 	return &cf.Object{}
+}
+
+func processIn(c *conversion) {
+	if _, _, err := foreign.Split(c.out["Arguments"]); err != nil {
+		c.out["Arguments"] = foreign.Join(strings.Fields(c.out["Arguments"]))
+		c.Report.Add(c.res.At, c.res.Kind+" "+c.res.Name, "Arguments", plainArguments)
+	}
 }
 
 func applicationOut(r *reversal) {
@@ -263,6 +273,9 @@ func theirDevice(device string) string {
 }
 
 func mountIn(c *conversion) {
+	if point := c.out["MountPoint"]; point != "" {
+		c.out["MountPoint"] = path.Clean(point)
+	}
 	c.out["BlockDevice"] = ourDevice(c.word("BlockDevice"))
 	kind := c.take("FSType")
 	if c.out["FSType"] = kind.Word(); kind.Word() == "vxfs" {

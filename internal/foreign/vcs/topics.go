@@ -48,6 +48,20 @@ var (
 		"and frozen", "It ran in one cluster of ClusterList at a time, and could fail over to another",
 		"Join the clusters and give it a clusterList (docs/tasks/sites.md), then run "+
 			"holdfast group unfreeze")
+	priorityWeight = warning("This rank becomes priority %[1]d: in a split, the side with the greater sum wins",
+		"Priority 1 was the highest, and each rank weighed about five times the next",
+		"Check with holdfast quorum show which side wins")
+	idlePriority = note("This rank becomes a weight, of which the greater one is more important",
+		"Priority 1 was the highest", "It counts only with preferredFencing: groupPriority")
+	coarseRank = warning("This priority becomes the nearest of four ranks, of which 1 is the highest",
+		"It was a weight, and the greater sum won a split", "Check Priority of all groups")
+	noZones = warning("The group may fail over to any of its nodes, because they have no zones or sites",
+		"It failed over by itself only within a zone or site",
+		"Write systemZones and autoFailOver: 2, or autoFailOver: 0")
+	plainArguments = warning("The arguments have a quote without an end, so all quotes are passed on as they are",
+		"The agent of VCS gave the text to the process", "Compare Arguments with what ps shows on the old node")
+	refusedValue = severe("Holdfast refuses a value of this resource (%[1]s). It is left out, and its group is frozen",
+		"VCS left the value to its agent", "Correct it, and import again")
 	noPreference = warning("No site is preferred in a split, because no site has a Preference",
 		"The site with the best preference won the fencing race", "Set preferredFencing: site and preferredSite")
 	triggers = warning("Trigger scripts stay in %[1]s, and get the same arguments. They cannot rely on programs of VCS",

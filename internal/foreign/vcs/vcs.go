@@ -59,7 +59,34 @@ func Import(files []source.File, o foreign.Options) *foreign.Result {
 	im.clusterFileSystems()
 	im.checkProxies()
 	im.fencing()
+	im.defaultWeights()
+	im.tolerateValues()
 	return im.Finish()
+}
+
+// tolerateValues lets a value that Holdfast refuses cost its resource, and not the whole import (V1). Where the files
+// have errors anyway, it stays one of them.
+func (im *importer) tolerateValues() {
+	if len(im.Errors) > 0 {
+		return
+	}
+	for _, g := range im.Config.Groups {
+		for _, r := range g.Resources {
+			o, at := im.resources[r.Name], protoyaml.Object("group", g.Name).Object("resource", r.Name)
+			if o == nil {
+				continue
+			}
+			refuse := func(problem string) {
+				foreign.Remove(g, r.Name)
+				im.Report.Add(o.At, o.Kind+" "+o.Name, "", refusedValue.With(problem))
+				im.Hold(g.Name, "resource "+o.Name+" is missing")
+			}
+			for name := range r.Attributes {
+				im.Optional(at.Field("attributes").Field(name), refuse)
+			}
+			im.Optional(at.Field("nodeAttributes"), refuse)
+		}
+	}
 }
 
 func (im *importer) includes() {

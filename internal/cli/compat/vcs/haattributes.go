@@ -2,6 +2,7 @@ package vcs
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"math"
 	"regexp"
@@ -159,6 +160,10 @@ func haSet(x *tool.Call, object proto.Message, f protoreflect.FieldDescriptor, v
 		v, err := haParse(f, text)
 		if err == nil {
 			m.Set(f, v)
+		}
+		if err == nil && f.FullName() == "holdfast.v1.Group.priority" {
+			fmt.Fprintln(x.Err, "warning: Priority is a weight here, and the greater one wins; for the ranks 1 to 4 "+
+				"of VCS write 625, 125, 25 and 5")
 		}
 		return err
 	}
