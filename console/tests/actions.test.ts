@@ -203,6 +203,8 @@ step("a service is made by a recipe, tested and deleted", async () => {
   await go(page, "storage/shop");
   await finish("Restore", { within: row("data.monday"), type: "shop/data.monday" });
   await finish("Delete", { within: row("data.monday"), type: "shop/data.monday" });
+  const undo = /data\.undo-\w+/.exec(await on("n1", "snapshot", "list"))?.[0] ?? "";
+  await finish("Delete", { within: row(undo), type: `shop/${undo}` });
   await go(page, "group/shop");
   await button(page, /^shop-files/).click();
   await finish("Start resource");
