@@ -273,6 +273,20 @@ func TestVerdicts(t *testing.T) {
 							State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}}}}}
 			}
 		}, "failed: 3 groups are faulted: mail, shop, web; quorum survives the loss of any one node"},
+		"no node can start a group after the cluster's start": {func(s *statepb.State, _ *api.Local) {
+			apifake.Runs(s, "web", "")
+			s.Groups["web"].AutoStartList = []string{"n1"}
+			s.GroupStatus["web"].Instances[""] = &statepb.Instance{Waiting: "web is disabled on n1"}
+		}, "degraded: group web should start by itself, and can't: web is disabled on n1; " +
+			"quorum survives the loss of any one node"},
+		"two copies are promoted": {func(s *statepb.State, _ *api.Local) {
+			s.Types["copy"] = &v1.ResourceType{Name: "copy", Promotable: true}
+			s.Groups["copies"] = &v1.Group{Name: "copies", Resources: []*v1.Resource{{Name: "db", Type: "copy"}}}
+			leads := &statepb.Copy{Role: statepb.Copy_ROLE_LEADER}
+			s.Clones = map[string]*statepb.Clone{
+				"db": {Group: "copies", Copies: map[string]*statepb.Copy{"n2": leads, "n3": leads}},
+			}
+		}, "failed: resource db is promoted on n2 and n3 at once; quorum survives the loss of any one node"},
 		"held offline": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			s.GroupStatus["web"].Instances[""].HeldOffline = true

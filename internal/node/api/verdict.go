@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 // This file says in words how the cluster is, and what the next failure would do.
@@ -27,7 +28,7 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 	found := slices.Concat(l.judgeNodes(st.GetNodes()), l.judgeGroups(st.GetGroups()), judgeLeaders(st.GetGroups()),
 		judgeLinks(st.GetNodes()), l.judgePoints(), l.judgeSites(st))
 	standbys := l.judgeStandbys()
-	found = slices.Concat(found, standbys, l.judgeUndrilled(), l.judgeFrozenParents(st.GetGroups()))
+	found = slices.Concat(found, standbys, l.judgeUndrilled(), l.judgeFrozenParents(st.GetGroups()), l.judgePromoted())
 	if !l.quorum() {
 		text := "no quorum: " + l.local.Node + " runs nothing and changes nothing"
 		if l.local.Lease.Reason != "" {
@@ -228,8 +229,17 @@ func (l *look) judgeInstance(g *v1.GroupInfo, i *v1.InstanceInfo) finding {
 			f.what, f.how = g.GetName(), word(s)
 		}
 		return f
+	case l.waitsForFirstStart(g, b):
+		return finding{text: name + " should start by itself, and can't" + why}
 	}
 	return finding{}
+}
+
+// waitsForFirstStart: the planner would start an offline instance by its autoStartList, but something is in the way.
+func (l *look) waitsForFirstStart(info *v1.GroupInfo, b *statepb.Instance) bool {
+	g := l.GetGroups()[info.GetName()]
+	meant := state.StartsByItself(g) && !b.GetAutoStarted() && !info.GetFrozen() && !l.switchedOff(g)
+	return meant && b.GetWaiting() != "" && l.notSeeded() == "" && state.PermitOf(l.State, g).Lacks == ""
 }
 
 // unknownOn is the node of which nobody can tell whether an instance runs there; "": none.
