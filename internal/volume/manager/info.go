@@ -273,15 +273,18 @@ func soleDisk(c *recordpb.Group, v *recordpb.Volume, bad func(*recordpb.Disk) bo
 		}
 	}
 	for _, part := range layout.Parts(v) {
-		name := ""
+		complete, other := "", ""
 		hasCopy := false
 		for _, p := range part.Plexes {
 			d := diskOf(c, p, bad)
-			name = cmp.Or(name, d.GetName())
-			hasCopy = hasCopy || p.State == plexActive && d == nil
+			if p.State == plexActive {
+				complete = cmp.Or(complete, d.GetName())
+				hasCopy = hasCopy || d == nil
+			}
+			other = cmp.Or(other, d.GetName())
 		}
 		if !hasCopy {
-			return name
+			return cmp.Or(complete, other) // the return of a stale copy would not help
 		}
 	}
 	return ""
