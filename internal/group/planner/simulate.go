@@ -72,7 +72,18 @@ func volumesLost(s *statepb.State, st *v1.SimulateStep) (text string) {
 	if why := state.AwaitsCopy(s, node); why != "" {
 		return "; the stop waits, because " + why
 	}
-	return text + failsWith(s, node)
+	return text + failsWith(s, node) + unmountWaits(s, node)
+}
+
+// unmountWaits continues a sentence with a cluster file system that a node could not sync if it were stopped now.
+func unmountWaits(s *statepb.State, node string) string {
+	for _, volume := range state.SortedKeys(s.GetMounted()) {
+		fs := s.GetMounted()[volume]
+		if trouble := state.FSTrouble(fs); trouble != "" && state.SessionOf(fs, node) != nil {
+			return fmt.Sprintf("; the stop waits for the unmount of %s, up to its offlineTimeout: %s", volume, trouble)
+		}
+	}
+	return ""
 }
 
 // failsWith continues a sentence with the volumes that fail with a node.

@@ -1,11 +1,13 @@
 package planner
 
 import (
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -39,5 +41,17 @@ func TestCopyPlace(t *testing.T) {
 	}
 	if c := copyPlace(on); !proto.Equal(on, c) {
 		t.Errorf("%v became %v", on, c)
+	}
+}
+
+// A node can't sync a cluster file system that has no server.
+func TestStopWaitsForAnUnmount(t *testing.T) {
+	sessions := []*v1.FSSession{{Id: 1, Node: "n1"}}
+	s := &statepb.State{Mounted: map[string]*v1.MountedFS{"data/home": {Server: 1, Sessions: sessions}}}
+	for node, waits := range map[string]bool{"n1": true, "n2": false} {
+		stop := &v1.SimulateStep{Step: &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: node}}}
+		if said := volumesLost(s, stop); strings.Contains(said, "unmount of data/home") != waits {
+			t.Errorf("of the stop of %s it says %q", node, said)
+		}
 	}
 }
