@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -69,6 +70,9 @@ func (w *work) dragged(h *spot) string {
 			if sp == h || at == nil || w.unfit(sp, false) != nil || w.unmet(sp) != "" || p.unfit(at, false) != nil || !w.ledger.fits(sp.node, w, p) {
 				continue
 			}
+			if w.keptForRival(p, h, sp) {
+				continue
+			}
 			if w.comesBack(h) {
 				return ""
 			}
@@ -81,6 +85,20 @@ func (w *work) dragged(h *spot) string {
 		}
 	}
 	return ""
+}
+
+// keptForRival: another parent that may drag the instance is as important as p at least, runs on h or can, and could
+// not follow to the other node. It would drag the instance back.
+func (w *work) keptForRival(p *work, h, to *spot) bool {
+	return slices.ContainsFunc(w.parents, func(d dependency) bool {
+		if !d.drags() || d.parent == p.group || d.parent.g.GetDragPriority() < p.g.GetDragPriority() {
+			return false
+		}
+		rival := d.parent.instances[0]
+		runs := rival.home() != nil && rival.home().node == h.node
+		wouldRun := rival.seeks() && rival.switchedOff() == "" && rival.cannotRun(h.node) == ""
+		return (runs || wouldRun) && rival.cannotRun(to.node) != ""
+	})
 }
 
 // comesBack: once it were offline, the instance would be placed on h again, for another parent's sake or for its zone's. By then
@@ -118,7 +136,10 @@ func (w *work) together(r ranking) ranking {
 		r.nodes = []ranked{r.nodes[i]}
 		return r
 	}
-	for _, d := range w.parents {
+	byPriority := func(a, b dependency) int {
+		return cmp.Compare(a.parent.g.GetDragPriority(), b.parent.g.GetDragPriority())
+	}
+	for _, d := range slices.SortedStableFunc(slices.Values(w.parents), byPriority) { // the last one counts most
 		if !d.drags() || !d.parent.instances[0].seeks() || d.parent.switchedOff() != "" {
 			continue
 		}

@@ -10,8 +10,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// treeWorld has four groups with dependencies and nothing else, online as far as they can be.
-func treeWorld(t *rapid.T) *world {
+// smallWorld has four plain groups on three nodes, and has not started.
+func smallWorld(t *rapid.T) *world {
 	w := &world{bench: &bench{env: Env{Seeded: true, ClockMs: 1000}}, t: t, machines: map[string][]*machine{},
 		seen: map[string]bool{}, episode: map[string]map[string]bool{}, rich: true}
 	w.nodes, w.groups = []string{"n1", "n2", "n3"}, []string{"a", "b", "c", "d"}
@@ -20,11 +20,19 @@ func treeWorld(t *rapid.T) *world {
 		Nodes:   []*v1.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}},
 		Types:   []*v1.ResourceType{{Name: "any", Operations: v1.Operations_OPERATIONS_ON_OFF}},
 	}
-	for i, name := range w.groups {
+	for _, name := range w.groups {
 		nodes := rapid.Permutation(w.nodes).Draw(t, "list")
 		w.cfg.Groups = append(w.cfg.Groups, &v1.Group{Name: name, SystemList: nodes, AutoStartList: nodes,
 			Resources: []*v1.Resource{{Name: "app", Type: "any"}}})
-		for i > 0 && len(w.cfg.Groups[i].DependsOn) == 0 {
+	}
+	return w
+}
+
+// treeWorld has dependencies between them, and they are online as far as they can be.
+func treeWorld(t *rapid.T) *world {
+	w := smallWorld(t)
+	for i, g := range w.cfg.Groups {
+		for i > 0 && len(g.DependsOn) == 0 {
 			w.drawDependency(i)
 		}
 	}
