@@ -277,7 +277,18 @@ func TestVerdicts(t *testing.T) {
 			apifake.Runs(s, "web", "")
 			s.Groups["web"].AutoStartList = []string{"n1"}
 			s.GroupStatus["web"].Instances[""] = &statepb.Instance{Waiting: "web is disabled on n1"}
-		}, "degraded: group web should start by itself, and can't: web is disabled on n1; " +
+		}, "degraded: group web is offline, though nobody has taken it offline: web is disabled on n1; " +
+			"quorum survives the loss of any one node"},
+		"a fault without failover is cleared": {func(s *statepb.State, _ *api.Local) {
+			apifake.Runs(s, "web", "")
+			s.GroupStatus["web"].Instances[""] = &statepb.Instance{AutoStarted: true, Waiting: "autoFailOver is off"}
+		}, "degraded: group web is offline, though nobody has taken it offline: autoFailOver is off; " +
+			"quorum survives the loss of any one node"},
+		"switching is off after a power cut": {func(s *statepb.State, _ *api.Local) {
+			apifake.Runs(s, "web", "")
+			s.Groups["web"].AutoStartList, s.GroupStatus["web"].SwitchingOff = []string{"n1"}, "by hand"
+			s.GroupStatus["web"].Instances[""] = &statepb.Instance{LastOnline: "n1", Waiting: "switching is off"}
+		}, "degraded: group web is offline, though nobody has taken it offline: switching is off; " +
 			"quorum survives the loss of any one node"},
 		"two copies are promoted": {func(s *statepb.State, _ *api.Local) {
 			s.Types["copy"] = &v1.ResourceType{Name: "copy", Promotable: true}

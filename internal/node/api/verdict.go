@@ -229,17 +229,27 @@ func (l *look) judgeInstance(g *v1.GroupInfo, i *v1.InstanceInfo) finding {
 			f.what, f.how = g.GetName(), word(s)
 		}
 		return f
-	case l.waitsForFirstStart(g, b):
-		return finding{text: name + " should start by itself, and can't" + why}
+	case s == v1.GroupState_GROUP_STATE_OFFLINE && l.meantToRun(g, b):
+		return finding{text: name + " is offline, though nobody has taken it offline" + why}
 	}
 	return finding{}
 }
 
-// waitsForFirstStart: the planner would start an offline instance by its autoStartList, but something is in the way.
-func (l *look) waitsForFirstStart(info *v1.GroupInfo, b *statepb.Instance) bool {
+// meantToRun says of an offline instance, which nobody has taken offline, whether it should be online.
+func (l *look) meantToRun(info *v1.GroupInfo, b *statepb.Instance) bool {
 	g := l.GetGroups()[info.GetName()]
-	meant := state.StartsByItself(g) && !b.GetAutoStarted() && !info.GetFrozen() && !l.switchedOff(g)
-	return meant && b.GetWaiting() != "" && l.notSeeded() == "" && state.PermitOf(l.State, g).Lacks == ""
+	byHandOnly := g.GetPackage() != nil && g.GetPackage().AutoRun != nil && !g.GetPackage().GetAutoRun()
+	switch {
+	case l.notSeeded() != "", state.PermitOf(l.State, g).Lacks != "":
+		return false
+	case b.GetAutoStarted(): // it has run since the cluster's start, or a global one stands by
+		return !state.IsGlobal(g)
+	case !state.StartsByItself(g), byHandOnly:
+		return false
+	case info.GetFrozen(), l.switchedOff(g):
+		return b.GetLastOnline() != ""
+	}
+	return b.GetWaiting() != ""
 }
 
 // unknownOn is the node of which nobody can tell whether an instance runs there; "": none.
