@@ -42,7 +42,7 @@ func (d *Draft) lint(merged *v1.Configuration, types []*v1.ResourceType) {
 		if _, imported := d.origins[object]; !imported {
 			continue
 		}
-		t := Warning.Topic("holdfast apply will say of this that it "+f.Problem, "", f.Fix)
+		t := Warning.Topic("holdfast apply will warn: "+f.Problem, "", f.Fix)
 		switch {
 		case rest == "takeover":
 			t, rest = unfenced, ""

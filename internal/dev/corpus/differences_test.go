@@ -1,6 +1,7 @@
 package corpus
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -160,6 +161,38 @@ func TestCustomerFunctionsFindTheirDirectory(t *testing.T) {
 	}
 	if got, err := exec.Command("/bin/bash", script, "start").CombinedOutput(); string(got) != "/etc/p\n" {
 		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+// The control script failed after a failed halt, but only when it had run all commands.
+func TestCustomerCommandsFailAsBefore(t *testing.T) {
+	for commands, want := range map[string]string{
+		"true; test_return 52":  "went on\n<nil>",
+		"false; test_return 52": "went on\nexit status 1",
+		"exit_value=1":          "went on\nexit status 1",
+		"false; test_return 51": "exit status 1",
+		"false; test_return 60": "went on\n<nil>",
+	} {
+		r := mustApply(t, importText("serviceguard", sgPackage+"run_script /etc/p/p.cntl\n-- p.cntl\n"+
+			"function customer_defined_run_cmds\n{\n:\n}\n"+
+			"function customer_defined_halt_cmds\n{\n"+commands+"\necho went on\n}"))
+		out, err := exec.Command("/bin/bash", "-c", r.Scripts[0].Text, "script", "stop").Output()
+		if got := fmt.Sprint(string(out), err); got != want {
+			t.Errorf("%s: got %q, want %q", commands, got, want)
+		}
+		warned := strings.Contains(describe(t, r, false), "After test_return")
+		if warned != strings.HasSuffix(commands, "60") {
+			t.Errorf("%s: warned is %v", commands, warned)
+		}
+	}
+}
+
+// pcs 0.9 prints values without quotes.
+func TestAmbiguousValueIsRefused(t *testing.T) {
+	r := importText("pacemaker", "-- pcs\nCluster Name: c\nPacemaker Nodes:\n n1 n2\nResources:\n"+
+		" Resource: a (class=ocf provider=heartbeat type=pgsql)\n  Attributes: start_opt=-p 1 -c port=2\n")
+	if !strings.Contains(fmt.Sprint(r.Errors), "port may belong to the option") {
+		t.Errorf("the errors are %v", r.Errors)
 	}
 }
 

@@ -176,11 +176,19 @@ func (p *pcs) nodeValues(b *block, set string) {
 
 // pairs reads names and values: in the rest of a line, as old versions print them, and in the lines below it.
 func (p *pcs) pairs(set *element, b *block, rest string) {
+	afterOption := false
 	for _, w := range p.words(b, rest) {
-		if name, value, ok := w.pair(); ok {
+		name, value, isPair := w.pair()
+		if isPair && afterOption {
+			p.errs.Add(b.at, fmt.Sprintf("%s may belong to the option before it", source.Clip(name)),
+				"put the value with that option in quotes, or import what pcs cluster cib prints")
+		}
+		afterOption = false
+		if isPair {
 			set.pair(b.at, name, value)
 		} else if n := len(set.children); n > 0 && set.children[n-1].name == "nvpair" { // pcs 0.9 does not quote
 			set.children[n-1].attrs["value"] += " " + w.text
+			afterOption = strings.HasPrefix(w.text, "-")
 		}
 	}
 	for _, line := range b.below {

@@ -273,7 +273,10 @@ func (b *builder) write(l line, suffix, text string, written foreign.Topic) []st
 	return []string{file}
 }
 
-var ownPath = regexp.MustCompile(`\$\{?0`)
+var (
+	ownPath    = regexp.MustCompile(`\$\{?0`)
+	testReturn = regexp.MustCompile(`(?m)^[^#\n]*\btest_return[ \t]+([^\s;]+)`)
+)
 
 func (b *builder) customerCommands(c *control) {
 	l := line{at: c.at, written: "customer_defined_run_cmds"}
@@ -283,6 +286,11 @@ func (b *builder) customerCommands(c *control) {
 		variables = append(variables, "# They expect the path of the control script in $0.", fmt.Sprintf(
 			`[ "$0" = %[1]s ] || exec /bin/bash -c '. "$1" "$2"' %[1]s "$0" "$1"`, foreign.Quote(b.runScript.value)))
 		b.report(l, ownDirectory.With(path.Dir(b.runScript.value)))
+	}
+	for _, call := range testReturn.FindAllStringSubmatch(code, -1) {
+		if call[1] != "51" && call[1] != "52" {
+			b.report(l, ownReturnCode.With(call[1]))
+		}
 	}
 	for _, used := range place.FindAllString(code, -1) {
 		name := strings.Trim(used, "${}")
@@ -295,8 +303,14 @@ func (b *builder) customerCommands(c *control) {
 # The variables and the customer defined functions of a legacy control script, as an external script.
 %s
 
-# A command that has failed ends the start or the halt.
-test_return() { [ $? -eq 0 ] || exit 1; }
+# After a failed command, 51 ends the start at once. Other numbers up to 52 let the script fail at its end.
+exit_value=0
+test_return() {
+	[ $? -ne 0 ] || return 0
+	echo "a command has failed before test_return $1" >&2
+	[ "$1" != 51 ] || exit 1
+	[ "${1:-99}" -gt 52 ] || exit_value=1
+}
 
 customer_defined_run_cmds() { :; }
 customer_defined_halt_cmds() { :; }
@@ -307,7 +321,7 @@ case $1 in
 start) customer_defined_run_cmds ;;
 stop) customer_defined_halt_cmds ;;
 esac
-exit 0
+[ "$exit_value" != 1 ]
 `, strings.Join(append(variables, c.assignments...), "\n"), strings.Join(c.functions, "\n"))
 	b.p.ExternalScript = append(b.p.ExternalScript, b.write(l, "commands.sh", text, customerCommands)...)
 }
