@@ -102,6 +102,9 @@ step("a long copy has a bar, and is paused, resumed and aborted", async () => {
   await finish("Resume", { within: group(/^copy:/) });
   await finish("Abort", { within: group(/^copy:/), preview: "would go out of service" });
   await sees(page, "Nothing is being copied");
+  await go(page, "");
+  await sees(page.getByRole("listitem").filter({ hasText: "slow: " }), "data");
+  await go(page, "storage/data");
 });
 
 step("a cluster file system is made, grown and restored", async () => {

@@ -116,10 +116,11 @@ function offline(group: string, node = "", propagated = ""): Action {
     fields: () => [propagateField(propagated)],
     ...simulated((_, propagate) => ({ case: "offline", value: { group, node, propagate } })),
     command: (v) => ["group", "offline", group, ...flag("node", node), ...propagateFlag(v)],
-    run: calls(
-      (api, v, o) => api.groups.offline({ group, node, propagate: propagates(v) }, o),
-      (v) => online(group, [was], v("propagate")),
-    ),
+    async run(api, v, o) {
+      const { operation } = await api.groups.offline({ group, node, propagate: propagates(v) }, o);
+      // No single command brings back the groups that have gone offline with it.
+      return { ...operated(operation), undo: propagates(v) ? undefined : () => online(group, [was]) };
+    },
   };
 }
 
@@ -128,7 +129,11 @@ function move(how: "switch" | "migrate", group: string, nodes: string[], propaga
   return {
     words: a[how],
     name: group,
-    fields: () => [...nodeField(nodes)(), ...(how === "switch" ? [propagateField(propagated)] : [])],
+    // A whole tree needs a named target.
+    fields: (v) => [
+      ...nodeField(nodes.filter((node) => node !== "" || !propagates(v)))(),
+      ...(how === "switch" ? [propagateField(propagated)] : []),
+    ],
     note: how === "switch" ? a.notes.switch : undefined,
     ...simulated((node, propagate) => ({ case: how, value: { group, node, propagate } })),
     command: (v) => ["group", how, group, ...flag("to", v("node")), ...propagateFlag(v)],

@@ -8,6 +8,7 @@ import { hasQuorum, may } from "../live";
 import { Answer, Badge, Card, EventList, Icon, Mention, Quiet, Search, Sentences } from "../parts/basics";
 import { Actions } from "../parts/buttons";
 import { Matrix } from "../parts/matrix";
+import { type Trouble, useStorageTrouble } from "../parts/storagetrouble";
 import { useQuery } from "../query";
 import { groupState, health, known, severity, type State, stateOfNode } from "../states";
 import { t } from "../text";
@@ -68,6 +69,10 @@ const attention = (status: StatusResponse) => [
     )),
 ];
 
+const storageLine = ({ state, group, text }: Trouble) => (
+  <Line key={group + text} state={state} page="storage" name={group} text={text} />
+);
+
 const underWay = (status: StatusResponse) =>
   status.operations.map((op) => (
     <Line
@@ -101,6 +106,7 @@ function CreateService() {
 export function Overview({ status }: { status: StatusResponse }) {
   const [filter, setFilter] = useState("");
   const events = useQuery("", (api, o) => api.events.list({ limit: 6 }, o));
+  const storage = useStorageTrouble();
   const [tone, word] = health(status.health);
   const groups = status.groups
     .filter((g) => g.name.toLowerCase().includes(filter.trim().toLowerCase()))
@@ -121,7 +127,7 @@ export function Overview({ status }: { status: StatusResponse }) {
           <h1>{status.verdict.replace(/^(healthy|degraded|failed): /, "")}</h1>
         </div>
       </header>
-      <Lines title={t.overview.attention} of={attention(status)} />
+      <Lines title={t.overview.attention} of={[...attention(status), ...storage.map(storageLine)]} />
       <Lines title={t.overview.running} of={underWay(status)} />
       <Card
         title={t.overview.placement}

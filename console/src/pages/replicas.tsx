@@ -22,9 +22,10 @@ const Verified = ({ of }: { of?: ReplicaVerification }) =>
     <>{t.replicas.never}</>
   );
 
-/** A Secondary that does not hear its Primary can't tell how far behind it is. */
+/** A Secondary that gets no writes from its Primary can't tell how far behind it is. */
 function lagOf(r: ReplicaInfo, m: ReplicaMember): string {
-  if (r.role !== "primary" && !m.connected) return t.state.unknown;
+  const blind = r.role !== "primary" && (!m.connected || (m.behindBytes === 0n && m.state !== "replicating"));
+  if (blind) return t.state.unknown;
   return m.behind ? `${bytes(m.behindBytes)} · ${duration(m.behind)}` : bytes(m.behindBytes);
 }
 

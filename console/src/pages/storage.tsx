@@ -12,6 +12,7 @@ import { live } from "../live";
 import { Answer, Badge, Card, Gaps, Heading, href, Paged, Quiet, Table } from "../parts/basics";
 import { Actions } from "../parts/buttons";
 import { History } from "../parts/history";
+import { useStorageTrouble } from "../parts/storagetrouble";
 import { askAll, useQuery } from "../query";
 import { diskState, type State, volumeState, worded } from "../states";
 import { t } from "../text";
@@ -47,14 +48,17 @@ async function survey(api: Api, o: CallOptions) {
   };
 }
 
-function stateOfGroup(info: DiskGroupInfo): State {
+const pageOf = (info: DiskGroupInfo, node: string) => (info.shared ? info.name : `${info.name}@${node}`);
+
+function stateOfGroup(info: DiskGroupInfo, troubled: boolean): State {
   if (!info.imported) return info.importedBy ? ["unknown", t.state.unknown] : ["idle", t.storage.elsewhere];
-  const wrong = info.disksMissing > 0 || info.conditions.length > 0 || info.outage !== "";
+  const wrong = troubled || info.disksMissing > 0 || info.conditions.length > 0 || info.outage !== "";
   return wrong ? ["warn", t.state.degraded] : ["good", t.state.online];
 }
 
 export function Storage() {
   const known = useQuery("", survey, 2 * volumesEveryMs);
+  const troubled = new Set(useStorageTrouble().map(({ group }) => group));
   const { name, state, disks, volumes, size, free } = t.column;
   return (
     <>
@@ -71,10 +75,10 @@ export function Storage() {
                   label={t.storage.groups}
                   head={[name, state, t.storage.at, disks, volumes, size, free]}
                   rows={groups.map(({ node, info }) => [
-                    <a key="" href={href("storage", info.shared ? info.name : `${info.name}@${node}`)}>
+                    <a key="" href={href("storage", pageOf(info, node))}>
                       {info.name}
                     </a>,
-                    <Badge key="" state={stateOfGroup(info)} />,
+                    <Badge key="" state={stateOfGroup(info, troubled.has(pageOf(info, node)))} />,
                     info.imported ? node : info.importedBy,
                     ...(info.imported
                       ? [info.disks, info.volumes, bytes(info.size), bytes(info.free)]
