@@ -54,7 +54,9 @@ step("a switch has a preview, needs a reason, and can be undone", async () => {
 step("the other actions of a group", async () => {
   const fields = { "Also the groups": true };
   await act("Take offline", { type: "shop", fields, preview: "nowhere", command: "offline shop --propagate" });
-  await undo("Bring online", { command: /online shop .*--propagate/ });
+  assert.equal(await button(dialog, "Undo…").count(), 0);
+  await close();
+  await act("Bring online", { fields, command: /online shop .*--propagate/ });
   await close();
   await act("Disable", { node: "n2" });
   await undo("Enable");
