@@ -61,7 +61,7 @@ order later Mandatory: copies:promote address:start
 `, "config=DIR/conf datadir=DIR/data log=DIR/log pid=DIR/pid socket="+socket)
 	insert := func(node string, n int) { c.ask(node, fmt.Sprintf(`"INSERT INTO t VALUES (%d)"`, n)) }
 	whole := func(rows string) {
-		c.awaitCLI("n1", "* Promoted: [ n1 n2 n3 ]", "crm_mon", "-1")
+		c.awaitScript("n1", "holdfast crm_mon -1 | grep -F '* Promoted: [ n1 n2 n3 ]'") // n1 may have just started
 		c.answers(`"SHOW STATUS LIKE 'wsrep_cluster_size'"`, "wsrep_cluster_size 3", c.Nodes()...)
 		c.answers(allRows, rows, c.Nodes()...)
 	}
@@ -127,6 +127,8 @@ order down Mandatory: copies:demote address:stop symmetrical=false
 	c.answers(allRows, "1", c.Nodes()...)
 	second, third := c.others(first)[0], c.others(first)[1]
 	eligible(second)
+	// The cluster hears of a score with that node's next monitor.
+	c.awaitScript(first, "holdfast group switch "+leader+" --to "+second+" --dry-run | grep 'online "+leader+" on'")
 	c.cli(first, "group", "switch", leader, "--to", second)
 	c.shell(second, "grep -q 'Slave received the shutdown checkpoint' /run/holdfast/log/copies.db.log")
 	insert(second, 2)
