@@ -187,6 +187,19 @@ func TestCustomerCommandsFailAsBefore(t *testing.T) {
 	}
 }
 
+func TestStopsAndNodeNumbers(t *testing.T) {
+	const dummy = "primitive a ocf:heartbeat:Dummy op monitor interval=10"
+	checkDifferences(t, "pacemaker", "-- crm\nnode 1: n1\nnode $id=\"2\" n2\nnode 3: n3\n",
+		differs("a stop that blocks", dummy+" op stop on-fail=block", `warning.*After a stop that fails`),
+		differs("bans by number", dummy+"\nlocation l a rule -inf: #id eq 1 or #id eq 2", `systemList: \[n3\]`))
+}
+
+func TestTextThatIsCutShort(t *testing.T) {
+	checkDifferences(t, "pacemaker", "-- pcs\nCluster Name: c\nPacemaker Nodes:\n n1 n2\nResources:\n",
+		differs("cut", "", `warning.*may be cut off`),
+		differs("whole", "Cluster Properties:\n", `!may be cut off`))
+}
+
 // pcs 0.9 prints values without quotes.
 func TestAmbiguousValueIsRefused(t *testing.T) {
 	r := importText("pacemaker", "-- pcs\nCluster Name: c\nPacemaker Nodes:\n n1 n2\nResources:\n"+

@@ -143,14 +143,16 @@ func (c *crmsh) named(section, name string) {
 }
 
 func (c *crmsh) node() {
+	id := "" // rules know it as #id
 	if strings.HasPrefix(c.peek().text, "$id=") {
-		c.take()
+		_, id, _ = c.take().pair()
 	}
 	if strings.HasSuffix(c.peek().text, ":") && len(c.words) > 1 && !c.words[1].is("remote", "member", "ping") {
-		c.take()
+		id = strings.TrimSuffix(c.take().text, ":")
 	}
 	e := c.begin("nodes", "node")
 	e.attrs["uname"], e.attrs["type"], _ = strings.Cut(e.id(), ":")
+	e.attrs["id"] = cmp.Or(id, e.id())
 	if c.peek().is("remote", "member", "ping") {
 		e.attrs["type"] = c.take().text
 	}

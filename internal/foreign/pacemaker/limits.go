@@ -220,7 +220,9 @@ func (im *importer) onFail(r *resource, op values, all []values) {
 	case "block":
 		if agreed {
 			r.out.ManageFaults = v1.ManageFaults_MANAGE_FAULTS_NONE
-		} else if operation != "stop" && !leftAlone { // a resource that cannot be stopped blocks in any case
+		} else if !leftAlone && operation == "stop" {
+			report(killedAfterStop)
+		} else if !leftAlone {
 			report(lostOnFail)
 		}
 	case "ignore":

@@ -138,6 +138,9 @@ func (im *importer) read(files []source.File) *ring {
 		case pcsHeading.MatchString(text):
 			seen = true
 			im.cfg, im.Lost = readPCS(f.Name, text, &im.Errors)
+			if !strings.Contains(text, "Cluster Properties:") { // pcs prints them after the constraints
+				im.Report.Add(im.cfg.at, "cluster", "", cutShort)
+			}
 		case start != "":
 			seen = true
 			im.cfg, im.Lost = readCrmsh(f.Name, text, &im.Errors)

@@ -108,6 +108,11 @@ var (
 	lostOnFail = warning("The setting is left out: Holdfast recovers from this failure as from any other",
 		"Pacemaker ignored the failure of this operation, or left the resource to an administrator",
 		"Set manageFaults: none or critical: false, if that should hold for every failure")
+	cutShort = warning("The text has no Cluster Properties, so it may be cut off, and lack constraints or fence devices",
+		"pcs config prints those before the properties", "Import all of its output, or what pcs cluster cib prints")
+	killedAfterStop = warning("After a stop that fails or hangs, Holdfast kills the resource's processes. It waits "+
+		"for an administrator only if that does not help", "Pacemaker left the resource as it was",
+		"Give it an offlineTimeout, and a StopWait if it has one, that no healthy stop exceeds")
 	otherFailure = warning("After this failure Holdfast kills the resource. If that is critical, its group leaves "+
 		"the node. Holdfast neither fences nor drains it",
 		"Pacemaker fenced the node, put it in standby, or left the resource stopped",

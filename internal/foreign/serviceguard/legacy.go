@@ -350,7 +350,7 @@ func (b *builder) activate() {
 	}
 	text := fmt.Sprintf(`#!/bin/sh
 # Activates the package's volume groups. Each carries the name of its node as a tag, for volume_list of lvm.conf.
-# The tag of a lost node is removed: the cluster has fenced that node before it starts the package here.
+# The tags of other nodes are removed: before it starts the package here, the cluster has halted or fenced it there.
 set -e
 node=$(uname -n)
 for vg in %s; do

@@ -97,8 +97,9 @@ var (
 		"Scripts of your own started and halted the package",
 		"Copy it to the same path on every node. The scripts must work without cmmodnet and cmrunserv")
 	volumeGroups = warning("An external pre-script now activates the LVM volume groups",
-		"Serviceguard activated the volume groups on the node of the package",
-		"Read the script, and copy it to the same path on every node")
+		"Serviceguard activated the volume groups on the node of the package, and host tags kept other nodes out",
+		"Read the script, and copy it to the same path on every node. It removes the tags of other nodes, also of "+
+			"running ones: never activate these groups by hand unless the package is offline and frozen")
 )
 
 var (
