@@ -195,7 +195,7 @@ func TestStopsAndNodeNumbers(t *testing.T) {
 }
 
 func TestTextThatIsCutShort(t *testing.T) {
-	checkDifferences(t, "pacemaker", "-- pcs\nCluster Name: c\nPacemaker Nodes:\n n1 n2\nResources:\n",
+	checkDifferences(t, "pacemaker", "-- pcs\nCluster Name: c\nPacemaker Nodes:\n n1 n2 n3\nResources:\n",
 		differs("cut", "", `warning.*may be cut off`),
 		differs("whole", "Cluster Properties:\n", `!may be cut off`))
 }
