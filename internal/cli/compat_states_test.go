@@ -129,7 +129,8 @@ func mixed() (all [][]twist) {
 		return product
 	}
 	// Among many troubles one hides the other, so pairs come first.
-	rand.New(rand.NewPCG(1, 1)).Shuffle(len(product), func(i, j int) { product[i], product[j] = product[j], product[i] })
+	random := rand.New(rand.NewPCG(1, 1))
+	random.Shuffle(len(product), func(i, j int) { product[i], product[j] = product[j], product[i] })
 	product = slices.DeleteFunc(product, func(some []twist) bool { return len(some) < 2 })
 	slices.SortStableFunc(product, func(a, b []twist) int { return len(a) - len(b) })
 	return append(all, product[:min(*mixtures, len(product))]...)

@@ -108,7 +108,7 @@ var (
 	lostOnFail = warning("The setting is left out: Holdfast recovers from this failure as from any other",
 		"Pacemaker ignored the failure of this operation, or left the resource to an administrator",
 		"Set manageFaults: none or critical: false, if that should hold for every failure")
-	cutShort = warning("The text has no Cluster Properties, so it may be cut off, and lack constraints or fence devices",
+	cutShort = warning("The text has no Cluster Properties, so it may be cut off before constraints and devices",
 		"pcs config prints those before the properties", "Import all of its output, or what pcs cluster cib prints")
 	killedAfterStop = warning("After a stop that fails or hangs, Holdfast kills the resource's processes. It waits "+
 		"for an administrator only if that does not help", "Pacemaker left the resource as it was",
