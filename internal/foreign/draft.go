@@ -114,6 +114,7 @@ func (d *Draft) Finish() *Result {
 	}
 	d.lint(merged, types)
 	d.reportWeakLevels()
+	d.reportRefusedMounts()
 	d.reportExclusiveStorage()
 	d.freeze()
 	d.reportOldDevices()

@@ -45,6 +45,8 @@ type Options struct {
 	Read func(path string) ([]byte, error)
 	// List returns the names in a directory of the old cluster's node. Nil: there are no directories.
 	List func(dir string) ([]string, error)
+	// IsLink says whether a file of the old cluster's node is a symbolic link. Nil: none is known to be.
+	IsLink func(path string) bool
 	// OCF describes an agent of this machine. Nil: it has none.
 	OCF func(provider, agent string) (*v1.ResourceType, error)
 }

@@ -32,6 +32,10 @@ func Machine(ctx context.Context, root string) Options {
 			}
 			return names, err
 		},
+		IsLink: func(path string) bool {
+			_, err := os.Readlink(filepath.Join(root, path))
+			return err == nil
+		},
 		OCF: func(provider, agent string) (*v1.ResourceType, error) {
 			t, _, err := external.ImportOCF(ctx, provider+":"+agent, false)
 			return t, err

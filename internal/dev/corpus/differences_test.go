@@ -200,6 +200,29 @@ func TestTextThatIsCutShort(t *testing.T) {
 		differs("whole", "Cluster Properties:\n", `!may be cut off`))
 }
 
+func TestMountsThatHoldfastWouldRefuse(t *testing.T) {
+	const fs = "primitive %s Filesystem params device=/dev/sdb1 directory=%s fstype=%s\n"
+	twice := fmt.Sprintf(fs, "a", "/a", "xfs") + fmt.Sprintf(fs, "b", "/b", "xfs") + "group g a b"
+	checkDifferences(t, "pacemaker", crmNodes,
+		differs("plain", fmt.Sprintf(fs, "a", "/a", "xfs"), `type: Mount`, `!does not mount`),
+		differs("subvolume", fmt.Sprintf(fs, "a", "/a", `btrfs options="subvol=a"`), `!type: Mount`, `Filesystem`),
+		differs("any type", fmt.Sprintf(fs, "a", "/a", "auto"), `!type: Mount`, `Filesystem`),
+		differs("link", fmt.Sprintf(fs, "a", "/var/run/a", "xfs"), `!type: Mount`, `Filesystem`),
+		differs("twice", twice, `warning.*resource b.*a device twice`))
+	checkDifferences(t, "serviceguard", sgPackage,
+		differs("link", "fs_name /dev/l\nfs_directory /var/run/l\nfs_type ext4", `warning.*symbolic link`))
+}
+
+func TestLinksOfTheOldNodeAreFound(t *testing.T) {
+	root := t.TempDir()
+	if err := os.Symlink("/elsewhere", filepath.Join(root, "oracle")); err != nil {
+		t.Fatal(err)
+	}
+	if o := foreign.Machine(t.Context(), root); !o.HasLink("/oracle/data") || o.HasLink("/srv/data") {
+		t.Error("only /oracle is a link")
+	}
+}
+
 // pcs 0.9 prints values without quotes.
 func TestAmbiguousValueIsRefused(t *testing.T) {
 	r := importText("pacemaker", "-- pcs\nCluster Name: c\nPacemaker Nodes:\n n1 n2\nResources:\n"+

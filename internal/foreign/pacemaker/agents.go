@@ -36,7 +36,9 @@ var equals = map[string]equal{
 }
 
 func mount(p map[string]string) map[string]string {
-	if p["fstype"] == "" || p["fstype"] == "none" || strings.HasPrefix(p["device"], "-") {
+	guessed := slices.Contains([]string{"", "none", "auto"}, p["fstype"])
+	subvolume := strings.Contains(p["options"], "subvol") // Mount takes a device only once
+	if guessed || subvolume || strings.HasPrefix(p["device"], "-") {
 		return nil
 	}
 	return map[string]string{"BlockDevice": p["device"], "MountPoint": path.Clean(p["directory"]),
@@ -208,7 +210,7 @@ func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1
 	if e, ok := equals[agent]; ok && !im.KeepAgents && !im.ownAgent[r.id()] {
 		other := func(name string) bool { return !slices.Contains(strings.Fields(e.parameters), name) }
 		if t := become(e.to, func(p map[string]string) map[string]string {
-			if slices.ContainsFunc(foreign.Keys(p), other) {
+			if slices.ContainsFunc(foreign.Keys(p), other) || im.HasLink(p["directory"]) {
 				return nil
 			}
 			return e.attributes(p)

@@ -75,7 +75,7 @@ var (
 		"Move the promoted role with holdfast group switch NAME-leader. MinCandidates: 1 waits for no other copy")
 	bundledEqual = note("The bundled type %[1]s replaces this agent",
 		"The OCF agent did the same, and was polled; the bundled one notices changes at once",
-		"Import again with --keep-agents to keep it")
+		"Check it on each node with holdfast group drill. Import again with --keep-agents to keep the agent")
 	agentNotHere = warning("This OCF agent is not on this machine, or does not describe itself. Its type has only "+
 		"the parameters in use",
 		"Pacemaker ran it from /usr/lib/ocf/resource.d",
