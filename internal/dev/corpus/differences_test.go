@@ -223,6 +223,22 @@ func TestLinksOfTheOldNodeAreFound(t *testing.T) {
 	}
 }
 
+func TestWhatTheOldProductProvided(t *testing.T) {
+	const app = "Application a ( StartProgram = \"%s\" StopProgram = \"/bin/true\" MonitorProcesses = { a } )\n"
+	const fenced = "cluster c ( UseFence = SCSI3 )\n" + vcsNodes + "group g ( SystemList = { n1, n2 } )\n" +
+		"DiskGroup d ( DiskGroup = d )\n"
+	checkDifferences(t, "vcs", "-- main.cf\n",
+		differs("reservation", "cluster c ( )\n"+vcsNodes+"group g ( SystemList = { n1, n2 } )\n"+
+			"DiskReservation r ( Disks = { sdc } )", `severe.*SCSI reservation`, `takeover: storage`),
+		differs("disk group", fenced+fmt.Sprintf(app, "/bin/a"), `!takeover: storage`),
+		differs("systemctl", fenced+fmt.Sprintf(app, "/bin/systemctl start a"), `takeover: storage`))
+	checkDifferences(t, "serviceguard", sgPackage+"run_script /etc/p/p.cntl\n-- p.cntl\n",
+		differs("variables", "function customer_defined_run_cmds\n{\nfor i in a; do $PACKAGE/x $i $LOST; done\n}",
+			`export PACKAGE=\$SG_PACKAGE`, `warning.*use \$LOST`, `!use \$i`))
+	checkDifferences(t, "pacemaker", crmNodes,
+		differs("synchronous", "primitive p pgsql params rep_mode=sync\nms m p", `warning.*Commits no longer wait`))
+}
+
 // pcs 0.9 prints values without quotes.
 func TestAmbiguousValueIsRefused(t *testing.T) {
 	r := importText("pacemaker", "-- pcs\nCluster Name: c\nPacemaker Nodes:\n n1 n2\nResources:\n"+

@@ -197,6 +197,9 @@ func (im *importer) typeOf(r *resource, params map[string]map[string]string) *v1
 		return im.Bundled[to]
 	case promotable && (name == "heartbeat:pgsqlms" || name == "heartbeat:pgsql") && !im.KeepAgents:
 		im.report(r, value{}, agent, postgres)
+		if slices.ContainsFunc(im.NodeNames(), func(node string) bool { return params[node]["rep_mode"] == "sync" }) {
+			im.report(r, value{}, "rep_mode=sync", lostSynchrony)
+		}
 		return become("PostgreSQL", im.postgres)
 	case external.WhyUnsupported(r.program()) != "":
 		im.report(r, value{}, agent, needsPacemaker.With(external.WhyUnsupported(r.program())))

@@ -124,8 +124,9 @@ var (
 	postgres = warning("The bundled type PostgreSQL replaces this agent, and sets up the replication itself",
 		"The agent managed streaming replication through Pacemaker",
 		"Compare LeaderHosts and the other attributes with holdfast type show PostgreSQL. Other parameters, such as "+
-			"rep_mode and restore_command, are left out: for rep_mode=sync give the Leader Replication: synchronous, "+
-			"or a failover can lose commits. Import again with --keep-agents to keep the agent")
+			"rep_mode and restore_command, are left out. Import again with --keep-agents to keep the agent")
+	lostSynchrony = warning("Commits no longer wait for a standby, so a failover can lose some",
+		"The agent made the replication synchronous", "Give the Leader the attribute Replication: synchronous")
 
 	hiddenValue = severe("The file does not have the value of this parameter. Its group is frozen",
 		"crmsh shows passwords as stars, and cibsecret keeps them outside of the CIB",

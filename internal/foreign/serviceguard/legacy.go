@@ -278,6 +278,28 @@ var (
 	testReturn = regexp.MustCompile(`(?m)^[^#\n]*\btest_return[ \t]+([^\s;]+)`)
 )
 
+var (
+	variableUse = regexp.MustCompile(`\$\{?([A-Za-z_]\w*)`)
+	// An assignment, or a loop or read.
+	variableSetting = regexp.MustCompile(`\b(\w+)(?:\[\w*\])?=|\b(?:for|read) +(\w+)`)
+	// The shell, the agent or the new script sets these.
+	givenVariables = strings.Fields("PATH HOME PWD RANDOM SECONDS LINENO HOSTNAME SG_PACKAGE SG_NODE exit_value")
+)
+
+// unsetVariables are those that some code uses, and does not set. The old product or its template may have set them.
+func unsetVariables(code string) (names []string) {
+	for _, use := range variableUse.FindAllStringSubmatch(code, -1) {
+		names = append(names, use[1])
+	}
+	set := map[string]bool{}
+	for _, m := range variableSetting.FindAllStringSubmatch(code, -1) {
+		set[m[1]+m[2]] = true
+	}
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), func(name string) bool {
+		return set[name] || slices.Contains(givenVariables, name)
+	})
+}
+
 func (b *builder) customerCommands(c *control) {
 	l := line{at: c.at, written: "customer_defined_run_cmds"}
 	code := strings.Join(slices.Concat(c.assignments, c.functions), "\n")
@@ -297,6 +319,13 @@ func (b *builder) customerCommands(c *control) {
 		if places[name] != "" && !slices.Contains(variables, name+"="+places[name]) {
 			variables = append(variables, name+"="+places[name])
 			b.report(l, installation.With(name, places[name]))
+		}
+	}
+	for _, name := range unsetVariables(code) {
+		if name == "PACKAGE" || name == "NODE" {
+			variables = append(variables, fmt.Sprintf("export %s=$SG_%[1]s", name))
+		} else if places[name] == "" {
+			b.report(l, unsetVariable.With(name))
 		}
 	}
 	text := fmt.Sprintf(`#!/bin/bash

@@ -64,6 +64,8 @@ var (
 	ownReturnCode = warning("After test_return %[1]s the new script goes on, and fails only for a number up to 52",
 		"The control script's own test_return decided what that number means",
 		"If a failure there must end the start or the halt, write exit 1 into the new script")
+	unsetVariable = warning("The customer defined functions use $%[1]s, which the new script does not set",
+		"Serviceguard or another part of the control script may have set it", "Set it in the new script")
 	installation = warning("$%[1]s is taken to be %[2]s, and its programs must stay when you remove Serviceguard",
 		"cmcluster.conf set it", "Move the programs to a directory of their own, and correct the paths")
 	externalScript = warning("The script gets start, stop and its PEV_ variables as before, but none of the shell "+

@@ -5,11 +5,18 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/cf"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
 )
 
 // fencing lets groups wait for it, if the cluster had I/O fencing (I5).
 func (im *importer) fencing() {
+	for _, g := range im.Config.Groups {
+		in := im.groups[g.Name]
+		if in != nil && !g.Parallel && len(g.SystemList) > 1 && slices.ContainsFunc(in.Resources, isRawDisk) {
+			g.Takeover = v1.Takeover_TAKEOVER_STORAGE
+		}
+	}
 	for _, o := range im.in.Objects {
 		if a, _ := o.Find("UseFence"); o.Kind != "cluster" || !strings.EqualFold(a.Word(), "SCSI3") {
 			continue
@@ -25,7 +32,16 @@ func (im *importer) fencing() {
 // needsFencing: I/O fencing kept a lost node off the disk groups. A group that has one keeps just that protection,
 // since Holdfast's disk groups fence themselves.
 func needsFencing(cfg *v1.Configuration, g *v1.Group) bool {
-	return foreign.NeedsFencing(cfg, g) && !hasDiskGroup(cfg, g, map[string]bool{})
+	protected := hasDiskGroup(cfg, g, map[string]bool{}) && !slices.ContainsFunc(g.GetResources(), escapesGuard)
+	return foreign.NeedsFencing(cfg, g) && !protected
+}
+
+// isRawDisk: the resource is left out, and with it what kept a lost node off a disk outside all disk groups.
+func isRawDisk(o *cf.Object) bool { return o.Kind == "DiskReservation" || o.Kind == "Disk" }
+
+// escapesGuard: systemd runs the service, so it goes on where the lease has ended.
+func escapesGuard(r *v1.Resource) bool {
+	return strings.Contains(r.GetAttributes()["StartProgram"], "systemctl")
 }
 
 // hasDiskGroup also looks into the groups that one needs on its node.

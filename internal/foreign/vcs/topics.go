@@ -228,7 +228,10 @@ var withoutEqual = foreign.ByName(map[string]foreign.Topic{
 	"RVGSnapshot": severe("This snapshot resource is left out, and its group is frozen",
 		"It took snapshots for a fire drill, and named them PREFIX-VOLUME",
 		"Add a ReplicaSnapshot, and use its names VOLUME.LABEL above it. Then run holdfast group unfreeze"),
-	"VolumeSet DiskGroupSnap DiskReservation Disk SFCache CSSD " +
+	"DiskReservation": severe("The SCSI reservation is left out, and its group is frozen",
+		"It kept other nodes off these disks",
+		"Add a fence device (docs/tasks/fencing.md), and keep takeover: storage. Then run holdfast group unfreeze"),
+	"VolumeSet DiskGroupSnap Disk SFCache CSSD " +
 		"PrivNIC MultiPrivNIC CRSResource": severe("This storage or RAC resource is left out, and its group is frozen",
 		"It managed a feature of InfoScale that has no agent here",
 		"See docs/reference/types.md for what there is. Then run holdfast group unfreeze"),
