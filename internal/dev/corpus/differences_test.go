@@ -231,6 +231,8 @@ func TestWhatTheOldProductProvided(t *testing.T) {
 		differs("reservation", "cluster c ( )\n"+vcsNodes+"group g ( SystemList = { n1, n2 } )\n"+
 			"DiskReservation r ( Disks = { sdc } )", `severe.*SCSI reservation`, `takeover: storage`),
 		differs("disk group", fenced+fmt.Sprintf(app, "/bin/a"), `!takeover: storage`),
+		differs("disabled", strings.Replace(fenced, "= d", "= d Enabled = 0", 1)+fmt.Sprintf(app, "/bin/a"),
+			`takeover: storage`),
 		differs("systemctl", fenced+fmt.Sprintf(app, "/bin/systemctl start a"), `takeover: storage`))
 	checkDifferences(t, "serviceguard", sgPackage+"run_script /etc/p/p.cntl\n-- p.cntl\n",
 		differs("variables", "function customer_defined_run_cmds\n{\nfor i in a; do $PACKAGE/x $i $LOST; done\n}",

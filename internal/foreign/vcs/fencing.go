@@ -6,6 +6,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/cf"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/foreign"
 )
 
@@ -54,7 +55,7 @@ func hasDiskGroup(cfg *v1.Configuration, g *v1.Group, seen map[string]bool) bool
 		})
 	}
 	return slices.ContainsFunc(g.GetResources(), func(r *v1.Resource) bool {
-		return slices.Contains([]string{"DiskGroup", "CVMVolDg", "CFSMount"}, r.GetType())
+		return state.Enabled(r) && slices.Contains([]string{"DiskGroup", "CVMVolDg", "CFSMount"}, r.GetType())
 	}) || slices.ContainsFunc(cfg.GetGroups(), func(other *v1.Group) bool {
 		return isChild(other) && hasDiskGroup(cfg, other, seen)
 	})
