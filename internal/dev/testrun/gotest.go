@@ -35,6 +35,8 @@ type tally struct {
 	// timed out of failed: tests that nothing but their time speaks against. What is left of a package is its own failure.
 	timed []failure
 	took  []timing // of the tests that have passed, without their subtests
+	// causes has an excerpt of what each failed test has said first.
+	causes map[string]string
 }
 
 type timing struct {
@@ -139,7 +141,7 @@ func (t *tally) forgive(f failure) {
 func (t *tally) verdict(root bool) error {
 	switch {
 	case len(t.failed) > 0:
-		return fmt.Errorf("%d failed:\n  %s", len(t.failed), strings.Join(t.failed, "\n  "))
+		return fmt.Errorf("%d failed:\n  %s", len(t.failed), strings.Join(t.failuresWithCauses(), "\n  "))
 	case len(t.skipped) > 0 && root:
 		return fmt.Errorf("%d skipped, and as root all must run:\n  %s", len(t.skipped), strings.Join(t.skipped, "\n  "))
 	case len(t.passed) == 0:
@@ -148,9 +150,39 @@ func (t *tally) verdict(root bool) error {
 	return nil
 }
 
+// failuresWithCauses repeats the causes, since a test's own output may bury them under the logs of its nodes.
+func (t *tally) failuresWithCauses() []string {
+	var all []string
+	for _, name := range t.failed {
+		all = append(all, name+t.causes[name])
+	}
+	return all
+}
+
+// messageStart finds the first line of what a test has logged or failed with.
+var messageStart = regexp.MustCompile(`(?m)^ +\S+\.go:\d+: `)
+
+// firstMessage of a test, with a line break before each line. Of a long one it keeps the beginning and the end.
+func firstMessage(said string) string {
+	const headLines, tailLines = 2, 10
+	starts := messageStart.FindAllStringIndex(said, 2)
+	if len(starts) == 0 {
+		return ""
+	}
+	if len(starts) == 2 {
+		said = said[:starts[1][0]]
+	}
+	message, _, _ := strings.Cut(said[starts[0][0]:], "--- FAIL")
+	lines := strings.Split(strings.TrimRight(message, " \n"), "\n")
+	if len(lines) > headLines+tailLines {
+		lines = slices.Replace(lines, headLines, len(lines)-tailLines, "        ...")
+	}
+	return "\n" + strings.Join(lines, "\n")
+}
+
 // read follows go test -json and prints what a person wants to see of it.
 func read(in io.Reader, out io.Writer) (tally, error) {
-	var t tally
+	t := tally{causes: map[string]string{}}
 	said := map[string]*strings.Builder{} // by package and test, until it passes
 	began := map[string]time.Time{}
 	harmed := map[string]bool{} // tests with a subtest that no slow machine excuses
@@ -201,6 +233,7 @@ func read(in io.Reader, out io.Writer) (tally, error) {
 				fmt.Fprintf(out, "%s\n", strings.TrimRight(text, "\n"))
 				delete(said, name)
 			}
+			t.causes[name] = firstMessage(text)
 			// A parent that has said nothing of its own has failed by its subtests.
 			bySubtests := !ownLine.MatchString(text) && slices.ContainsFunc(t.failed, func(failed string) bool {
 				return strings.HasPrefix(failed, name+"/")

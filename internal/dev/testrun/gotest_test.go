@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -41,6 +42,26 @@ func TestRead(t *testing.T) {
 	}
 	if (&tally{}).verdict(false) == nil {
 		t.Error("a run without tests passed")
+	}
+}
+
+func TestVerdictRepeatsTheCause(t *testing.T) {
+	said := "=== RUN   TestDemo\n    demo_test.go:26: the demo has failed\n" +
+		strings.Repeat("        a step\n", 100) + "        the disk is full\n" +
+		"    demo_test.go:21: n1:\n        a line of its log\n--- FAIL: TestDemo (1.00s)\n"
+	run := fmt.Sprintf(`{"Action":"output","Package":"a","Test":"TestDemo","Output":%q}
+{"Action":"fail","Package":"a","Test":"TestDemo"}
+`, said)
+	got, err := read(strings.NewReader(run), io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	verdict := got.verdict(true).Error()
+	if !strings.Contains(verdict, "a: TestDemo\n    demo_test.go:26: the demo has failed") {
+		t.Errorf("the beginning of the cause is missing:\n%s", verdict)
+	}
+	if !strings.HasSuffix(verdict, "the disk is full") || strings.Count(verdict, "\n") > 15 {
+		t.Errorf("the verdict is long, or does not end with the cause:\n%s", verdict)
 	}
 }
 
