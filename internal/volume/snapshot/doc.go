@@ -25,6 +25,7 @@
 //	S13 A cache shrinks only to its goal, and only when it uses no page beyond the goal. It allocates none there.
 //	S14 After a read of a snapshot has failed, the snapshot is not ready until that range has been read. [Judge] alone
 //	    says whether a snapshot is ready.
+//	S15 A table may take the log from an idle source while requests are under way. None of them fails for that.
 //
 // The caller adds every volume to the [Set], and has each table checked before it is decided and applied afterwards.
 package snapshot

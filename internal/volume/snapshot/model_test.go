@@ -238,6 +238,30 @@ func (m *model) drop(im *image) {
 	m.delete(im.name, im.parent.name, im.moment)
 }
 
+// dropLog deletes all snapshots, and then takes the source's log away while requests are under way.
+func (m *model) dropLog() {
+	for len(m.images) > 1 {
+		m.drop(m.images[len(m.images)-1])
+	}
+	m.finish()
+	source := m.images[0]
+	table := m.tables[source.name]
+	if table.Snapshots == nil {
+		return
+	}
+	table.Snapshots.Moments = nil
+	m.apply()
+	for !m.volume(source.name).State().GetIdle() {
+		m.load(1)
+	}
+	table.Snapshots = nil
+	m.apply()
+	log := source.name + ".log"
+	m.names = remove(m.names, log)
+	m.quiet()
+	m.volume(log).Close(block.ErrGone)
+}
+
 // survives runs steps, and crashes if the fuse blows meanwhile.
 func (m *model) survives(steps func()) (ok bool) {
 	defer func() {
@@ -368,6 +392,8 @@ func (m *model) step() {
 		m.flush(im)
 	case dice == 7:
 		m.trouble()
+	case dice == 8 && m.rand.IntN(3) == 0:
+		m.dropLog()
 	}
 	if m.rand.IntN(3) == 0 {
 		m.images[0].streak, m.images[0].cursor = 30, 0

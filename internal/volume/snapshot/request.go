@@ -2,9 +2,14 @@ package snapshot
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
+
+// errRetired closes a source whose volume goes on without this log. No user sees it (S15).
+var errRetired = fmt.Errorf("%w: the snapshot log is no longer in use", block.ErrGone)
 
 // op is a request to a source.
 type op struct {
@@ -24,7 +29,7 @@ type op struct {
 func (s *source) submit(r *block.Request) {
 	switch {
 	case s.closed != nil:
-		s.Loop.Complete(r, s.closed)
+		s.answer(r, s.closed)
 	case !s.loaded && s.workErr != nil:
 		s.Loop.Complete(r, s.workErr)
 	case !s.fill.planned() && s.fill.failure() != nil:
@@ -41,6 +46,15 @@ func (s *source) submit(r *block.Request) {
 		if o := s.newOp(r, false); !s.fill.active() || !s.fill.intercept(o) {
 			o.begin()
 		}
+	}
+}
+
+// answer a request of a user. One that the source's retirement has cut short begins again (S15).
+func (s *source) answer(r *block.Request, err error) {
+	if errors.Is(err, errRetired) {
+		s.volume.submit(r)
+	} else {
+		s.Loop.Complete(r, err)
 	}
 }
 
@@ -157,7 +171,11 @@ func (o *op) end(err error) {
 	o.user = nil
 	o.next = s.freeOps
 	s.freeOps = o
-	s.Loop.Complete(r, err)
+	if o.own {
+		s.Loop.Complete(r, err)
+	} else {
+		s.answer(r, err)
+	}
 }
 
 func (s *source) flushHome() error { return s.recordFlushResult(s.flush(s.volume.home)) }

@@ -148,7 +148,7 @@ func named(s *tablepb.Snapshots, id uint64) *tablepb.Moment {
 // Apply a table that was checked and is decided. It reports whether users' requests are to go to Submit.
 func (v *Volume) Apply(t *tablepb.Table) (layered bool) {
 	if v.source != nil && !bytes.Equal(v.source.wanted.Log, t.Snapshots.GetLog()) {
-		v.source.close(block.ErrGone)
+		defer v.source.close(errRetired) // last, since its requests begin again under the new table
 		v.source = nil
 	}
 	v.table = t
