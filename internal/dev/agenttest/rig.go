@@ -203,6 +203,15 @@ func (r *Rig) Notice() agent.Notice {
 	}
 }
 
+// DropNotices discards the notices that wait. The host keeps one for each resource, so an old one would hide the next.
+func (r *Rig) DropNotices() {
+	r.T.Helper()
+	const last = "the end of the old notices"
+	r.Host.Notice(host.Key{Resource: last}, last)
+	for r.Notice().What != last {
+	}
+}
+
 // Script writes an executable shell script.
 func Script(t *testing.T, lines ...string) string {
 	t.Helper()

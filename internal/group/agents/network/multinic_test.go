@@ -206,9 +206,7 @@ func TestMultiNIC(t *testing.T) {
 	r.Reopen()
 	look(agenttest.Online, 100, "eth1", "")
 	// The loss of the link counts at once, and is told.
-	for len(r.Host.Notices()) > 0 {
-		r.Notice()
-	}
+	r.DropNotices()
 	l.power("eth1", false)
 	for n := r.Notice(); n.What != "link of eth1 went down"; n = r.Notice() {
 	}

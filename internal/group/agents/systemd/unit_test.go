@@ -539,8 +539,11 @@ func TestSystemdReconnects(t *testing.T) {
 	}
 	_ = f.conn.Close()
 	f.appear()
-	agenttest.Until(t, "it is watched again",
-		func() bool { res := r.Call(watch); return res.State == agenttest.Online && res.Watched })
+	isWatched := func() bool {
+		res := r.Call(watch)
+		return res.State == agenttest.Online && res.Watched
+	}
+	agenttest.Until(t, "it is watched again", isWatched)
 	// The bus with all that is on it.
 	f.crash()
 	agenttest.Until(t, "a monitor fails after a notice", func() bool {
@@ -548,12 +551,8 @@ func TestSystemdReconnects(t *testing.T) {
 		return r.Call(watch).Err != ""
 	})
 	f.begin()
-	if res := r.Call(watch); res.State != agenttest.Online || !res.Watched {
-		t.Fatalf("%+v", res)
-	}
-	for len(r.Host.Notices()) > 0 {
-		r.Notice()
-	}
+	agenttest.Until(t, "it is watched on the new bus", isWatched)
+	r.DropNotices()
 	f.turn("u.service", "failed", "failed", "signal")
 	agenttest.Until(t, "its end is told", func() bool { return r.Notice().What == "the unit is now failed (failed)" })
 	// systemd read its files again.
