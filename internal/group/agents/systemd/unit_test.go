@@ -539,11 +539,8 @@ func TestSystemdReconnects(t *testing.T) {
 	}
 	_ = f.conn.Close()
 	f.appear()
-	isWatched := func() bool {
-		res := r.Call(watch)
-		return res.State == agenttest.Online && res.Watched
-	}
-	agenttest.Until(t, "it is watched again", isWatched)
+	agenttest.Until(t, "it is watched again",
+		func() bool { res := r.Call(watch); return res.State == agenttest.Online && res.Watched })
 	// The bus with all that is on it.
 	f.crash()
 	agenttest.Until(t, "a monitor fails after a notice", func() bool {
@@ -551,7 +548,9 @@ func TestSystemdReconnects(t *testing.T) {
 		return r.Call(watch).Err != ""
 	})
 	f.begin()
-	agenttest.Until(t, "it is watched on the new bus", isWatched)
+	if res := r.Call(watch); res.State != agenttest.Online || !res.Watched {
+		t.Fatalf("%+v", res)
+	}
 	r.DropNotices()
 	f.turn("u.service", "failed", "failed", "signal")
 	agenttest.Until(t, "its end is told", func() bool { return r.Notice().What == "the unit is now failed (failed)" })
