@@ -157,11 +157,11 @@ func TestCancelledCallIsRepeated(t *testing.T) {
 			}
 		},
 		func() {
-			l.machine.each(func(o *op) {
+			for _, o := range l.machine.appendPending(nil) {
 				if o.ofDisk {
 					l.machine.cancel(o)
 				}
-			})
+			}
 		},
 		func() {}, // by the next turn the kernel has seen that
 	} {

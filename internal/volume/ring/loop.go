@@ -35,6 +35,7 @@ type Loop struct {
 	done        int            // requests completed in this turn
 	courtesy    courtesy
 	looking     block.Timer // for requests that disks do not answer
+	pending     []*op       // reused by each look
 	transfers   *transfer   // of disks, not in use
 	zero        []byte      // what disks write that can't zero themselves
 
@@ -59,8 +60,8 @@ type machine interface {
 	start(o *op)
 	// wait for the end of a call or for wake, at most until the limit; negative: for ever.
 	wait(limit time.Duration)
-	// each call on its way.
-	each(f func(o *op))
+	// appendPending appends the calls that are on their way.
+	appendPending(to []*op) []*op
 	// giveUp a disk's call: its memory is the owner's again, with the same content, however long the call takes. False: not this one.
 	giveUp(o *op) bool
 	// cancel a call that waits for a client: it ends soon. False: this machine can't.

@@ -26,15 +26,16 @@ func (l *Loop) look() {
 	more, several := false, false
 	var slow *Disk
 	l.memory.unrenewed = 0
-	l.machine.each(func(o *op) {
+	l.pending = l.machine.appendPending(l.pending[:0])
+	for _, o := range l.pending {
 		if !o.ofDisk {
-			return
+			continue
 		}
 		t := o.owner.(*transfer)
 		d := t.disk
 		more = true
 		if l.Now()-t.begun < lookEvery {
-			return
+			continue
 		}
 		several, slow = several || slow != nil && slow != d, d
 		if t.r != nil && d.flushing != t && d.due(t.r) && l.machine.giveUp(o) {
@@ -51,7 +52,8 @@ func (l *Loop) look() {
 		if t.given {
 			d.late = t.giveBackDue(d.late)
 		}
-	})
+	}
+	clear(l.pending) // or it would keep streams that have been closed
 	if l.memory.unrenewed > 0 {
 		l.supply.fresh = l.memory.unrenewed
 		l.restock()

@@ -40,10 +40,11 @@ func (p *plain) start(o *op) {
 	go p.carry(o, &does)
 }
 
-func (p *plain) each(f func(*op)) {
+func (p *plain) appendPending(to []*op) []*op {
 	for o := range p.ops {
-		f(o)
+		to = append(to, o)
 	}
+	return to
 }
 
 func (p *plain) giveUp(o *op) bool {

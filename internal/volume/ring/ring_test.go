@@ -447,7 +447,8 @@ func TestCollector(t *testing.T) {
 	}
 }
 
-// TestNoAllocations: R5.
+// TestNoAllocations: R5. Each request also does what the loop does only now and then, so that the speed of the
+// machine does not decide what is counted.
 func TestNoAllocations(t *testing.T) {
 	l := start(t, Options{})
 	d := open(t, l, file(t, 1<<20), DiskOptions{})
@@ -468,12 +469,17 @@ func TestNoAllocations(t *testing.T) {
 
 type series struct {
 	block.Request
-	d    block.Device
+	d    *Disk
 	left int
 	done chan struct{}
 }
 
-func (s *series) next() { s.d.Submit(&s.Request) }
+func (s *series) next() {
+	s.d.end.seen = 0 // the file is measured again
+	s.d.Submit(&s.Request)
+	s.d.loop.look()
+}
+
 func (s *series) Completed(*block.Request) {
 	if s.left--; s.left == 0 {
 		s.done <- struct{}{}
@@ -589,14 +595,14 @@ func (q quiet) Closed()           { close(q) }
 // script is a machine whose calls end when the test says so.
 type script struct{ calls []*op }
 
-func (s *script) start(o *op)        { s.calls = append(s.calls, o) }
-func (s *script) wait(time.Duration) {}
-func (s *script) each(func(*op))     {}
-func (s *script) giveUp(*op) bool    { return false }
-func (s *script) cancel(*op) bool    { return false }
-func (*script) relieve(bool)         {}
-func (s *script) wake()              {}
-func (s *script) close()             {}
+func (s *script) start(o *op)                  { s.calls = append(s.calls, o) }
+func (s *script) wait(time.Duration)           {}
+func (s *script) appendPending(to []*op) []*op { return to }
+func (s *script) giveUp(*op) bool              { return false }
+func (s *script) cancel(*op) bool              { return false }
+func (*script) relieve(bool)                   {}
+func (s *script) wake()                        {}
+func (s *script) close()                       {}
 
 // asked is a request of the test.
 type asked struct {

@@ -18,11 +18,22 @@ func deviceSize(fd int) (size int64, _ error) {
 	return size, nil
 }
 
+// typeAndSize of an open file. unix.Statx would allocate a copy of the empty path: R5.
+func typeAndSize(fd int) (stat unix.Statx_t, _ error) {
+	const flags, fields = unix.AT_EMPTY_PATH | unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE | unix.STATX_SIZE
+	var emptyPath byte
+	_, _, e := unix.Syscall6(unix.SYS_STATX, uintptr(fd), uintptr(unsafe.Pointer(&emptyPath)), flags, fields,
+		uintptr(unsafe.Pointer(&stat)), 0)
+	if e != 0 {
+		return stat, e
+	}
+	return stat, nil
+}
+
 // PresentSize is what the kernel knows now, or that of Info if it does not tell. It asks no disk, so the loop may call
 // it.
 func (d *Disk) PresentSize() int64 {
-	var stat unix.Statx_t
-	err := unix.Statx(d.fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE|unix.STATX_SIZE, &stat)
+	stat, err := typeAndSize(d.fd)
 	size := int64(stat.Size)
 	if err == nil && stat.Mode&unix.S_IFMT == unix.S_IFBLK {
 		size, err = deviceSize(d.fd)

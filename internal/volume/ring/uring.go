@@ -340,12 +340,13 @@ func (u *uring) start(o *op) {
 	atomic.StoreUint32(u.sqTail, u.tail)
 }
 
-func (u *uring) each(f func(*op)) {
+func (u *uring) appendPending(to []*op) []*op {
 	for _, o := range u.ops {
 		if o != nil {
-			f(o)
+			to = append(to, o)
 		}
 	}
+	return to
 }
 
 func (u *uring) giveUp(o *op) bool {
