@@ -39,7 +39,10 @@ func Command() *cobra.Command {
 
 As root each node gets a network, processes, mounts and a host name of its own,
 and links between nodes can be cut. Without root the nodes are plain processes
-on loopback addresses.`,
+on loopback addresses.
+
+Nodes do not look at the disks of this machine or of other labs. They find the
+loop devices of files in the lab's directory, and disks that a command names.`,
 		Example: `  holdfast lab up
   eval "$(holdfast lab env n1)"
   holdfast status

@@ -7,10 +7,13 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/node/vold"
 )
 
 // A bootSpec is all that lab-init, the first process of a node, has to know.
@@ -96,6 +99,9 @@ func runInit(specFile string) (err error) {
 	if err == nil {
 		err = os.MkdirAll(spec.RunDir, 0o700)
 	}
+	if err == nil {
+		err = hideStrangeDisks(&spec)
+	}
 	if err == nil && spec.Mode == Namespaces {
 		// The links of volumes' devices are each node's own.
 		if err := errors.Join(attachDisks(spec.LockDisks), ownDirectory("/dev/holdfast")); err != nil {
@@ -112,6 +118,17 @@ func runInit(specFile string) (err error) {
 	ready.Close()
 	s.loop()
 	return nil
+}
+
+// hideStrangeDisks tells the node's vold to leave the block devices of the host and of other labs alone.
+func hideStrangeDisks(spec *bootSpec) error {
+	dir, err := filepath.EvalSymlinks(spec.LabDir) // as the kernel names the files of loop devices
+	if err != nil {
+		return err
+	}
+	link := filepath.Join(spec.RunDir, vold.LabName)
+	_ = os.Remove(link) // in loopback mode, the run directory outlives a boot
+	return os.Symlink(dir, link)
 }
 
 func ownDirectory(path string) error {

@@ -33,6 +33,10 @@ const (
 	sharedName = "shared.json"
 )
 
+// LabName is a link in the run directory of a lab's node, to the directory of the lab. Such a node shares the kernel's
+// block devices with its host and with other labs. So vold finds only the loop devices of files in that directory.
+const LabName = "lab"
+
 // machine implements [manager.Machine] and [manager.Tools].
 type machine struct {
 	*disks.Devices
@@ -47,8 +51,13 @@ func (v *vold) openMachine(host diskgroup.Host) (*machine, error) {
 	if err != nil {
 		return nil, err
 	}
+	lab, err := os.Readlink(filepath.Join(v.RunDir, LabName))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	devices, err := disks.Open(v.loop, disks.Options{
-		HostName: host.Name, Directory: v.statePath("groups"), Named: files, OnlyNamed: v.OnlyFiles, Skip: v.presents,
+		HostName: host.Name, Directory: v.statePath("groups"),
+		Named: files, OnlyNamed: v.OnlyFiles, OnlyBelow: lab, Skip: v.presents,
 	})
 	return &machine{Devices: devices, reservations: newReservations(v.loop, v.Log, host, devices.Routes), vold: v}, err
 }
@@ -88,7 +97,7 @@ func (m *machine) Remember(paths []string, known bool) error {
 				continue
 			}
 			files = slices.DeleteFunc(files, func(f string) bool { return f == path })
-			if info, err := os.Stat(path); known && (err == nil && info.Mode().IsRegular() || remote.IsURI(path)) {
+			if known && m.scanMisses(path) {
 				files = append(files, path)
 			}
 		}
@@ -101,6 +110,15 @@ func (m *machine) Remember(paths []string, known bool) error {
 		m.Named = files
 	}
 	return err
+}
+
+// scanMisses a disk, so that only its name leads to it.
+func (m *machine) scanMisses(path string) bool {
+	if remote.IsURI(path) {
+		return true
+	}
+	info, err := os.Stat(path)
+	return err == nil && (info.Mode().IsRegular() || m.Hides(path))
 }
 
 func (m *machine) Resolve(path string) string {
