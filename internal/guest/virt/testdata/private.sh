@@ -7,8 +7,10 @@ mkdir -p "$1"
 cd "$1"
 hostname "$(basename "$1")"
 mkdir -p run/libvirt var/lib var/lock var/log var/cache etc/hooks/qemu.d silence bin
+# The source tree may lie below a directory that is covered further down.
+cp "$hook" bin/hook
 # libvirt passes a hook little of its environment.
-printf '#!/bin/sh\nHOLDFAST_SILENCE_DIR=%s/silence PATH=%s/bin:$PATH exec %s "$@"\n' "$1" "$1" "$hook" \
+printf '#!/bin/sh\nHOLDFAST_SILENCE_DIR=%s/silence PATH=%s/bin:$PATH exec %s "$@"\n' "$1" "$1" "$1/bin/hook" \
 	>etc/hooks/qemu.d/holdfast
 printf '#!/bin/sh\necho "$(hostname) $*" >>%s/../announced\n' "$1" >bin/holdfast
 chmod +x bin/holdfast etc/hooks/qemu.d/holdfast
