@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -163,12 +164,12 @@ func TestDetachWarnsOfVolumes(t *testing.T) {
 
 // failingWatch answers the first calls with errors.
 type failingWatch struct {
-	v1.OperationServiceClient
+	apiclient.OperationService
 	errs []error
 }
 
-func (f *failingWatch) Watch(ctx context.Context, q *connect.Request[v1.WatchOperationRequest],
-) (_ *connect.ServerStreamForClient[v1.WatchOperationResponse], err error) {
+func (f *failingWatch) Watch(ctx context.Context, q *v1.WatchOperationRequest,
+) (_ *apiclient.Stream[v1.WatchOperationResponse], err error) {
 	if len(f.errs) == 0 {
 		return nil, io.EOF
 	}

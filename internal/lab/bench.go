@@ -12,8 +12,6 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
-
-	"connectrpc.com/connect"
 )
 
 // BenchSchema names the form of a bench's JSON output: one result a line.
@@ -202,12 +200,12 @@ func (b *bench) describe(ctx context.Context, r *BenchResult) error {
 	if err != nil {
 		return err
 	}
-	shown, err := c.cluster.Show(ctx, connect.NewRequest(&v1.ShowClusterRequest{}))
+	shown, err := c.cluster.Show(ctx, &v1.ShowClusterRequest{})
 	if err != nil {
 		return err
 	}
-	r.PeerInact = shown.Msg.GetEffectiveTimers().GetPeerinact().AsDuration()
-	if paces := shown.Msg.GetPaces(); len(paces) > 0 {
+	r.PeerInact = shown.GetEffectiveTimers().GetPeerinact().AsDuration()
+	if paces := shown.GetPaces(); len(paces) > 0 {
 		b.o.Progress(fmt.Sprintf("peerinact is %v; %s: %s", r.PeerInact, paces[0].GetNode(), paces[0].GetWhy()))
 	}
 	if r.Cluster == "" && len(nodes) != 3 {

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
@@ -119,7 +117,7 @@ func (b *bench) swarm(ctx context.Context, r *BenchResult) error {
 
 // Follow hands events to each as they happen, until that wants no more. The first call has what is there already.
 func (c *Client) Follow(ctx context.Context, filter *v1.ListEventsRequest, each func(events []*v1.Event, first bool) (enough bool, err error)) error {
-	stream, err := c.events.Follow(ctx, connect.NewRequest(&v1.FollowEventsRequest{Filter: filter}))
+	stream, err := c.events.Follow(ctx, &v1.FollowEventsRequest{Filter: filter})
 	if err != nil {
 		return fmt.Errorf("node %s: %w", c.node, err)
 	}

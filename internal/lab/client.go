@@ -11,24 +11,23 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 )
 
 // A Client asks one node of a lab over its API socket.
 type Client struct {
 	node      string
-	cluster   v1.ClusterServiceClient
-	quorum    v1.QuorumServiceClient
-	groups    v1.GroupServiceClient
-	nodes     v1.NodeServiceClient
-	explain   v1.ExplainServiceClient
-	events    v1.EventServiceClient
-	operation v1.OperationServiceClient
-	clusterFS v1.ClusterFSServiceClient
-	volumes   v1.VolumeServiceClient
-	replicas  v1.ReplicaServiceClient
+	cluster   apiclient.ClusterService
+	quorum    apiclient.QuorumService
+	groups    apiclient.GroupService
+	nodes     apiclient.NodeService
+	explain   apiclient.ExplainService
+	events    apiclient.EventService
+	operation apiclient.OperationService
+	clusterFS apiclient.ClusterFSService
+	volumes   apiclient.VolumeService
+	replicas  apiclient.ReplicaService
 }
 
 // Client of a node. The node need not run yet; a connection is made per call.
@@ -41,16 +40,16 @@ func (l *Lab) Client(node string) (*Client, error) {
 	const base = "http://holdfast" // the name is not looked up
 	return &Client{
 		node:      node,
-		cluster:   v1.NewClusterServiceClient(h, base),
-		quorum:    v1.NewQuorumServiceClient(h, base),
-		groups:    v1.NewGroupServiceClient(h, base),
-		nodes:     v1.NewNodeServiceClient(h, base),
-		explain:   v1.NewExplainServiceClient(h, base),
-		events:    v1.NewEventServiceClient(h, base),
-		operation: v1.NewOperationServiceClient(h, base),
-		clusterFS: v1.NewClusterFSServiceClient(h, base),
-		volumes:   v1.NewVolumeServiceClient(vold, base),
-		replicas:  v1.NewReplicaServiceClient(vold, base),
+		cluster:   apiclient.NewClusterService(h, base, apiclient.Uncompressed),
+		quorum:    apiclient.NewQuorumService(h, base),
+		groups:    apiclient.NewGroupService(h, base),
+		nodes:     apiclient.NewNodeService(h, base),
+		explain:   apiclient.NewExplainService(h, base),
+		events:    apiclient.NewEventService(h, base),
+		operation: apiclient.NewOperationService(h, base),
+		clusterFS: apiclient.NewClusterFSService(h, base),
+		volumes:   apiclient.NewVolumeService(vold, base),
+		replicas:  apiclient.NewReplicaService(vold, base),
 	}, nil
 }
 
@@ -67,66 +66,66 @@ const callLimit = 5 * time.Second
 func (c *Client) Status(ctx context.Context) (*v1.StatusResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	r, err := c.cluster.Status(ctx, connect.NewRequest(&v1.StatusRequest{}))
+	r, err := c.cluster.Status(ctx, &v1.StatusRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
-	return r.Msg, nil
+	return r, nil
 }
 
 // Quorum as the node sees it: the coordination points and what the cluster survives.
 func (c *Client) Quorum(ctx context.Context) (*v1.ShowQuorumResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	r, err := c.quorum.Show(ctx, connect.NewRequest(&v1.ShowQuorumRequest{}))
+	r, err := c.quorum.Show(ctx, &v1.ShowQuorumRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
-	return r.Msg, nil
+	return r, nil
 }
 
 // Explain says why a group is where it is.
 func (c *Client) Explain(ctx context.Context, group string) (*v1.ExplainGroupResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	r, err := c.explain.Group(ctx, connect.NewRequest(&v1.ExplainGroupRequest{Group: group}))
+	r, err := c.explain.Group(ctx, &v1.ExplainGroupRequest{Group: group})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
-	return r.Msg, nil
+	return r, nil
 }
 
 // Events that the cluster keeps, newer than the given number.
 func (c *Client) Events(ctx context.Context, after uint64) ([]*v1.Event, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	r, err := c.events.List(ctx, connect.NewRequest(&v1.ListEventsRequest{After: after}))
+	r, err := c.events.List(ctx, &v1.ListEventsRequest{After: after})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
-	return r.Msg.Events, nil
+	return r.Events, nil
 }
 
 // Volume, GROUP/NAME, as the node's vold knows it.
 func (c *Client) Volume(ctx context.Context, name string) (*v1.VolumeInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	r, err := c.volumes.Show(ctx, connect.NewRequest(&v1.ShowVolumeRequest{Volume: name}))
+	r, err := c.volumes.Show(ctx, &v1.ShowVolumeRequest{Volume: name})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
-	return r.Msg.Volume, nil
+	return r.Volume, nil
 }
 
 // ClusterFS is the cluster file system on a volume.
 func (c *Client) ClusterFS(ctx context.Context, volume string) (*v1.ClusterFS, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	r, err := c.clusterFS.List(ctx, connect.NewRequest(&v1.ListClusterFSRequest{}))
+	r, err := c.clusterFS.List(ctx, &v1.ListClusterFSRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
-	for _, fs := range r.Msg.GetFileSystems() {
+	for _, fs := range r.GetFileSystems() {
 		if fs.GetVolume() == volume {
 			return fs, nil
 		}
@@ -138,40 +137,40 @@ func (c *Client) ClusterFS(ctx context.Context, volume string) (*v1.ClusterFS, e
 func (c *Client) Replica(ctx context.Context, group string) (*v1.ReplicaInfo, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	r, err := c.replicas.Show(ctx, connect.NewRequest(&v1.ShowReplicaRequest{Group: group}))
+	r, err := c.replicas.Show(ctx, &v1.ShowReplicaRequest{Group: group})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", c.node, err)
 	}
-	return r.Msg.Replica, nil
+	return r.Replica, nil
 }
 
 // Switch moves a group and waits until that is done.
 func (c *Client) Switch(ctx context.Context, group, to string) error {
-	r, err := c.groups.Switch(ctx, connect.NewRequest(&v1.SwitchGroupRequest{Group: group, Node: to}))
+	r, err := c.groups.Switch(ctx, &v1.SwitchGroupRequest{Group: group, Node: to})
 	if err != nil {
 		return fmt.Errorf("switch %s to %s: %w", group, to, err)
 	}
-	return c.follow(ctx, r.Msg.Operation)
+	return c.follow(ctx, r.Operation)
 }
 
 // Clear takes a group's faults off on all nodes.
 func (c *Client) Clear(ctx context.Context, group string) error {
-	_, err := c.groups.Clear(ctx, connect.NewRequest(&v1.ClearGroupRequest{Group: group}))
+	_, err := c.groups.Clear(ctx, &v1.ClearGroupRequest{Group: group})
 	return err
 }
 
 // StopNode lets a node leave the cluster cleanly, its groups moved away first.
 func (c *Client) StopNode(ctx context.Context, node string) error {
-	r, err := c.nodes.Stop(ctx, connect.NewRequest(&v1.StopNodeRequest{Node: node, Evacuate: true}))
+	r, err := c.nodes.Stop(ctx, &v1.StopNodeRequest{Node: node, Evacuate: true})
 	if err != nil {
 		return fmt.Errorf("stop node %s: %w", node, err)
 	}
-	return c.follow(ctx, r.Msg.Operation)
+	return c.follow(ctx, r.Operation)
 }
 
 func (c *Client) follow(ctx context.Context, op *v1.Operation) error {
 	for op.GetState() == v1.OperationState_OPERATION_STATE_RUNNING || op.GetState() == v1.OperationState_OPERATION_STATE_UNSPECIFIED {
-		stream, err := c.operation.Watch(ctx, connect.NewRequest(&v1.WatchOperationRequest{Id: op.GetId()}))
+		stream, err := c.operation.Watch(ctx, &v1.WatchOperationRequest{Id: op.GetId()})
 		if err != nil {
 			return err
 		}
@@ -193,6 +192,13 @@ func (c *Client) follow(ctx context.Context, op *v1.Operation) error {
 // statusPoll is how often a node is asked while something is waited for.
 const statusPoll = 25 * time.Millisecond
 
+// pauseAfter a look that began then. It is at least twice as long as the look, or to wait would take a whole processor
+// from the nodes.
+func pauseAfter(began time.Time) time.Duration {
+	const longest = 500 * time.Millisecond // a look may have waited for a node that hangs
+	return min(max(statusPoll, 2*time.Since(began)), longest)
+}
+
 // AwaitStatus asks the running nodes in turn until one gives a status that ok
 // accepts; ok returns what is still missing, for people, or "".
 func (l *Lab) AwaitStatus(ctx context.Context, ok func(*v1.StatusResponse) string) (*v1.StatusResponse, error) {
@@ -204,7 +210,7 @@ func (l *Lab) awaitStatus(ctx context.Context, ok func(*v1.StatusResponse) strin
 	missing, noted := "no node has answered", ""
 	for {
 		var errs []error
-		asked := 0
+		asked, began := 0, time.Now()
 		for _, name := range l.Nodes() {
 			if s, err := l.State(name); err != nil || s != Running {
 				continue
@@ -233,7 +239,7 @@ func (l *Lab) awaitStatus(ctx context.Context, ok func(*v1.StatusResponse) strin
 		select {
 		case <-ctx.Done():
 			return nil, fmt.Errorf("%s: %w", missing, context.Cause(ctx))
-		case <-time.After(statusPoll):
+		case <-time.After(pauseAfter(began)):
 		}
 		if err := l.Reload(); err != nil {
 			return nil, err

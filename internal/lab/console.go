@@ -12,10 +12,10 @@ import (
 	"syscall"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 )
 
@@ -36,16 +36,16 @@ func (l *Lab) Console(ctx context.Context) (string, error) {
 	defer cancel()
 	err := errors.New("no node runs: holdfast lab start")
 	for _, p := range l.awake() {
-		var r *connect.Response[v1.TicketResponse]
-		client := v1.NewSignInServiceClient(overSocket(p.APISocket()), "http://holdfast")
-		if r, err = client.Ticket(ctx, connect.NewRequest(&v1.TicketRequest{})); err != nil {
+		var r *v1.TicketResponse
+		client := apiclient.NewSignInService(overSocket(p.APISocket()), "http://holdfast")
+		if r, err = client.Ticket(ctx, &v1.TicketRequest{}); err != nil {
 			continue
 		}
 		host := p.apiPort()
 		if l.Mode() == Namespaces {
 			host, err = l.relay()
 		}
-		return "https://" + host + "/#ticket=" + r.Msg.Ticket, err
+		return "https://" + host + "/#ticket=" + r.Ticket, err
 	}
 	return "", err
 }

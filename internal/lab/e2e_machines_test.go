@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -81,9 +80,9 @@ func (s hostSite) qemuOn(guest, node string, before int) int {
 		s.must(err)
 		c, err := s.Client(node)
 		s.must(err)
-		m, err := c.groups.Show(s.ctx, connect.NewRequest(&v1.ShowGroupRequest{Group: guest}))
+		m, err := c.groups.Show(s.ctx, &v1.ShowGroupRequest{Group: guest})
 		if err == nil && len(pids) == 1 && pids[0] != before &&
-			slices.ContainsFunc(m.Msg.Resources[0].Nodes, func(on *v1.ResourceOnNode) bool {
+			slices.ContainsFunc(m.Resources[0].Nodes, func(on *v1.ResourceOnNode) bool {
 				st := on.GetStatus()
 				return on.Node == node && st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE &&
 					st.Confidence == 100

@@ -158,7 +158,7 @@ func pointInLog(flag, text string, now time.Time) (ms int64, number uint64, err 
 func FollowEvents(ctx context.Context, a *kit.App, c *kit.Client, q *v1.ListEventsRequest) error {
 	connected := false
 	for {
-		stream, err := c.Events.Follow(ctx, connect.NewRequest(&v1.FollowEventsRequest{Filter: q}))
+		stream, err := c.Events.Follow(ctx, &v1.FollowEventsRequest{Filter: q})
 		admitted := false // a daemon that is still catching up may not know the user yet
 		if err == nil {
 			for stream.Receive() {

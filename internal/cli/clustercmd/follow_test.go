@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -36,7 +37,7 @@ func TestFollowEndsWithItsUser(t *testing.T) {
 	daemon := httptest.NewServer(connect.NewServerStreamHandler(v1.EventServiceFollowProcedure, follow))
 	defer daemon.Close()
 	a := &kit.App{Streams: kit.Streams{Out: io.Discard, Err: io.Discard}}
-	c := &kit.Client{Events: v1.NewEventServiceClient(daemon.Client(), daemon.URL)}
+	c := &kit.Client{Events: apiclient.NewEventService(daemon.Client(), daemon.URL)}
 	if err := FollowEvents(ctx, a, c, &v1.ListEventsRequest{}); err == nil ||
 		!strings.Contains(err.Error(), "bob") {
 		t.Errorf("after %d calls: %v", calls.Load(), err)

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -132,7 +131,7 @@ silence has ended, even if the node is lost.`,
 			ctx, cancel := context.WithTimeout(ctx, kit.CallLimit+time.Minute) // the longest silence
 			defer cancel()
 			q := &v1.SilenceNodeRequest{Node: args[0], Length: durationpb.New(length)}
-			if _, err := c.Nodes.Silence(ctx, connect.NewRequest(q)); err != nil {
+			if _, err := c.Nodes.Silence(ctx, q); err != nil {
 				return c.Failed(err)
 			}
 			text := args[0] + " may be silent for " + length.String()

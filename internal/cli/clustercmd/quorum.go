@@ -446,28 +446,28 @@ func ChangePoints(ctx context.Context, a *kit.App, c *kit.Client, q *v1.ChangeQu
 	}
 	limited, cancel := context.WithTimeout(ctx, changePointsLimit)
 	defer cancel()
-	r, err := c.Quorum.Change(limited, connect.NewRequest(q))
+	r, err := c.Quorum.Change(limited, q)
 	if err != nil {
 		p.End()
 		return c.Failed(err)
 	}
-	m := &v1.WatchQuorumResponse{Points: r.Msg.GetPoints(), Done: r.Msg.GetUnchanged()}
-	if !r.Msg.GetUnchanged() && !w.No {
-		if m, err = followPoints(ctx, a, c, r.Msg, p); err != nil {
+	m := &v1.WatchQuorumResponse{Points: r.GetPoints(), Done: r.GetUnchanged()}
+	if !r.GetUnchanged() && !w.No {
+		if m, err = followPoints(ctx, a, c, r, p); err != nil {
 			p.End()
 			return err
 		}
 	}
 	p.End()
-	for _, n := range r.Msg.GetNotAsked() {
+	for _, n := range r.GetNotAsked() {
 		fmt.Fprintf(a.Err, "%s was not asked; check there with: holdfast quorum show\n", n)
 	}
 	return a.Show("quorumchange/1", m, func(out io.Writer) {
 		names := strings.Join(kit.NamesOf(m.GetPoints()), ", ")
 		switch {
-		case r.Msg.GetUnchanged() && names == "":
+		case r.GetUnchanged() && names == "":
 			fmt.Fprintln(out, "nothing to change: there are no coordination points")
-		case r.Msg.GetUnchanged():
+		case r.GetUnchanged():
 			fmt.Fprintf(out, "nothing to change: the coordination points are %s\n", names)
 		case !m.GetDone() && names == "":
 			fmt.Fprintln(out, "wanted: no coordination points; holdfast quorum show reports when that is done")
@@ -489,7 +489,7 @@ func followPoints(
 ) (*v1.WatchQuorumResponse, error) {
 	for lost := 0; ; lost++ {
 		stream, err := c.Quorum.Watch(ctx,
-			connect.NewRequest(&v1.WatchQuorumRequest{BaseRegister: begun.GetBaseRegister()}))
+			&v1.WatchQuorumRequest{BaseRegister: begun.GetBaseRegister()})
 		if err == nil {
 			for stream.Receive() {
 				lost = 0

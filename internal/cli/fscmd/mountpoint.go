@@ -4,9 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
@@ -33,11 +32,10 @@ func (k *creation) checkMountPoint(ctx context.Context) error {
 func (r run) obstacles(ctx context.Context, node, point string) []string {
 	ctx, cancel := context.WithTimeout(ctx, kit.CallLimit)
 	defer cancel()
-	q := connect.NewRequest(&v1.CheckMountPointRequest{Path: point})
-	q.Header().Set(api.NodeHeader, node)
-	answer, err := r.cluster.Machine.CheckMountPoint(ctx, q)
-	if err != nil || answer.Msg.GetProblem() == "" {
+	ctx = apiclient.WithHeader(ctx, api.NodeHeader, node)
+	answer, err := r.cluster.Machine.CheckMountPoint(ctx, &v1.CheckMountPointRequest{Path: point})
+	if err != nil || answer.GetProblem() == "" {
 		return nil
 	}
-	return []string{node + ": " + answer.Msg.GetProblem()}
+	return []string{node + ": " + answer.GetProblem()}
 }

@@ -112,22 +112,22 @@ Frozen groups and nodes stay frozen until you unfreeze them.`,
 			}
 			ctx, cancel := context.WithTimeout(ctx, kit.CallLimit)
 			defer cancel()
-			r, err := c.Config.Apply(ctx, connect.NewRequest(&v1.ApplyRequest{Documents: docs.Configuration(),
-				BaseRevision: base, DryRun: dryRun, Prune: prune}))
+			r, err := c.Config.Apply(ctx, &v1.ApplyRequest{Documents: docs.Configuration(),
+				BaseRevision: base, DryRun: dryRun, Prune: prune})
 			if err != nil {
 				return Located(c, err, docs)
 			}
-			Notes(a, docs, r.Msg.GetNotes())
-			return a.Show("applied/1", r.Msg, func(w io.Writer) {
-				fmt.Fprint(w, config.Render(r.Msg.GetChanges()))
+			Notes(a, docs, r.GetNotes())
+			return a.Show("applied/1", r, func(w io.Writer) {
+				fmt.Fprint(w, config.Render(r.GetChanges()))
 				switch {
-				case len(r.Msg.GetChanges()) == 0:
-					fmt.Fprintf(w, "nothing to change: revision %d\n", r.Msg.GetConfigRevision())
+				case len(r.GetChanges()) == 0:
+					fmt.Fprintf(w, "nothing to change: revision %d\n", r.GetConfigRevision())
 				case dryRun:
 					fmt.Fprintf(w, "this can be applied to revision %d; nothing was changed\n",
-						r.Msg.GetConfigRevision())
+						r.GetConfigRevision())
 				default:
-					fmt.Fprintf(w, "applied: revision %d\n", r.Msg.GetConfigRevision())
+					fmt.Fprintf(w, "applied: revision %d\n", r.GetConfigRevision())
 				}
 			})
 		}),
@@ -155,17 +155,17 @@ func diffCommand(a *kit.App) *cobra.Command {
 			ctx, cancel := context.WithTimeout(ctx, kit.CallLimit)
 			defer cancel()
 			r, err := c.Config.Diff(ctx,
-				connect.NewRequest(&v1.DiffRequest{Documents: docs.Configuration(), Prune: prune}))
+				&v1.DiffRequest{Documents: docs.Configuration(), Prune: prune})
 			if err != nil {
 				return Located(c, err, docs)
 			}
-			Notes(a, docs, r.Msg.GetNotes())
-			return a.Show("changes/1", r.Msg, func(w io.Writer) {
-				kit.Heading(w, r.Msg.GetSource())
-				if len(r.Msg.GetChanges()) == 0 {
+			Notes(a, docs, r.GetNotes())
+			return a.Show("changes/1", r, func(w io.Writer) {
+				kit.Heading(w, r.GetSource())
+				if len(r.GetChanges()) == 0 {
 					fmt.Fprintln(w, "no difference")
 				}
-				fmt.Fprint(w, config.Render(r.Msg.GetChanges()))
+				fmt.Fprint(w, config.Render(r.GetChanges()))
 			})
 		}),
 	})

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -345,11 +344,11 @@ configuration and data. It marks what else it can't know as "not checked".`,
 		ctx, cancel := context.WithTimeout(ctx, timeout+kit.CallLimit)
 		defer cancel()
 		r, err := cl.Groups.Drill(ctx,
-			connect.NewRequest(&v1.DrillGroupRequest{Group: args[0], Node: node, Timeout: durationpb.New(timeout)}))
+			&v1.DrillGroupRequest{Group: args[0], Node: node, Timeout: durationpb.New(timeout)})
 		if err != nil {
 			return cl.Failed(err)
 		}
-		m := r.Msg
+		m := r
 		if err := a.Show("drill/1", m, func(w io.Writer) { writeDrill(w, m) }); err != nil {
 			return err
 		}

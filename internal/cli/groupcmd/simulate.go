@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/proto"
 
@@ -231,11 +230,11 @@ func (s *simulation) run(ctx context.Context, a *kit.App) (*v1.SimulateResponse,
 		}
 		ctx, cancel := context.WithTimeout(ctx, kit.CallLimit)
 		defer cancel()
-		r, err := c.Simulate.Simulate(ctx, connect.NewRequest(req))
+		r, err := c.Simulate.Simulate(ctx, req)
 		if err != nil {
 			return nil, s.located(c, err)
 		}
-		return r.Msg, nil
+		return r, nil
 	}
 	st, err := s.state(a)
 	if err != nil {

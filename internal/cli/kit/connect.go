@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
@@ -39,30 +40,30 @@ const (
 type Client struct {
 	Address    string
 	start      string // how its daemon is started; empty: as a node is
-	Cluster    v1.ClusterServiceClient
-	Users      v1.UserServiceClient
-	SignIn     v1.SignInServiceClient
-	Nodes      v1.NodeServiceClient
-	Links      v1.LinkServiceClient
-	Quorum     v1.QuorumServiceClient
-	Fence      v1.FenceServiceClient
-	Groups     v1.GroupServiceClient
-	Resources  v1.ResourceServiceClient
-	Signals    v1.SignalServiceClient
-	Attributes v1.NodeAttributeServiceClient
-	Types      v1.TypeServiceClient
-	Config     v1.ConfigServiceClient
-	Events     v1.EventServiceClient
-	Notifiers  v1.NotifierServiceClient
-	Explain    v1.ExplainServiceClient
-	Maps       v1.MapServiceClient
-	Simulate   v1.SimulateServiceClient
-	Operations v1.OperationServiceClient
-	ClusterFS  v1.ClusterFSServiceClient
-	Lockspaces v1.LockspaceServiceClient
-	Global     v1.GlobalServiceClient
-	Recipes    v1.RecipeServiceClient
-	Machine    v1.MachineServiceClient
+	Cluster    apiclient.ClusterService
+	Users      apiclient.UserService
+	SignIn     apiclient.SignInService
+	Nodes      apiclient.NodeService
+	Links      apiclient.LinkService
+	Quorum     apiclient.QuorumService
+	Fence      apiclient.FenceService
+	Groups     apiclient.GroupService
+	Resources  apiclient.ResourceService
+	Signals    apiclient.SignalService
+	Attributes apiclient.NodeAttributeService
+	Types      apiclient.TypeService
+	Config     apiclient.ConfigService
+	Events     apiclient.EventService
+	Notifiers  apiclient.NotifierService
+	Explain    apiclient.ExplainService
+	Maps       apiclient.MapService
+	Simulate   apiclient.SimulateService
+	Operations apiclient.OperationService
+	ClusterFS  apiclient.ClusterFSService
+	Lockspaces apiclient.LockspaceService
+	Global     apiclient.GlobalService
+	Recipes    apiclient.RecipeService
+	Machine    apiclient.MachineService
 }
 
 // Dial makes clients for the address that was asked for. It connects with the
@@ -78,30 +79,30 @@ func (a *App) Dial() (*Client, error) {
 	}
 	return &Client{
 		Address:    address,
-		Cluster:    v1.NewClusterServiceClient(h, base),
-		Users:      v1.NewUserServiceClient(h, base),
-		SignIn:     v1.NewSignInServiceClient(h, base),
-		Nodes:      v1.NewNodeServiceClient(h, base),
-		Links:      v1.NewLinkServiceClient(h, base),
-		Quorum:     v1.NewQuorumServiceClient(h, base),
-		Fence:      v1.NewFenceServiceClient(h, base),
-		Groups:     v1.NewGroupServiceClient(h, base),
-		Resources:  v1.NewResourceServiceClient(h, base),
-		Signals:    v1.NewSignalServiceClient(h, base),
-		Attributes: v1.NewNodeAttributeServiceClient(h, base, agentOptions()...),
-		Types:      v1.NewTypeServiceClient(h, base),
-		Config:     v1.NewConfigServiceClient(h, base),
-		Events:     v1.NewEventServiceClient(h, base),
-		Notifiers:  v1.NewNotifierServiceClient(h, base),
-		Explain:    v1.NewExplainServiceClient(h, base),
-		Maps:       v1.NewMapServiceClient(h, base),
-		Simulate:   v1.NewSimulateServiceClient(h, base),
-		Operations: v1.NewOperationServiceClient(h, base),
-		ClusterFS:  v1.NewClusterFSServiceClient(h, base),
-		Lockspaces: v1.NewLockspaceServiceClient(h, base),
-		Global:     v1.NewGlobalServiceClient(h, base),
-		Recipes:    v1.NewRecipeServiceClient(h, base),
-		Machine:    v1.NewMachineServiceClient(h, base),
+		Cluster:    apiclient.NewClusterService(h, base),
+		Users:      apiclient.NewUserService(h, base),
+		SignIn:     apiclient.NewSignInService(h, base),
+		Nodes:      apiclient.NewNodeService(h, base),
+		Links:      apiclient.NewLinkService(h, base),
+		Quorum:     apiclient.NewQuorumService(h, base),
+		Fence:      apiclient.NewFenceService(h, base),
+		Groups:     apiclient.NewGroupService(h, base),
+		Resources:  apiclient.NewResourceService(h, base),
+		Signals:    apiclient.NewSignalService(h, base),
+		Attributes: apiclient.NewNodeAttributeService(h, base, agentOptions()...),
+		Types:      apiclient.NewTypeService(h, base),
+		Config:     apiclient.NewConfigService(h, base),
+		Events:     apiclient.NewEventService(h, base),
+		Notifiers:  apiclient.NewNotifierService(h, base),
+		Explain:    apiclient.NewExplainService(h, base),
+		Maps:       apiclient.NewMapService(h, base),
+		Simulate:   apiclient.NewSimulateService(h, base),
+		Operations: apiclient.NewOperationService(h, base),
+		ClusterFS:  apiclient.NewClusterFSService(h, base),
+		Lockspaces: apiclient.NewLockspaceService(h, base),
+		Global:     apiclient.NewGlobalService(h, base),
+		Recipes:    apiclient.NewRecipeService(h, base),
+		Machine:    apiclient.NewMachineService(h, base),
 	}, nil
 }
 
@@ -160,11 +161,11 @@ func (a *App) Transport(address string) (*http.Client, string, error) {
 
 // Call makes one call with a limit, and turns its error into a failure.
 func Call[Q, R any](
-	ctx context.Context, c *Client, f func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q,
+	ctx context.Context, c *Client, f func(context.Context, *Q) (*R, error), q *Q,
 ) (*R, error) {
 	ctx, cancel := context.WithTimeout(ctx, CallLimit)
 	defer cancel()
-	r, err := f(ctx, connect.NewRequest(q))
+	r, err := f(ctx, q)
 	if connect.CodeOf(err) == connect.CodeCanceled && ctx.Err() == nil || c.hungUp(err) { // not by us
 		return nil, &Failure{Code: errcode.NotAllowed,
 			Message: fmt.Sprintf("the daemon at %s has closed the connection", c.Address),
@@ -173,7 +174,7 @@ func Call[Q, R any](
 	if err != nil {
 		return nil, c.Failed(err)
 	}
-	return r.Msg, nil
+	return r, nil
 }
 
 // NotThere is the failure for a name of which this program has found out that it does not exist.

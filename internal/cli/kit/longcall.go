@@ -5,20 +5,18 @@ import (
 	"fmt"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 )
 
 // CallUnlimited is call for work that takes as long as its data needs.
 func CallUnlimited[Q, R any](
-	ctx context.Context, c *Client, f func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q,
+	ctx context.Context, c *Client, f func(context.Context, *Q) (*R, error), q *Q,
 ) (*R, error) {
-	r, err := f(ctx, connect.NewRequest(q))
+	r, err := f(ctx, q)
 	if err != nil {
 		return nil, c.Failed(err)
 	}
-	return r.Msg, nil
+	return r, nil
 }
 
 // Meanwhile shows now and then that work goes on.

@@ -28,7 +28,7 @@ func (a *App) Rehearse(ctx context.Context, v *VolumeClient, q proto.Message, mo
 	}
 	ctx, cancel := context.WithTimeout(ctx, CallLimit)
 	defer cancel()
-	answer, err := v.Rehearsals.Rehearse(ctx, connect.NewRequest(&v1.RehearseCommandRequest{Command: command}))
+	answer, err := v.Rehearsals.Rehearse(ctx, &v1.RehearseCommandRequest{Command: command})
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
 		return &Failure{Code: errcode.Conflict, Message: "vold is of an older release, which has no such dry run",
 			Next: "finish the upgrade, or run the command without --dry-run"}
@@ -36,7 +36,7 @@ func (a *App) Rehearse(ctx context.Context, v *VolumeClient, q proto.Message, mo
 	if err != nil {
 		return v.Failed(err)
 	}
-	return a.ShowRehearsal(append(answer.Msg.Changes, more...))
+	return a.ShowRehearsal(append(answer.Changes, more...))
 }
 
 // ShowRehearsal prints what a command would change.

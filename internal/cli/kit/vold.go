@@ -3,6 +3,7 @@ package kit
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 )
@@ -17,24 +19,28 @@ import (
 // VolumeClient has a client of each service of vold.
 type VolumeClient struct {
 	*Client
-	FileSystems v1.FileSystemServiceClient
-	Paths       v1.PathServiceClient
-	Space       v1.SpaceServiceClient
-	Rehearsals  v1.RehearsalServiceClient
+	FileSystems apiclient.FileSystemService
+	Paths       apiclient.PathService
+	Space       apiclient.SpaceService
+	Rehearsals  apiclient.RehearsalService
 
-	Snapshots v1.SnapshotServiceClient
+	Snapshots apiclient.SnapshotService
 
-	Sites    v1.SiteServiceClient
-	Replicas v1.ReplicaServiceClient
-	Messages v1.MessageServiceClient
-	Loads    v1.LoadServiceClient
+	Sites    apiclient.SiteService
+	Replicas apiclient.ReplicaService
+	Messages apiclient.MessageService
+	Loads    apiclient.LoadService
 
-	Moves   v1.MoveServiceClient
-	Tiers   v1.TierServiceClient
-	Disks   v1.DiskServiceClient
-	Groups  v1.DiskGroupServiceClient
-	Volumes v1.VolumeServiceClient
-	Tasks   v1.TaskServiceClient
+	Moves   apiclient.MoveService
+	Tiers   apiclient.TierService
+	Disks   apiclient.DiskService
+	Groups  apiclient.DiskGroupService
+	Volumes apiclient.VolumeService
+	Tasks   apiclient.TaskService
+
+	// HTTP and URL reach vold, for a client of another kind.
+	HTTP *http.Client
+	URL  string
 }
 
 // Beside is a socket in the directory of the node's API.
@@ -63,25 +69,28 @@ func (a *App) DialVolumes() (*VolumeClient, error) {
 		return nil, err
 	}
 	return &VolumeClient{
-		FileSystems: v1.NewFileSystemServiceClient(h, base),
-		Paths:       v1.NewPathServiceClient(h, base),
-		Space:       v1.NewSpaceServiceClient(h, base),
-		Rehearsals:  v1.NewRehearsalServiceClient(h, base),
+		FileSystems: apiclient.NewFileSystemService(h, base),
+		Paths:       apiclient.NewPathService(h, base),
+		Space:       apiclient.NewSpaceService(h, base),
+		Rehearsals:  apiclient.NewRehearsalService(h, base),
 
-		Snapshots: v1.NewSnapshotServiceClient(h, base),
+		Snapshots: apiclient.NewSnapshotService(h, base),
 
-		Sites:    v1.NewSiteServiceClient(h, base),
-		Replicas: v1.NewReplicaServiceClient(h, base),
-		Messages: v1.NewMessageServiceClient(h, base),
-		Loads:    v1.NewLoadServiceClient(h, base),
+		Sites:    apiclient.NewSiteService(h, base),
+		Replicas: apiclient.NewReplicaService(h, base),
+		Messages: apiclient.NewMessageService(h, base),
+		Loads:    apiclient.NewLoadService(h, base),
 
 		Client:  &Client{Address: address, start: startVolumes},
-		Moves:   v1.NewMoveServiceClient(h, base),
-		Tiers:   v1.NewTierServiceClient(h, base),
-		Disks:   v1.NewDiskServiceClient(h, base),
-		Groups:  v1.NewDiskGroupServiceClient(h, base),
-		Volumes: v1.NewVolumeServiceClient(h, base),
-		Tasks:   v1.NewTaskServiceClient(h, base),
+		Moves:   apiclient.NewMoveService(h, base),
+		Tiers:   apiclient.NewTierService(h, base),
+		Disks:   apiclient.NewDiskService(h, base),
+		Groups:  apiclient.NewDiskGroupService(h, base),
+		Volumes: apiclient.NewVolumeService(h, base),
+		Tasks:   apiclient.NewTaskService(h, base),
+
+		HTTP: h,
+		URL:  base,
 	}, nil
 }
 

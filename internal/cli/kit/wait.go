@@ -134,7 +134,7 @@ func (a *App) Follow(
 ) (*v1.Operation, error) {
 	lost := 0
 	for {
-		stream, err := c.Operations.Watch(ctx, connect.NewRequest(&v1.WatchOperationRequest{Id: op.GetId()}))
+		stream, err := c.Operations.Watch(ctx, &v1.WatchOperationRequest{Id: op.GetId()})
 		if err == nil {
 			for stream.Receive() {
 				lost = 0

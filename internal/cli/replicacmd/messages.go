@@ -61,7 +61,8 @@ func onApplication(
 ) *cobra.Command {
 	return onReplica(a, verb+" REPLICA APPLICATION"+more, short, 1+least, 1+most,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, args []string) error {
-			err := do(ctx, inband.New(v.Messages, r.Group, r.Name), args)
+			messages := v1.NewMessageServiceClient(v.HTTP, v.URL)
+			err := do(ctx, inband.New(messages, r.Group, r.Name), args)
 			if err == nil || errors.As(err, new(*kit.Failure)) {
 				return err
 			}

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -261,26 +260,26 @@ func (s *setupRun) configure(ctx context.Context) error {
 	}
 	limited, cancel := context.WithTimeout(ctx, kit.CallLimit)
 	defer cancel()
-	d, err := s.c.Config.Diff(limited, connect.NewRequest(&v1.DiffRequest{Documents: want}))
+	d, err := s.c.Config.Diff(limited, &v1.DiffRequest{Documents: want})
 	if err != nil {
 		return groupcmd.Located(s.c, err, docs)
 	}
 	if s.Documents != nil || len(s.GetPoints()) == 0 { // else they would ask for the points that a later step adds
-		groupcmd.Notes(s.App, docs, d.Msg.GetNotes())
+		groupcmd.Notes(s.App, docs, d.GetNotes())
 	}
-	if len(d.Msg.GetChanges()) == 0 {
+	if len(d.GetChanges()) == 0 {
 		s.say("there is nothing to change")
 		return nil
 	}
 	r, err := s.c.Config.Apply(limited,
-		connect.NewRequest(&v1.ApplyRequest{Documents: want, BaseRevision: m.GetConfiguration().GetRevision()}))
+		&v1.ApplyRequest{Documents: want, BaseRevision: m.GetConfiguration().GetRevision()})
 	if err != nil {
 		return groupcmd.Located(s.c, err, docs)
 	}
-	for line := range strings.Lines(config.Render(r.Msg.GetChanges())) {
+	for line := range strings.Lines(config.Render(r.GetChanges())) {
 		s.say("%s", strings.TrimRight(line, "\n"))
 	}
-	s.done("applied: revision %d", r.Msg.GetConfigRevision())
+	s.done("applied: revision %d", r.GetConfigRevision())
 	return nil
 }
 

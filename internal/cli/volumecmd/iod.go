@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
@@ -44,7 +45,7 @@ func IodCommands(a *kit.App) []*cobra.Command {
 		Use: "table [VOLUME]", Short: "Show how the data path maps volumes to disks", Args: kit.Args(0, 1),
 		ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames),
 		RunE: ask(func(ctx context.Context, c *kit.Client, iod iodpb.IodServiceClient, args []string) error {
-			m, err := kit.Call(ctx, c, iod.State, &iodpb.StateRequest{})
+			m, err := kit.Call(ctx, c, apiclient.Simple(iod.State), &iodpb.StateRequest{})
 			if err != nil {
 				return err
 			}
@@ -67,7 +68,7 @@ func IodCommands(a *kit.App) []*cobra.Command {
 		Use: "stats [VOLUME]", Short: "Show what the data path has done since its start", Args: kit.Args(0, 1),
 		ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames),
 		RunE: ask(func(ctx context.Context, c *kit.Client, iod iodpb.IodServiceClient, args []string) error {
-			m, err := kit.Call(ctx, c, iod.State, &iodpb.StateRequest{})
+			m, err := kit.Call(ctx, c, apiclient.Simple(iod.State), &iodpb.StateRequest{})
 			if err != nil {
 				return err
 			}
@@ -89,11 +90,11 @@ func IodCommands(a *kit.App) []*cobra.Command {
 	trace := a.WithOutput(&cobra.Command{
 		Use: "trace", Short: "Show the last requests, newest last", Args: kit.Args(0, 0),
 		RunE: ask(func(ctx context.Context, c *kit.Client, iod iodpb.IodServiceClient, _ []string) error {
-			m, err := kit.Call(ctx, c, iod.Trace, &iodpb.TraceRequest{Most: most})
+			m, err := kit.Call(ctx, c, apiclient.Simple(iod.Trace), &iodpb.TraceRequest{Most: most})
 			if err != nil {
 				return err
 			}
-			state, err := kit.Call(ctx, c, iod.State, &iodpb.StateRequest{})
+			state, err := kit.Call(ctx, c, apiclient.Simple(iod.State), &iodpb.StateRequest{})
 			if err != nil {
 				return err
 			}

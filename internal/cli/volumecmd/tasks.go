@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -133,7 +132,7 @@ func followTasks(
 	ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string, withTiers bool, see func([]*v1.TaskInfo),
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
-	stream, err := v.Tasks.Watch(ctx, connect.NewRequest(&v1.WatchTasksRequest{Volume: volume}))
+	stream, err := v.Tasks.Watch(ctx, &v1.WatchTasksRequest{Volume: volume})
 	if err != nil {
 		cancel()
 		return v.Failed(err)

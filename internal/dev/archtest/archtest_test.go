@@ -305,6 +305,22 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+var genericClient = regexp.MustCompile(`\bv1\.(New)?\w+ServiceClient\b`)
+
+// TestClients checks A8.
+func TestClients(t *testing.T) {
+	walk(t, func(name string, raw []byte) {
+		isProgram := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") && !within(name, "api")
+		found := genericClient.Find(raw)
+		switch mayHave := genericClients[name] != ""; {
+		case isProgram && found != nil && !mayHave:
+			t.Errorf("%s names %s, which slows the build down: use internal/base/apiclient", name, found)
+		case mayHave && found == nil:
+			t.Errorf("%s names no such client any more: take it out of genericClients", name)
+		}
+	})
+}
+
 func TestPackageComments(t *testing.T) {
 	comment := map[string]bool{}
 	for _, s := range sources(t) {

@@ -1,7 +1,7 @@
 // Command protogen compiles every .proto file of the repository and writes the
 // Go code beside it. It needs no protoc: the compiler is a Go library, and the
-// two generators are tools of this module. Then it has the reference page of the
-// configuration written, which is made from the same files.
+// two generators are tools of this module. From the same files it writes the clients of
+// internal/base/apiclient, and has the reference page of the configuration written.
 //
 //	go run ./internal/dev/protogen          # from the module root: write
 //	go run ./internal/dev/protogen -check   # exit 1 when a committed file is stale
@@ -93,10 +93,15 @@ func Generate(ctx context.Context, root string) (map[string][]byte, error) {
 		Parameter:      proto.String("paths=source_relative"),
 	}
 	seen := map[string]bool{}
+	var files []protoreflect.FileDescriptor
 	for _, f := range compiled {
 		addWithImports(f, seen, &req.ProtoFile)
+		files = append(files, f)
 	}
 	out := map[string][]byte{}
+	if out[clientsFile], err = clients(files); err != nil {
+		return nil, err
+	}
 	for _, plugin := range []string{"protoc-gen-go", "protoc-gen-connect-go"} {
 		if err := run(ctx, plugin, req, out); err != nil {
 			return nil, err

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -109,15 +111,16 @@ func answerer[Q, R any](
 	if err != nil {
 		return nil, Answered(err)
 	}
-	there := connect.NewClient[Q, R](client, "https://node.invalid"+req.Spec().Procedure)
+	there := apiclient.NewConn(client, "https://node.invalid")
 	return func(ctx context.Context, req *connect.Request[Q]) (*connect.Response[R], error) {
 		ctx, cancel := context.WithTimeout(ctx, nodePatience)
 		defer cancel()
-		resp, err := there.CallUnary(ctx, connect.NewRequest(req.Msg))
+		resp := new(R)
+		err := there.Call(ctx, req.Spec().Procedure, req.Any().(proto.Message), any(resp).(proto.Message))
 		if err != nil {
 			return nil, failureOfNode(node, audit.Changes(req), err)
 		}
-		return connect.NewResponse(resp.Msg), nil
+		return connect.NewResponse(resp), nil
 	}, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/node/service"
@@ -123,7 +124,7 @@ func (c planCluster) Change(ctx context.Context, dryRun bool, edit func(*v1.Conf
 	return resp.GetNotes(), err
 }
 
-func (c planCluster) Node(ctx context.Context, name string) (v1.RecipeWorkServiceClient, error) {
+func (c planCluster) Node(ctx context.Context, name string) (apiclient.RecipeWorkService, error) {
 	b, err := c.recipeBackend()
 	if err != nil {
 		return nil, err
@@ -132,5 +133,5 @@ func (c planCluster) Node(ctx context.Context, name string) (v1.RecipeWorkServic
 	if err != nil {
 		return nil, err
 	}
-	return v1.NewRecipeWorkServiceClient(client, url), nil
+	return apiclient.NewRecipeWorkService(client, url), nil
 }

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/node/servicemap"
 )
 
@@ -32,35 +33,35 @@ func StorageOf(ctx context.Context, vold *http.Client) (s servicemap.Storage) {
 		}
 		return err == nil
 	}
-	groups, names := v1.NewDiskGroupServiceClient(vold, url), map[string]bool{}
-	local, err := groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{Imported: true}))
+	groups, names := apiclient.NewDiskGroupService(vold, url), map[string]bool{}
+	local, err := groups.List(ctx, &v1.ListDiskGroupsRequest{Imported: true})
 	if !got("all volumes", err) {
 		return s
 	}
-	for _, g := range local.Msg.Groups {
+	for _, g := range local.Groups {
 		names[g.Name] = true
 	}
-	shared, err := groups.ShowCluster(ctx, connect.NewRequest(&v1.ShowVolumeClusterRequest{}))
+	shared, err := groups.ShowCluster(ctx, &v1.ShowVolumeClusterRequest{})
 	if got("the volumes of other nodes", err) {
-		for _, g := range shared.Msg.Groups {
+		for _, g := range shared.Groups {
 			if g.Master != "" {
 				names[g.Name] = true
 			}
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		g, err := groups.Show(ctx, connect.NewRequest(&v1.ShowDiskGroupRequest{Name: name}))
+		g, err := groups.Show(ctx, &v1.ShowDiskGroupRequest{Name: name})
 		if got("disk group "+name, err) {
-			s.Groups = append(s.Groups, g.Msg)
+			s.Groups = append(s.Groups, g)
 		}
 	}
-	snapshots, err := v1.NewSnapshotServiceClient(vold, url).List(ctx, connect.NewRequest(&v1.ListSnapshotsRequest{}))
+	snapshots, err := apiclient.NewSnapshotService(vold, url).List(ctx, &v1.ListSnapshotsRequest{})
 	if got("snapshots", err) {
-		s.Snapshots = snapshots.Msg.Snapshots
+		s.Snapshots = snapshots.Snapshots
 	}
-	paths, err := v1.NewPathServiceClient(vold, url).List(ctx, connect.NewRequest(&v1.ListPathsRequest{}))
+	paths, err := apiclient.NewPathService(vold, url).List(ctx, &v1.ListPathsRequest{})
 	if got("the paths of disks", err) {
-		s.Multipath = paths.Msg.Disks
+		s.Multipath = paths.Disks
 	}
 	return s
 }

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 )
 
 // VolumeBackend is a Backend whose node may have a volume manager.
@@ -31,29 +32,29 @@ func (s *server) volumeQuestions(mux *http.ServeMux, opts []connect.HandlerOptio
 		return
 	}
 	m, vold := nodeMux{s, mux, opts}, b.Vold()
-	groups := v1.NewDiskGroupServiceClient(vold, voldURL)
+	groups := apiclient.NewDiskGroupService(vold, voldURL)
 	onNode(m, v1.DiskGroupServiceListProcedure, ofVold(groups.List))
 	onNode(m, v1.DiskGroupServiceShowProcedure, ofVold(groups.Show))
 	onNode(m, v1.DiskGroupServiceShowClusterProcedure, ofVold(groups.ShowCluster))
-	onNode(m, v1.DiskServiceListProcedure, ofVold(v1.NewDiskServiceClient(vold, voldURL).List))
-	onNode(m, v1.VolumeServiceLargestProcedure, ofVold(v1.NewVolumeServiceClient(vold, voldURL).Largest))
-	onNode(m, v1.SnapshotServiceListProcedure, ofVold(v1.NewSnapshotServiceClient(vold, voldURL).List))
-	onNode(m, v1.TaskServiceListProcedure, ofVold(v1.NewTaskServiceClient(vold, voldURL).List))
-	onNode(m, v1.ReplicaServiceListProcedure, ofVold(v1.NewReplicaServiceClient(vold, voldURL).List))
-	onNode(m, v1.SiteServiceListProcedure, ofVold(v1.NewSiteServiceClient(vold, voldURL).List))
+	onNode(m, v1.DiskServiceListProcedure, ofVold(apiclient.NewDiskService(vold, voldURL).List))
+	onNode(m, v1.VolumeServiceLargestProcedure, ofVold(apiclient.NewVolumeService(vold, voldURL).Largest))
+	onNode(m, v1.SnapshotServiceListProcedure, ofVold(apiclient.NewSnapshotService(vold, voldURL).List))
+	onNode(m, v1.TaskServiceListProcedure, ofVold(apiclient.NewTaskService(vold, voldURL).List))
+	onNode(m, v1.ReplicaServiceListProcedure, ofVold(apiclient.NewReplicaService(vold, voldURL).List))
+	onNode(m, v1.SiteServiceListProcedure, ofVold(apiclient.NewSiteService(vold, voldURL).List))
 }
 
-func ofVold[Q, R any](ask unary[Q, R]) unary[Q, R] {
+func ofVold[Q, R any](ask func(context.Context, *Q) (*R, error)) unary[Q, R] {
 	return func(ctx context.Context, req *connect.Request[Q]) (*connect.Response[R], error) {
 		ctx, cancel := context.WithTimeout(ctx, voldPatience)
 		defer cancel()
-		resp, err := ask(ctx, connect.NewRequest(req.Msg))
+		resp, err := ask(ctx, req.Msg)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, fail(CodeNotFound, "", "this node runs no volume manager")
 		case err != nil:
 			return nil, err
 		}
-		return connect.NewResponse(resp.Msg), nil
+		return connect.NewResponse(resp), nil
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cluster/notify"
 	"github.com/holdfast-ha/holdfast/internal/cluster/notify/deliver"
@@ -354,7 +355,7 @@ func (b *backend) ReadDecisions(ctx context.Context, q api.EventQuery, see func(
 var errNoLeader = errors.New("no node leads at the moment: notifiers are run by the leader")
 
 // leaderAPI is the service of whoever leads; nil: it is this node, or this node is asked for.
-func (b *backend) leaderAPI(ctx context.Context, here bool) (c v1.NotifierServiceClient, stop func(), err error) {
+func (b *backend) leaderAPI(ctx context.Context, here bool) (c apiclient.NotifierService, stop func(), err error) {
 	s, err := b.State(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -373,7 +374,7 @@ func (b *backend) leaderAPI(ctx context.Context, here bool) (c v1.NotifierServic
 	if err != nil {
 		return nil, nil, err
 	}
-	return v1.NewNotifierServiceClient(h, "https://"+apiHost), h.CloseIdleConnections, nil
+	return apiclient.NewNotifierService(h, "https://"+apiHost), h.CloseIdleConnections, nil
 }
 
 // answerOf another node's API is told without what connect adds to it.
@@ -395,14 +396,14 @@ func (b *backend) Notifiers(ctx context.Context, here bool) (all []*v1.NotifierS
 	}
 	defer stop()
 	if c != nil {
-		resp, err := c.List(ctx, connect.NewRequest(&v1.ListNotifiersRequest{Here: true}))
+		resp, err := c.List(ctx, &v1.ListNotifiersRequest{Here: true})
 		if err != nil {
 			return nil, answerOf("the leader", err)
 		}
-		if why := resp.Msg.GetUnknown(); why != "" {
+		if why := resp.GetUnknown(); why != "" {
 			return nil, errors.New(why)
 		}
-		return resp.Msg.GetNotifiers(), nil
+		return resp.GetNotifiers(), nil
 	}
 	err = b.ask(ctx, func() {
 		at := func(d time.Duration) int64 {
@@ -431,11 +432,11 @@ func (b *backend) TestNotifier(ctx context.Context, name string, here bool) (*v1
 	}
 	defer stop()
 	if c != nil {
-		resp, err := c.Test(ctx, connect.NewRequest(&v1.TestNotifierRequest{Name: name, Here: true}))
+		resp, err := c.Test(ctx, &v1.TestNotifierRequest{Name: name, Here: true})
 		if err != nil {
 			return nil, answerOf("the leader", err)
 		}
-		return resp.Msg, nil
+		return resp, nil
 	}
 	s, err := b.State(ctx)
 	if err != nil {

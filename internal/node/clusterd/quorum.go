@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk"
@@ -81,7 +82,7 @@ func (b *backend) TryPoint(ctx context.Context, node string, q *v1.TryPointReque
 		return nil, err
 	}
 	defer c.CloseIdleConnections()
-	resp, err := v1.NewQuorumServiceClient(c, "https://"+apiHost).TryPoint(ctx, connect.NewRequest(q))
+	resp, err := apiclient.NewQuorumService(c, "https://"+apiHost).TryPoint(ctx, q)
 	if err != nil {
 		var answer *connect.Error
 		if errors.As(err, &answer) {
@@ -89,7 +90,7 @@ func (b *backend) TryPoint(ctx context.Context, node string, q *v1.TryPointReque
 		}
 		return nil, err
 	}
-	return resp.Msg, nil
+	return resp, nil
 }
 
 // tryPoint from this node.

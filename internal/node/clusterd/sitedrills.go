@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/sitedrill"
@@ -70,7 +71,7 @@ func (n *node) startDrill(s *statepb.State, d *v1.SiteDrill) {
 		n.carryOutDrill(d, func(ctx context.Context, v sitedrill.Vold, d *v1.SiteDrill) *v1.SiteDrill {
 			own := n.daemon(APISocket)
 			defer own.Client.CloseIdleConnections()
-			plan.RenewUnready(ctx, v1.NewGroupServiceClient(own.Client, own.URL), d.GetGroup())
+			plan.RenewUnready(ctx, apiclient.NewGroupService(own.Client, own.URL), d.GetGroup())
 			return sitedrill.Run(ctx, v, d, plan)
 		})
 	}
@@ -92,9 +93,9 @@ func (n *node) carryOutDrill(d *v1.SiteDrill, run func(context.Context, sitedril
 		client := n.voldClient()
 		defer client.CloseIdleConnections()
 		result := run(ctx, sitedrill.Vold{
-			Replicas:  v1.NewReplicaServiceClient(client, voldURL),
-			Snapshots: v1.NewSnapshotServiceClient(client, voldURL),
-			Volumes:   v1.NewVolumeServiceClient(client, voldURL),
+			Replicas:  apiclient.NewReplicaService(client, voldURL),
+			Snapshots: apiclient.NewSnapshotService(client, voldURL),
+			Volumes:   apiclient.NewVolumeService(client, voldURL),
 		}, d)
 		if _, err := (&backend{n}).Submit(context.Background(), sitedrill.End(result)); err != nil {
 			n.log.Warn("the result of a drill is not recorded", "drill", d.GetNumber(), "error", err)

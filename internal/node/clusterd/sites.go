@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
@@ -40,7 +40,7 @@ type siteSide struct {
 func (n *node) openSites() *sitenet.Net {
 	n.sites.net = &sitenet.Net{Handler: fromSites{n}, API: api.NewHandler(&backend{n}, n.siteCaller)}
 	n.sites.tickets = ticketSide{
-		arbiters: map[string]ticketArbiter{}, replicas: v1.NewReplicaServiceClient(n.voldClient(), voldURL),
+		arbiters: map[string]ticketArbiter{}, replicas: apiclient.NewReplicaService(n.voldClient(), voldURL),
 	}
 	n.sites.drills.underWay = map[uint64]context.CancelCauseFunc{}
 	n.sites.plans = map[uint64]planWork{}

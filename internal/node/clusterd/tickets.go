@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
@@ -34,7 +35,7 @@ type ticketSide struct {
 	renewer *sites.Renewer
 	// arbiters have connections of their own, by instance. So no ticket holds up the cluster's quorum.
 	arbiters map[string]ticketArbiter
-	replicas v1.ReplicaServiceClient
+	replicas apiclient.ReplicaService
 }
 
 type ticketArbiter struct {
@@ -123,10 +124,10 @@ func (n *node) callReplica(call sites.ReplicaCall) {
 		ctx, cancel := context.WithTimeout(context.Background(), limit)
 		defer cancel()
 		answer := &sites.ReplicaAnswer{ReplicaCall: call}
-		response, err := replicas.Pledge(ctx, connect.NewRequest(call.Request))
+		response, err := replicas.Pledge(ctx, call.Request)
 		switch refusal, _ := errors.AsType[*connect.Error](err); {
 		case err == nil:
-			answer.Response = response.Msg
+			answer.Response = response
 		case connect.IsWireError(err):
 			answer.Fault = refusal.Message()
 		default:

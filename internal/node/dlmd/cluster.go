@@ -14,9 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
@@ -32,9 +31,9 @@ const (
 // proposer carries the core's proposals to clusterd.
 type proposer struct {
 	ctx     context.Context
-	cluster v1.LockspaceServiceClient
-	groups  v1.DiskGroupServiceClient
-	volumes v1.VolumeServiceClient
+	cluster apiclient.LockspaceService
+	groups  apiclient.DiskGroupService
+	volumes apiclient.VolumeService
 	// underWay has the proposals that a goroutine carries.
 	underWay sync.Map
 }
@@ -42,9 +41,9 @@ type proposer struct {
 func newProposer(ctx context.Context, runDir string) *proposer {
 	vold := local(runDir, "vold.sock")
 	return &proposer{
-		ctx: ctx, cluster: v1.NewLockspaceServiceClient(local(runDir, "api.sock"), "http://clusterd"),
-		groups:  v1.NewDiskGroupServiceClient(vold, "http://vold", audit.AsAgent),
-		volumes: v1.NewVolumeServiceClient(vold, "http://vold", audit.AsAgent),
+		ctx: ctx, cluster: apiclient.NewLockspaceService(local(runDir, "api.sock"), "http://clusterd"),
+		groups:  apiclient.NewDiskGroupService(vold, "http://vold", audit.AsAgent),
+		volumes: apiclient.NewVolumeService(vold, "http://vold", audit.AsAgent),
 	}
 }
 
@@ -58,7 +57,7 @@ func local(runDir, socket string) *http.Client {
 // watch follows the record. While clusterd is away, its last word holds.
 func (d *daemon) watch(ctx context.Context) {
 	for ; ctx.Err() == nil; _ = retry.Sleep(ctx, again) {
-		stream, err := d.cluster.Watch(ctx, connect.NewRequest(&v1.WatchLockspacesRequest{}))
+		stream, err := d.cluster.Watch(ctx, &v1.WatchLockspacesRequest{})
 		if err != nil {
 			continue
 		}
@@ -97,7 +96,7 @@ func (p *proposer) carry(change *v1.ChangeLockspaceRequest, await func(context.C
 		defer cancel()
 		err := await(ctx)
 		if err == nil {
-			_, err = p.cluster.Change(ctx, connect.NewRequest(change))
+			_, err = p.cluster.Change(ctx, change)
 		}
 		if err != nil {
 			slog.Info("a proposal has not passed", "kind", change.GetKind(), "member", change.GetMember(), "error", err)
@@ -110,12 +109,12 @@ func (p *proposer) carry(change *v1.ChangeLockspaceRequest, await func(context.C
 // data path does. An attachment that this node repeats returns only after that has followed.
 func (p *proposer) awaitRefusal(ctx context.Context, volume, node string) error {
 	for {
-		cluster, err := p.groups.ShowCluster(ctx, connect.NewRequest(&v1.ShowVolumeClusterRequest{}))
+		cluster, err := p.groups.ShowCluster(ctx, &v1.ShowVolumeClusterRequest{})
 		if err != nil {
 			return err
 		}
-		users := usersOf(cluster.Msg, volume)
-		if !slices.Contains(users, cluster.Msg.GetNode()) {
+		users := usersOf(cluster, volume)
+		if !slices.Contains(users, cluster.GetNode()) {
 			return errors.New("this node has not attached " + volume)
 		}
 		if !slices.Contains(users, node) {
@@ -126,7 +125,7 @@ func (p *proposer) awaitRefusal(ctx context.Context, volume, node string) error 
 		}
 	}
 	attach := &v1.AttachVolumeRequest{Volume: volume, Here: true, Shared: true}
-	_, err := p.volumes.Attach(ctx, connect.NewRequest(attach))
+	_, err := p.volumes.Attach(ctx, attach)
 	return err
 }
 

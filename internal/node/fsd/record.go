@@ -8,16 +8,15 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 )
 
 // record follows what the cluster's log says of a file system. While clusterd is away, the last word holds.
 type record struct {
-	cluster v1.ClusterFSServiceClient
+	cluster apiclient.ClusterFSService
 	order   mountdir.Order
 
 	mu   sync.Mutex
@@ -30,11 +29,11 @@ type record struct {
 
 func watchRecord(ctx context.Context, client *http.Client, order mountdir.Order) *record {
 	r := &record{
-		cluster: v1.NewClusterFSServiceClient(client, "http://clusterd"), order: order, changed: make(chan struct{}),
+		cluster: apiclient.NewClusterFSService(client, "http://clusterd"), order: order, changed: make(chan struct{}),
 	}
 	go func() {
 		for ok := true; ok; ok = pause(ctx, 20*time.Millisecond) {
-			stream, err := r.cluster.Watch(ctx, connect.NewRequest(&v1.WatchMountedFSRequest{Volume: order.Volume}))
+			stream, err := r.cluster.Watch(ctx, &v1.WatchMountedFSRequest{Volume: order.Volume})
 			if err != nil {
 				continue
 			}
@@ -98,9 +97,9 @@ func (r *record) mayHaveCrashed() bool {
 func (r *record) change(ctx context.Context, q *v1.ChangeMountedFSRequest) (*v1.MountedFS, error) {
 	q.Volume, q.Session = r.order.Volume, r.order.Session
 	for {
-		answer, err := r.cluster.Change(ctx, connect.NewRequest(q))
+		answer, err := r.cluster.Change(ctx, q)
 		if err == nil {
-			return answer.Msg.GetMounted(), nil
+			return answer.GetMounted(), nil
 		}
 		if r.current().GetServer() != q.Session || !pause(ctx, 20*time.Millisecond) {
 			return nil, err

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 )
 
@@ -21,37 +22,37 @@ const voldLimit = 6 * time.Second
 // volume is a server's way to its volume. The disk group lets one node write it, and shuts the one before out.
 type volume struct {
 	name    string
-	volumes v1.VolumeServiceClient
-	groups  v1.DiskGroupServiceClient
+	volumes apiclient.VolumeService
+	groups  apiclient.DiskGroupService
 	// snapshots reaches the disk group's master.
-	snapshots v1.SnapshotServiceClient
+	snapshots apiclient.SnapshotService
 }
 
 func newVolume(d *daemon) *volume {
 	const url = "http://vold"
 	client := d.local("vold.sock")
 	return &volume{
-		d.Volume, v1.NewVolumeServiceClient(client, url, audit.AsAgent),
-		v1.NewDiskGroupServiceClient(client, url, audit.AsAgent), v1.NewSnapshotServiceClient(client, url),
+		d.Volume, apiclient.NewVolumeService(client, url, audit.AsAgent),
+		apiclient.NewDiskGroupService(client, url, audit.AsAgent), apiclient.NewSnapshotService(client, url),
 	}
 }
 
 func (v *volume) attach(ctx context.Context) (device string, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, voldLimit)
 	defer cancel()
-	r, err := v.volumes.Attach(ctx, connect.NewRequest(&v1.AttachVolumeRequest{Volume: v.name, Here: true}))
+	r, err := v.volumes.Attach(ctx, &v1.AttachVolumeRequest{Volume: v.name, Here: true})
 	if e := new(connect.Error); errors.As(err, &e) {
 		return "", fmt.Errorf("the volume can't be attached: %s", e.Message())
 	} else if err != nil {
 		return "", err
 	}
-	return r.Msg.GetDevice(), nil
+	return r.GetDevice(), nil
 }
 
 func (v *volume) detach(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, voldLimit)
 	defer cancel()
-	_, err := v.volumes.Detach(ctx, connect.NewRequest(&v1.DetachVolumeRequest{Volume: v.name, Here: true}))
+	_, err := v.volumes.Detach(ctx, &v1.DetachVolumeRequest{Volume: v.name, Here: true})
 	if connect.CodeOf(err) == connect.CodeNotFound {
 		return nil
 	}
@@ -63,11 +64,11 @@ func (v *volume) snapshot(ctx context.Context) *v1.SnapshotInfo {
 	ctx, cancel := context.WithTimeout(ctx, voldLimit)
 	defer cancel()
 	group, name, _ := strings.Cut(v.name, "/")
-	r, err := v.snapshots.List(ctx, connect.NewRequest(&v1.ListSnapshotsRequest{Group: group}))
+	r, err := v.snapshots.List(ctx, &v1.ListSnapshotsRequest{Group: group})
 	if err != nil {
 		return nil
 	}
-	for _, s := range r.Msg.GetSnapshots() {
+	for _, s := range r.GetSnapshots() {
 		if s.GetName() == name {
 			return s
 		}
@@ -79,11 +80,11 @@ func (v *volume) snapshot(ctx context.Context) *v1.SnapshotInfo {
 func (v *volume) master(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, voldLimit)
 	defer cancel()
-	r, err := v.groups.ShowCluster(ctx, connect.NewRequest(&v1.ShowVolumeClusterRequest{}))
+	r, err := v.groups.ShowCluster(ctx, &v1.ShowVolumeClusterRequest{})
 	if err != nil {
 		return ""
 	}
-	for _, g := range r.Msg.GetGroups() {
+	for _, g := range r.GetGroups() {
 		if strings.HasPrefix(v.name, g.GetName()+"/") {
 			return g.GetMaster()
 		}

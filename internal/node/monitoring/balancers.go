@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 )
 
 // balancerLimit is how long a load balancer's check waits for clusterd.
@@ -18,20 +19,20 @@ const balancerLimit = 2 * time.Second
 // answerBalancer says 200 if a group is online on this node, or with anyNode in this cluster. A node without a quorum
 // may know an old state, so it says 503.
 func (m Machine) answerBalancer(anyNode bool) http.HandlerFunc {
-	groups := v1.NewGroupServiceClient(m.Clusterd.Client, m.Clusterd.URL)
+	groups := apiclient.NewGroupService(m.Clusterd.Client, m.Clusterd.URL)
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), balancerLimit)
 		defer cancel()
 		w.Header().Set("Cache-Control", "no-store")
-		shown, err := groups.Show(ctx, connect.NewRequest(&v1.ShowGroupRequest{Group: r.PathValue("group")}))
+		shown, err := groups.Show(ctx, &v1.ShowGroupRequest{Group: r.PathValue("group")})
 		switch {
 		case connect.CodeOf(err) == connect.CodeNotFound:
 			http.Error(w, "there is no such group", http.StatusNotFound)
 		case err != nil:
 			http.Error(w, "clusterd does not answer", http.StatusServiceUnavailable)
-		case !shown.Msg.GetSource().GetQuorum():
+		case !shown.GetSource().GetQuorum():
 			http.Error(w, "no quorum", http.StatusServiceUnavailable)
-		case !isOnline(shown.Msg, anyNode):
+		case !isOnline(shown, anyNode):
 			http.Error(w, "not online", http.StatusServiceUnavailable)
 		default:
 			fmt.Fprintln(w, "online")

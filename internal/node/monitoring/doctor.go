@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -177,15 +178,15 @@ func (s *survey) checkStorage(e *examination) {
 
 func (m Machine) checkConfiguration(ctx context.Context, e *examination, s *survey) {
 	c, h, url := &session{ctx: ctx}, m.Clusterd.Client, m.Clusterd.URL
-	for _, n := range ask(c, v1.NewConfigServiceClient(h, url).Diff, &v1.DiffRequest{}).GetNotes() {
+	for _, n := range ask(c, apiclient.NewConfigService(h, url).Diff, &v1.DiffRequest{}).GetNotes() {
 		e.found(Warning, n.GetFix(), "%s: %s", n.GetPath(), n.GetProblem())
 	}
-	for _, n := range ask(c, v1.NewNotifierServiceClient(h, url).List, &v1.ListNotifiersRequest{}).GetNotifiers() {
+	for _, n := range ask(c, apiclient.NewNotifierService(h, url).List, &v1.ListNotifiersRequest{}).GetNotifiers() {
 		if n.GetError() != "" {
 			e.found(Warning, "holdfast notifier test "+n.GetName(), "notifier %s fails: %s", n.GetName(), n.GetError())
 		}
 	}
-	users := v1.NewUserServiceClient(h, url)
+	users := apiclient.NewUserService(h, url)
 	me := ask(c, users.Whoami, &v1.WhoamiRequest{}).GetUser()
 	if me == nil || me.GetRole() == v1.Role_ROLE_ADMINISTRATOR {
 		for _, u := range ask(c, users.List, &v1.ListUsersRequest{}).GetUsers() {

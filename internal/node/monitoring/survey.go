@@ -12,9 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
@@ -59,15 +58,15 @@ type session struct {
 	err error
 }
 
-func ask[Q, R any](s *session, f func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q) *R {
+func ask[Q, R any](s *session, f func(context.Context, *Q) (*R, error), q *Q) *R {
 	if s.err != nil {
 		return nil
 	}
-	r, err := f(s.ctx, connect.NewRequest(q))
+	r, err := f(s.ctx, q)
 	if s.err = err; err != nil {
 		return nil
 	}
-	return r.Msg
+	return r
 }
 
 func (m Machine) survey(ctx context.Context) *survey {
@@ -86,7 +85,7 @@ func (m Machine) survey(ctx context.Context) *survey {
 	start("clusterd", m.Clusterd, s.askClusterd)
 	start("vold", m.Vold, s.askVold)
 	start("iod", m.Iod, func(c *session, h *http.Client, url string) {
-		s.dataPath = ask(c, iodpb.NewIodServiceClient(h, url).State, &iodpb.StateRequest{})
+		s.dataPath = ask(c, apiclient.Simple(iodpb.NewIodServiceClient(h, url).State), &iodpb.StateRequest{})
 	})
 	wg.Wait()
 	// Nodes without volumes and machines without a cluster lack sockets, and only root may ask about volumes.
@@ -102,32 +101,32 @@ func (m Machine) survey(ctx context.Context) *survey {
 }
 
 func (s *survey) askClusterd(c *session, h *http.Client, url string) {
-	cluster := v1.NewClusterServiceClient(h, url)
+	cluster := apiclient.NewClusterService(h, url)
 	s.status = ask(c, cluster.Status, &v1.StatusRequest{})
 	s.cluster = ask(c, cluster.Show, &v1.ShowClusterRequest{})
 	s.security = ask(c, cluster.Security, &v1.SecurityRequest{})
-	s.quorum = ask(c, v1.NewQuorumServiceClient(h, url).Show, &v1.ShowQuorumRequest{})
-	s.links = ask(c, v1.NewLinkServiceClient(h, url).List, &v1.ListLinksRequest{}).GetLinks()
-	s.resources = ask(c, v1.NewResourceServiceClient(h, url).List, &v1.ListResourcesRequest{}).GetResources()
-	s.notifiers = ask(c, v1.NewNotifierServiceClient(h, url).List, &v1.ListNotifiersRequest{Here: true}).GetNotifiers()
+	s.quorum = ask(c, apiclient.NewQuorumService(h, url).Show, &v1.ShowQuorumRequest{})
+	s.links = ask(c, apiclient.NewLinkService(h, url).List, &v1.ListLinksRequest{}).GetLinks()
+	s.resources = ask(c, apiclient.NewResourceService(h, url).List, &v1.ListResourcesRequest{}).GetResources()
+	s.notifiers = ask(c, apiclient.NewNotifierService(h, url).List, &v1.ListNotifiersRequest{Here: true}).GetNotifiers()
 	if slices.ContainsFunc(s.resources, isClusterMount) { // an older clusterd does not know the question
-		s.fileSystems = ask(c, v1.NewClusterFSServiceClient(h, url).List, &v1.ListClusterFSRequest{}).GetFileSystems()
+		s.fileSystems = ask(c, apiclient.NewClusterFSService(h, url).List, &v1.ListClusterFSRequest{}).GetFileSystems()
 	}
 }
 
 func (s *survey) askVold(c *session, h *http.Client, url string) {
-	s.diskGroups = ask(c, v1.NewDiskGroupServiceClient(h, url).List,
+	s.diskGroups = ask(c, apiclient.NewDiskGroupService(h, url).List,
 		&v1.ListDiskGroupsRequest{Imported: true}).GetGroups()
 	for _, g := range s.diskGroups { // by name: a list of all would ask the other nodes
-		list := ask(c, v1.NewVolumeServiceClient(h, url).List, &v1.ListVolumesRequest{Group: g.GetName()})
+		list := ask(c, apiclient.NewVolumeService(h, url).List, &v1.ListVolumesRequest{Group: g.GetName()})
 		s.volumes = append(s.volumes, list.GetVolumes()...)
 	}
 	if slices.ContainsFunc(s.diskGroups, func(g *v1.DiskGroupInfo) bool { return g.GetLevel() > 1 }) {
-		s.snapshots = ask(c, v1.NewSnapshotServiceClient(h, url).List, &v1.ListSnapshotsRequest{Imported: true})
+		s.snapshots = ask(c, apiclient.NewSnapshotService(h, url).List, &v1.ListSnapshotsRequest{Imported: true})
 	}
-	s.tasks = ask(c, v1.NewTaskServiceClient(h, url).List, &v1.ListTasksRequest{}).GetTasks()
+	s.tasks = ask(c, apiclient.NewTaskService(h, url).List, &v1.ListTasksRequest{}).GetTasks()
 	if s.snapshots != nil { // both need level 2
-		s.replicas = ask(c, v1.NewReplicaServiceClient(h, url).List,
+		s.replicas = ask(c, apiclient.NewReplicaService(h, url).List,
 			&v1.ListReplicasRequest{Imported: true}).GetReplicas()
 	}
 }

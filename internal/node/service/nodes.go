@@ -54,13 +54,13 @@ func (p *Plan) surveyOne(ctx context.Context, node string, q *v1.SurveyRequest) 
 	if err != nil {
 		return nil, err
 	}
-	switch r, err := client.Survey(ctx, connect.NewRequest(q)); {
+	switch r, err := client.Survey(ctx, q); {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
 		return nil, errors.New("it runs an older release without recipes: upgrade it")
 	case err != nil:
 		return nil, fmt.Errorf("it can't be asked: %w", plain(err))
 	default:
-		return r.Msg, nil
+		return r, nil
 	}
 }
 
@@ -82,7 +82,7 @@ func (s site) on(node string, q *v1.WorkRequest, results recipe.Values) work {
 		ctx, stop := s.whileRunning(ctx, node)
 		defer stop()
 		q.Service, q.Recipe, q.Values = s.name, s.recipe, s.values
-		stream, err := client.Work(ctx, connect.NewRequest(q))
+		stream, err := client.Work(ctx, q)
 		if err != nil {
 			return fmt.Errorf("%s: %w", node, cmp.Or(context.Cause(ctx), plain(err)))
 		}

@@ -20,6 +20,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 )
@@ -36,7 +37,7 @@ type Cluster interface {
 	Change(ctx context.Context, dryRun bool, edit func(*v1.Configuration) error) ([]*v1.Fault, error)
 	Operation(ctx context.Context, id uint64) (*v1.Operation, error)
 	// Node reaches a node, also this one.
-	Node(ctx context.Context, name string) (v1.RecipeWorkServiceClient, error)
+	Node(ctx context.Context, name string) (apiclient.RecipeWorkService, error)
 }
 
 // A Plan has what was checked, and the steps.

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
@@ -161,30 +162,30 @@ func (j *job) during(work func() error, look func() *v1.WorkResponse) error {
 
 // vold has the clients of the volume manager.
 type vold struct {
-	disks   v1.DiskServiceClient
-	groups  v1.DiskGroupServiceClient
-	volumes v1.VolumeServiceClient
-	tasks   v1.TaskServiceClient
+	disks   apiclient.DiskService
+	groups  apiclient.DiskGroupService
+	volumes apiclient.VolumeService
+	tasks   apiclient.TaskService
 }
 
 func newVold(c *http.Client) vold {
 	const url = "http://vold"
-	return vold{v1.NewDiskServiceClient(c, url), v1.NewDiskGroupServiceClient(c, url),
-		v1.NewVolumeServiceClient(c, url), v1.NewTaskServiceClient(c, url)}
+	return vold{apiclient.NewDiskService(c, url), apiclient.NewDiskGroupService(c, url),
+		apiclient.NewVolumeService(c, url), apiclient.NewTaskService(c, url)}
 }
 
 // call vold. Its error says only what vold has said.
 func call[Q, R any](
-	ctx context.Context, f func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q,
+	ctx context.Context, f func(context.Context, *Q) (*R, error), q *Q,
 ) (*R, error) {
-	r, err := f(ctx, connect.NewRequest(q))
+	r, err := f(ctx, q)
 	if refusal, ok := errors.AsType[*connect.Error](err); ok && connect.IsWireError(err) {
 		return nil, errors.New(refusal.Message())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the volume manager: %w", err)
 	}
-	return r.Msg, nil
+	return r, nil
 }
 
 // commitLimit bounds a change that a cancellation does not interrupt.
@@ -192,7 +193,7 @@ const commitLimit = 2 * time.Minute
 
 // commit is call for a short change of disks, which is better finished than cancelled.
 func commit[Q, R any](
-	ctx context.Context, f func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q,
+	ctx context.Context, f func(context.Context, *Q) (*R, error), q *Q,
 ) error {
 	if err := ctx.Err(); err != nil {
 		return err

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
@@ -30,13 +30,13 @@ func nodeStep(result, format string, args ...any) *v1.DrillStep {
 
 // RenewUnready has the node's agents look again for what it lacks. Their last word may be a minute old, and stays if
 // they give no new one.
-func (p *Plan) RenewUnready(ctx context.Context, groups v1.GroupServiceClient, group string) {
-	m, err := groups.Drill(ctx, connect.NewRequest(&v1.DrillGroupRequest{Group: group, Node: p.Node}))
+func (p *Plan) RenewUnready(ctx context.Context, groups apiclient.GroupService, group string) {
+	m, err := groups.Drill(ctx, &v1.DrillGroupRequest{Group: group, Node: p.Node})
 	if err != nil {
 		return
 	}
 	unready := ""
-	for _, check := range m.Msg.GetChecks() {
+	for _, check := range m.GetChecks() {
 		switch {
 		case check.GetResource() == "": // the group as a whole lacks its ticket
 		case check.GetResult() == v1.DrillResult_DRILL_RESULT_UNKNOWN:

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
@@ -24,9 +24,9 @@ const volumeDir = "/dev/holdfast/"
 
 // Vold is this node's volume manager. It passes each call on to the node that has the disk group.
 type Vold struct {
-	Replicas  v1.ReplicaServiceClient
-	Snapshots v1.SnapshotServiceClient
-	Volumes   v1.VolumeServiceClient
+	Replicas  apiclient.ReplicaService
+	Snapshots apiclient.SnapshotService
+	Volumes   apiclient.VolumeService
 }
 
 // markOf a group is the comment of its drills' snapshots. It is on the disks, so each node finds what another has left.
@@ -38,11 +38,11 @@ func labelOf(d *v1.SiteDrill) string { return fmt.Sprint("drill-", d.GetNumber()
 // snapshot takes writable snapshots of a replica's volumes at one moment, and adds their devices to the plan.
 func (v Vold) snapshot(ctx context.Context, d *v1.SiteDrill, replica string, p *Plan) error {
 	diskGroup, name, _ := strings.Cut(replica, "/")
-	shown, err := v.Replicas.Show(ctx, connect.NewRequest(&v1.ShowReplicaRequest{Group: diskGroup, Replica: name}))
+	shown, err := v.Replicas.Show(ctx, &v1.ShowReplicaRequest{Group: diskGroup, Replica: name})
 	if err != nil {
 		return storage.PlainError(err)
 	}
-	info := shown.Msg.GetReplica()
+	info := shown.GetReplica()
 	if !info.GetUsable() {
 		return fmt.Errorf("replica %s is not usable here: see holdfast replica show %[1]s", replica)
 	}
@@ -53,19 +53,19 @@ func (v Vold) snapshot(ctx context.Context, d *v1.SiteDrill, replica string, p *
 	for _, volume := range info.GetVolumes() {
 		q.Sources.Volumes = append(q.Sources.Volumes, volume.GetName())
 	}
-	made, err := v.Snapshots.Create(ctx, connect.NewRequest(q))
+	made, err := v.Snapshots.Create(ctx, q)
 	if err != nil {
 		return storage.PlainError(err)
 	}
-	for _, s := range made.Msg.GetSnapshots() {
+	for _, s := range made.GetSnapshots() {
 		attach := &v1.AttachVolumeRequest{Volume: diskGroup + "/" + s.GetName(), Here: true}
-		attached, err := v.Volumes.Attach(ctx, connect.NewRequest(attach))
+		attached, err := v.Volumes.Attach(ctx, attach)
 		if err != nil {
 			return storage.PlainError(err)
 		}
 		var device unix.Stat_t
-		if err := unix.Stat(attached.Msg.GetDevice(), &device); err != nil {
-			return fmt.Errorf("%s: %w", attached.Msg.GetDevice(), err)
+		if err := unix.Stat(attached.GetDevice(), &device); err != nil {
+			return fmt.Errorf("%s: %w", attached.GetDevice(), err)
 		}
 		p.Devices[volumeDir+diskGroup+"/"+s.GetSource()] = device.Rdev
 	}
@@ -95,11 +95,11 @@ func describe(info *v1.ReplicaInfo) *v1.DrilledReplica {
 func (v Vold) requireIntact(ctx context.Context, d *v1.SiteDrill, replicas []string) error {
 	for _, replica := range replicas {
 		diskGroup, _, _ := strings.Cut(replica, "/")
-		all, err := v.Snapshots.List(ctx, connect.NewRequest(&v1.ListSnapshotsRequest{Group: diskGroup}))
+		all, err := v.Snapshots.List(ctx, &v1.ListSnapshotsRequest{Group: diskGroup})
 		if err != nil {
 			return storage.PlainError(err)
 		}
-		for _, s := range all.Msg.GetSnapshots() {
+		for _, s := range all.GetSnapshots() {
 			if strings.HasSuffix(s.GetName(), "."+labelOf(d)) && s.GetReason() != "" {
 				return fmt.Errorf("snapshot %s is %s: %s", s.GetName(), s.GetState(), s.GetReason())
 			}
@@ -131,19 +131,19 @@ func (v Vold) sweep(ctx context.Context, group string, replicas []string) (failu
 }
 
 func (v Vold) sweepDiskGroup(ctx context.Context, diskGroup, mark string) error {
-	all, err := v.Volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: diskGroup}))
+	all, err := v.Volumes.List(ctx, &v1.ListVolumesRequest{Group: diskGroup})
 	if err != nil {
 		return err
 	}
 	q := &v1.DeleteSnapshotsRequest{Group: diskGroup, Force: true}
 	isOther := func(volume *v1.VolumeInfo) bool { return volume.GetComment() != mark }
-	for _, volume := range slices.DeleteFunc(all.Msg.GetVolumes(), isOther) {
+	for _, volume := range slices.DeleteFunc(all.GetVolumes(), isOther) {
 		q.Snapshots = append(q.Snapshots, volume.GetName())
 		detach := &v1.DetachVolumeRequest{Volume: diskGroup + "/" + volume.GetName(), Here: true, Force: true}
-		_, _ = v.Volumes.Detach(ctx, connect.NewRequest(detach)) // a lost node may have had it
+		_, _ = v.Volumes.Detach(ctx, detach) // a lost node may have had it
 	}
 	if len(q.Snapshots) > 0 {
-		_, err = v.Snapshots.Delete(ctx, connect.NewRequest(q))
+		_, err = v.Snapshots.Delete(ctx, q)
 	}
 	return err
 }

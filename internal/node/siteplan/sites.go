@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 )
 
 // callLimit is for one call. None of them waits for an operation.
@@ -59,26 +60,25 @@ type API struct {
 
 func call[Q, R any](
 	ctx context.Context, a API, site string,
-	method func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q,
+	method func(context.Context, *Q) (*R, error), q *Q,
 ) (*R, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
-	request := connect.NewRequest(q)
 	if site != a.Here {
-		request.Header().Set(a.Header, site)
+		ctx = apiclient.WithHeader(ctx, a.Header, site)
 	}
-	response, err := method(ctx, request)
+	response, err := method(ctx, q)
 	if refusal, ok := errors.AsType[*connect.Error](err); ok {
 		return nil, errors.New(refusal.Message())
 	}
 	if err != nil {
 		return nil, err
 	}
-	return response.Msg, nil
+	return response, nil
 }
 
-func (a API) global() v1.GlobalServiceClient { return v1.NewGlobalServiceClient(a.Client, a.URL) }
-func (a API) groups() v1.GroupServiceClient  { return v1.NewGroupServiceClient(a.Client, a.URL) }
+func (a API) global() apiclient.GlobalService { return apiclient.NewGlobalService(a.Client, a.URL) }
+func (a API) groups() apiclient.GroupService  { return apiclient.NewGroupService(a.Client, a.URL) }
 
 // Groups implements [Sites].
 func (a API) Groups(ctx context.Context, site string) ([]*v1.GlobalGroup, error) {
@@ -118,6 +118,6 @@ func (a API) Offline(ctx context.Context, site, group string) (*v1.Operation, er
 
 // Operation implements [Sites].
 func (a API) Operation(ctx context.Context, site string, id uint64) (*v1.Operation, error) {
-	m, err := call(ctx, a, site, v1.NewOperationServiceClient(a.Client, a.URL).Get, &v1.GetOperationRequest{Id: id})
+	m, err := call(ctx, a, site, apiclient.NewOperationService(a.Client, a.URL).Get, &v1.GetOperationRequest{Id: id})
 	return m.GetOperation(), err
 }

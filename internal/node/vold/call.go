@@ -12,11 +12,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 )
-
-// plain answers: compressing what stays in this cluster costs more than it saves.
-var plain = connect.WithAcceptCompression("gzip", nil, nil)
 
 // A service is another daemon. It implements [manager.Service].
 type service struct {
@@ -38,9 +36,6 @@ func localService(loop *live.Loop, socket string) service {
 	return service{loop: loop, client: client, url: "http://localhost"}
 }
 
-// anyMessage lets connect, which wants a type for each method, carry a message of any.
-type anyMessage struct{ proto.Message }
-
 // Call the method that takes the request.
 func (s service) Call(ctx context.Context, q proto.Message) (proto.Message, error) {
 	method := methodOf(q)
@@ -49,20 +44,12 @@ func (s service) Call(ctx context.Context, q proto.Message) (proto.Message, erro
 		return nil, err
 	}
 	answer := kind.New().Interface()
-	receive := connect.WithResponseInitializer(func(_ connect.Spec, into any) error {
-		into.(*anyMessage).Message = answer
-		return nil
-	})
-	address := fmt.Sprintf("%s/%s/%s", s.url, method.Parent().FullName(), method.Name())
-	request := connect.NewRequest(&anyMessage{q})
+	procedure := fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name())
 	if s.caller != "" {
-		request.Header().Set(callerHeader, s.caller)
+		ctx = apiclient.WithHeader(ctx, callerHeader, s.caller)
 	}
-	s.loop.Outside(func() {
-		bound := connect.WithReadMaxBytes(s.most)
-		client := connect.NewClient[anyMessage, anyMessage](s.client, address, plain, receive, bound)
-		_, err = client.CallUnary(ctx, request)
-	})
+	conn := apiclient.NewConn(s.client, s.url, apiclient.Uncompressed, connect.WithReadMaxBytes(s.most))
+	s.loop.Outside(func() { err = conn.Call(ctx, procedure, q, answer) })
 	return answer, forManager(err)
 }
 

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -28,7 +29,7 @@ type dataPath struct {
 
 func dialIod(loop *live.Loop, path string) dataPath {
 	s := localService(loop, path)
-	return dataPath{s, iodpb.NewIodServiceClient(s.client, s.url, plain)}
+	return dataPath{s, iodpb.NewIodServiceClient(s.client, s.url, apiclient.Uncompressed)}
 }
 
 func (d dataPath) Call(ctx context.Context, q proto.Message) (proto.Message, error) {

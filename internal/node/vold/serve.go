@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
@@ -81,7 +82,7 @@ func (v *vold) command(ctx context.Context, r connect.AnyRequest) (connect.AnyRe
 	if err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&anyMessage{answer}), nil
+	return connect.NewResponse(&apiclient.AnyMessage{Message: answer}), nil
 }
 
 // do a request for the caller of r.

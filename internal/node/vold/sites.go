@@ -18,6 +18,7 @@ import (
 	"golang.org/x/net/netutil"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
@@ -131,7 +132,7 @@ func (s *sites) answer(ctx context.Context, r connect.AnyRequest) (connect.AnyRe
 		return s.do(ctx, own.Public(), sitelink.PeerKey(state), r.Any().(proto.Message))
 	})
 	if err == nil {
-		return connect.NewResponse(&anyMessage{answer}), nil
+		return connect.NewResponse(&apiclient.AnyMessage{Message: answer}), nil
 	}
 	code := connect.CodeUnknown
 	if e, ok := errors.AsType[*manager.Error](err); ok && siteCodes[e.Kind] != 0 {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
@@ -123,7 +124,7 @@ func (v *vold) connect(others *peers) error {
 	_, alone := identity.Papers(v.StateDir)
 	iod := dialIod(v.loop, filepath.Join(v.RunDir, iodSocket))
 	clusterd := localService(v.loop, filepath.Join(v.RunDir, monitorSocket))
-	monitor := v1.NewMonitorServiceClient(clusterd.client, clusterd.url, plain)
+	monitor := v1.NewMonitorServiceClient(clusterd.client, clusterd.url, apiclient.Uncompressed)
 	event := eventQueue(v.life, v.StateDir, monitor)
 	v.manager = manager.New(v.life, manager.Config{
 		Env:  session.Env{Scheduler: v.loop.Scheduler, Date: time.Now, NewID: disks.NewID, Log: v.Log},

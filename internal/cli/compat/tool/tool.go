@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -181,7 +179,7 @@ func (x *Call) Begin(command string, flags []string, operands ...string) error {
 	}
 	ctx, cancel := context.WithTimeout(x.Ctx, kit.CallLimit)
 	defer cancel()
-	stream, err := x.Client.Operations.Watch(ctx, connect.NewRequest(&v1.WatchOperationRequest{Id: id}))
+	stream, err := x.Client.Operations.Watch(ctx, &v1.WatchOperationRequest{Id: id})
 	if err != nil {
 		return x.Client.Failed(err)
 	}

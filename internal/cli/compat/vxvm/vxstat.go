@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
@@ -92,7 +93,7 @@ func (x *vxCall) counters() (map[string]*iodpb.Counters, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := kit.Call(x.ctx, c, iod.State, &iodpb.StateRequest{})
+	m, err := kit.Call(x.ctx, c, apiclient.Simple(iod.State), &iodpb.StateRequest{})
 	all := map[string]*iodpb.Counters{}
 	for _, d := range m.GetDisks() {
 		all[hex.EncodeToString(d.GetId())] = d.GetCounters()

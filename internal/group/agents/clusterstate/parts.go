@@ -8,9 +8,8 @@ import (
 	"net/http"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -37,13 +36,13 @@ var coordPointSetting = host.Setting{
 	},
 	Check: attr.CheckBy(func(r *attr.Rules) { r.Between("FaultTolerance", 0, 2) }),
 	Look: func(ctx context.Context, r host.Subject) (agent.Result, error) {
-		shown, err := v1.NewQuorumServiceClient(ownClient(r.Host), ownAPI).Show(ctx,
-			connect.NewRequest(&v1.ShowQuorumRequest{}))
+		shown, err := apiclient.NewQuorumService(ownClient(r.Host), ownAPI).Show(ctx,
+			&v1.ShowQuorumRequest{})
 		if err != nil {
 			return agent.Result{}, err
 		}
 		var away []string
-		for _, p := range shown.Msg.GetPoints() {
+		for _, p := range shown.GetPoints() {
 			switch name := p.GetPoint().GetName(); {
 			case p.GetAbstains():
 				away = append(away, name+" has lost its state")
@@ -53,7 +52,7 @@ var coordPointSetting = host.Setting{
 				away = append(away, name+": "+p.GetError())
 			}
 		}
-		switch all := len(shown.Msg.GetPoints()); {
+		switch all := len(shown.GetPoints()); {
 		case all == 0:
 			return host.IsDown("the cluster has no coordination points")
 		case len(away) == all || len(away) > attr.Number(r.Attributes["FaultTolerance"]):
@@ -75,17 +74,17 @@ var notifierSetting = host.Setting{
 	},
 	Check: attr.CheckBy(func(r *attr.Rules) { r.Between("FaultTolerance", 0, 1_000_000) }),
 	Look: func(ctx context.Context, r host.Subject) (agent.Result, error) {
-		client := v1.NewNotifierServiceClient(ownClient(r.Host), ownAPI)
-		all, err := client.List(ctx, connect.NewRequest(&v1.ListNotifiersRequest{}))
+		client := apiclient.NewNotifierService(ownClient(r.Host), ownAPI)
+		all, err := client.List(ctx, &v1.ListNotifiersRequest{})
 		switch {
 		case err != nil:
 			return agent.Result{}, err
-		case all.Msg.GetUnknown() != "":
-			return agent.Result{}, errors.New(all.Msg.GetUnknown())
-		case len(all.Msg.GetNotifiers()) == 0:
+		case all.GetUnknown() != "":
+			return agent.Result{}, errors.New(all.GetUnknown())
+		case len(all.GetNotifiers()) == 0:
 			return host.IsDown("the cluster has no notifiers")
 		}
-		for _, n := range all.Msg.GetNotifiers() {
+		for _, n := range all.GetNotifiers() {
 			if int(n.GetFailures()) > attr.Number(r.Attributes["FaultTolerance"]) {
 				return host.IsDown("notifier %s fails: %s", n.GetName(), n.GetError())
 			}

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
@@ -65,8 +66,8 @@ func remoteGroupKind() host.Kind {
 
 // remote is a node of another cluster.
 type remote struct {
-	groups     v1.GroupServiceClient
-	operations v1.OperationServiceClient
+	groups     apiclient.GroupService
+	operations apiclient.OperationService
 }
 
 // reachRemote returns the first node that tells the state of the group.
@@ -79,11 +80,11 @@ func reachRemote(ctx context.Context, a map[string]string) (c remote, g *v1.Grou
 		DisableKeepAlives: true}}
 	for _, address := range attr.Words(a["IpAddress"]) {
 		url := "https://" + address
-		c = remote{v1.NewGroupServiceClient(client, url), v1.NewOperationServiceClient(client, url)}
+		c = remote{apiclient.NewGroupService(client, url), apiclient.NewOperationService(client, url)}
 		err = host.Promptly(ctx, host.CheckTime, func(ctx context.Context) error {
-			shown, err := c.groups.Show(ctx, connect.NewRequest(&v1.ShowGroupRequest{Group: a["GroupName"]}))
+			shown, err := c.groups.Show(ctx, &v1.ShowGroupRequest{Group: a["GroupName"]})
 			if err == nil {
-				g = shown.Msg.GetGroup()
+				g = shown.GetGroup()
 			}
 			return err
 		})
@@ -140,11 +141,11 @@ func remoteOnline(ctx context.Context, r host.Subject) error {
 			return fmt.Errorf("%s is not online in the other cluster", g.GetName())
 		}
 		begun, err := c.groups.Online(ctx,
-			connect.NewRequest(&v1.OnlineGroupRequest{Group: g.GetName(), Node: remoteNode(r.Attributes)}))
+			&v1.OnlineGroupRequest{Group: g.GetName(), Node: remoteNode(r.Attributes)})
 		if err != nil {
 			return host.Final{Err: err}
 		}
-		return c.finish(ctx, begun.Msg.GetOperation())
+		return c.finish(ctx, begun.GetOperation())
 	})
 	if err != nil {
 		return err
@@ -158,16 +159,16 @@ func remoteOffline(ctx context.Context, r host.Subject) error {
 		return err
 	}
 	begun, err := c.groups.Offline(ctx,
-		connect.NewRequest(&v1.OfflineGroupRequest{Group: g.GetName(), Node: remoteNode(r.Attributes)}))
+		&v1.OfflineGroupRequest{Group: g.GetName(), Node: remoteNode(r.Attributes)})
 	if err != nil {
 		return err
 	}
-	return c.finish(ctx, begun.Msg.GetOperation())
+	return c.finish(ctx, begun.GetOperation())
 }
 
 // finish waits for the end of an operation.
 func (c remote) finish(ctx context.Context, op *v1.Operation) error {
-	news, err := c.operations.Watch(ctx, connect.NewRequest(&v1.WatchOperationRequest{Id: op.GetId()}))
+	news, err := c.operations.Watch(ctx, &v1.WatchOperationRequest{Id: op.GetId()})
 	if err != nil {
 		return err
 	}

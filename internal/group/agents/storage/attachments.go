@@ -91,7 +91,7 @@ func Attach(ctx context.Context, h *host.Host, q *v1.AttachVolumeRequest) error 
 	for {
 		// Asked first: the other node may give the volume up just after it was refused.
 		contested := slices.ContainsFunc(v.users(ctx, q.Volume), func(node string) bool { return node != h.Node })
-		_, err := v.volumes.Attach(ctx, connect.NewRequest(q))
+		_, err := v.volumes.Attach(ctx, q)
 		refused := connect.CodeOf(err) == connect.CodeFailedPrecondition
 		if !refused || !contested || q.Standby || q.TakeFrom != "" {
 			return PlainError(err)
@@ -105,7 +105,7 @@ func Attach(ctx context.Context, h *host.Host, q *v1.AttachVolumeRequest) error 
 // Detach a shared volume from this node. One that no longer exists counts as detached.
 func Detach(ctx context.Context, h *host.Host, volume string, force bool) error {
 	q := &v1.DetachVolumeRequest{Volume: volume, Here: true, Force: force}
-	_, err := VolumeManager(h).volumes.Detach(ctx, connect.NewRequest(q))
+	_, err := VolumeManager(h).volumes.Detach(ctx, q)
 	if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
 		return PlainError(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -166,14 +165,14 @@ func runCVMVolDg(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 
 // cluster as vold knows it. One that was started anew hears of it in a moment.
 func (v volumes) cluster(ctx context.Context) (*v1.ShowVolumeClusterResponse, error) {
-	r, err := v.groups.ShowCluster(ctx, connect.NewRequest(&v1.ShowVolumeClusterRequest{}))
+	r, err := v.groups.ShowCluster(ctx, &v1.ShowVolumeClusterRequest{})
 	if err != nil {
 		return nil, PlainError(err)
 	}
-	if r.Msg.Cluster == "" {
+	if r.Cluster == "" {
 		return nil, errors.New("vold has not heard of its cluster yet")
 	}
-	return r.Msg, nil
+	return r, nil
 }
 
 // Shared group of the cluster; nil: there is none of this name.

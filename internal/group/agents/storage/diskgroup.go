@@ -63,12 +63,12 @@ var volumeKind = host.Kind{
 
 // imported group; nil: it is not here.
 func (v volumes) imported(ctx context.Context, name string) (*v1.DiskGroupInfo, error) {
-	r, err := v.groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{Imported: true}))
+	r, err := v.groups.List(ctx, &v1.ListDiskGroupsRequest{Imported: true})
 	if err != nil {
 		return nil, PlainError(err)
 	}
-	if i := slices.IndexFunc(r.Msg.Groups, func(g *v1.DiskGroupInfo) bool { return g.Name == name }); i >= 0 {
-		return r.Msg.Groups[i], nil
+	if i := slices.IndexFunc(r.Groups, func(g *v1.DiskGroupInfo) bool { return g.Name == name }); i >= 0 {
+		return r.Groups[i], nil
 	}
 	return nil, nil
 }
@@ -110,7 +110,7 @@ func (v volumes) online(ctx context.Context, name string) agent.Result {
 		var refusal error
 		g, err := v.imported(ctx, name)
 		if g == nil {
-			_, refusal = v.groups.Import(ctx, connect.NewRequest(&v1.ImportDiskGroupRequest{Group: name, Shared: true}))
+			_, refusal = v.groups.Import(ctx, &v1.ImportDiskGroupRequest{Group: name, Shared: true})
 			g, err = v.imported(ctx, name) // a vold that was killed meanwhile may have done it
 		}
 		switch {
@@ -142,9 +142,9 @@ func tellWait(ctx context.Context, h *host.Host, c agent.Call, group string) (st
 	ctx, stop = context.WithCancel(ctx)
 	h.Go(func() {
 		for pause := slowOnline; host.Rest(ctx, pause); pause *= 2 { // each look scans all disks
-			r, err := VolumeManager(h).groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{}))
+			r, err := VolumeManager(h).groups.List(ctx, &v1.ListDiskGroupsRequest{})
 			if err == nil && ctx.Err() == nil {
-				h.PlaceOf(c).Progress(waitsFor(group, r.Msg.Groups))
+				h.PlaceOf(c).Progress(waitsFor(group, r.Groups))
 			}
 		}
 	})
@@ -165,11 +165,11 @@ func waitsFor(group string, seen []*v1.DiskGroupInfo) string {
 }
 
 func (v volumes) unserved(ctx context.Context, name string) error {
-	all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name}))
+	all, err := v.volumes.List(ctx, &v1.ListVolumesRequest{Group: name})
 	if err != nil {
 		return PlainError(err)
 	}
-	return unserved(all.Msg.Volumes)
+	return unserved(all.Volumes)
 }
 
 // unserved says why resources can't use a group yet: it serves none of the volumes that it should, or a volume lacks
@@ -204,7 +204,7 @@ func (v volumes) deport(ctx context.Context, name string, force bool) error {
 	if g, err := v.imported(ctx, name); g == nil {
 		return err
 	}
-	_, refusal := v.groups.Deport(ctx, connect.NewRequest(&v1.DeportDiskGroupRequest{Name: name, Force: force}))
+	_, refusal := v.groups.Deport(ctx, &v1.DeportDiskGroupRequest{Name: name, Force: force})
 	if refusal == nil {
 		return nil
 	}
@@ -236,8 +236,8 @@ func runDiskGroup(ctx context.Context, h *host.Host, c agent.Call) agent.Result 
 			return host.Found(false, false, "")
 		}
 		problems := g.Conditions
-		if all, err := v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: name})); err == nil {
-			for _, x := range all.Msg.Volumes {
+		if all, err := v.volumes.List(ctx, &v1.ListVolumesRequest{Group: name}); err == nil {
+			for _, x := range all.Volumes {
 				if how := ailing[x.State]; how != "" && x.Role != "snapshot" {
 					problems = append(problems, "volume "+x.Name+" "+how)
 				}
@@ -256,27 +256,27 @@ func runVolume(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	var err error
 	switch c.Entry {
 	case agent.Online:
-		if _, err = v.volumes.Start(ctx, connect.NewRequest(&v1.StartVolumeRequest{Volume: name})); err == nil {
-			_, err = v.volumes.Attach(ctx, connect.NewRequest(&v1.AttachVolumeRequest{Volume: name}))
+		if _, err = v.volumes.Start(ctx, &v1.StartVolumeRequest{Volume: name}); err == nil {
+			_, err = v.volumes.Attach(ctx, &v1.AttachVolumeRequest{Volume: name})
 		}
 		if err != nil && v.lacksDisks(ctx, c.Attributes["DiskGroup"]) && connect.CodeOf(err) != connect.CodeNotFound {
 			return host.Passing(host.Failed(PlainError(err)))
 		}
 	case agent.Offline, agent.Clean:
-		_, err = v.volumes.Detach(ctx, connect.NewRequest(&v1.DetachVolumeRequest{Volume: name,
-			Force: c.Entry == agent.Clean}))
+		_, err = v.volumes.Detach(ctx, &v1.DetachVolumeRequest{Volume: name,
+			Force: c.Entry == agent.Clean})
 		if connect.CodeOf(err) == connect.CodeNotFound {
 			err = nil
 		}
 	case agent.Monitor:
-		r, err := v.volumes.Show(ctx, connect.NewRequest(&v1.ShowVolumeRequest{Volume: name}))
+		r, err := v.volumes.Show(ctx, &v1.ShowVolumeRequest{Volume: name})
 		if connect.CodeOf(err) == connect.CodeNotFound {
 			return host.Found(false, false, "")
 		}
 		if err != nil {
 			return host.Failed(PlainError(err))
 		}
-		x := r.Msg.Volume
+		x := r.Volume
 		served := x.State != v1.VolumeState_VOLUME_STATE_STOPPED && x.State != v1.VolumeState_VOLUME_STATE_FAILED
 		attached := slices.ContainsFunc(x.Exports,
 			func(e *v1.ExportInfo) bool { return strings.HasPrefix(e.Address, "/dev/") })

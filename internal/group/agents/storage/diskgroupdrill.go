@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
@@ -31,13 +29,13 @@ func DrillDiskGroup(ctx context.Context, name string, d *host.Findings) {
 		return
 	}
 	v := VolumeManager(d.Host)
-	r, err := v.groups.List(ctx, connect.NewRequest(&v1.ListDiskGroupsRequest{}))
+	r, err := v.groups.List(ctx, &v1.ListDiskGroupsRequest{})
 	if err != nil {
 		d.Missing("vold: %v", PlainError(err))
 		return
 	}
 	shared, _ := v.Shared(ctx, name) // a group becomes the cluster's at its first import
-	i := slices.IndexFunc(r.Msg.Groups, func(g *v1.DiskGroupInfo) bool {
+	i := slices.IndexFunc(r.Groups, func(g *v1.DiskGroupInfo) bool {
 		return g.Name == name && (shared == nil || g.Id == shared.Id) // a node may have its own of that name
 	})
 	unseen := ""
@@ -47,7 +45,7 @@ func DrillDiskGroup(ctx context.Context, name string, d *host.Findings) {
 	switch {
 	case i >= 0 && unseen == "":
 		seen := fmt.Sprintf("the disks of group %s can be seen", name)
-		d.OK("%s", strings.Join(append([]string{seen}, r.Msg.Groups[i].Conditions...), "; "))
+		d.OK("%s", strings.Join(append([]string{seen}, r.Groups[i].Conditions...), "; "))
 	case d.Awaits("ISCSISession"):
 		d.OK("its disks appear when a session is open")
 	case unseen != "":
@@ -61,22 +59,22 @@ func DrillDiskGroup(ctx context.Context, name string, d *host.Findings) {
 func (v volumes) unseenDisk(ctx context.Context, group string) string {
 	ctx, cancel := context.WithTimeout(ctx, masterPatience)
 	defer cancel()
-	served, err := v.atMaster.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: group}))
+	served, err := v.atMaster.List(ctx, &v1.ListVolumesRequest{Group: group})
 	if err != nil {
 		return ""
 	}
-	seen, err := v.disks.List(ctx, connect.NewRequest(&v1.ListDisksRequest{}))
+	seen, err := v.disks.List(ctx, &v1.ListDisksRequest{})
 	if err != nil {
 		return ""
 	}
-	for _, volume := range served.Msg.GetVolumes() {
+	for _, volume := range served.GetVolumes() {
 		for _, plex := range volume.GetPlexes() {
 			if plex.GetState() != "active" || volume.GetState() == v1.VolumeState_VOLUME_STATE_FAILED {
 				continue
 			}
 			for _, name := range plex.GetDisks() {
 				is := func(d *v1.DiskInfo) bool { return d.GetGroup() == group && d.GetName() == name }
-				if !slices.ContainsFunc(seen.Msg.GetDisks(), is) {
+				if !slices.ContainsFunc(seen.GetDisks(), is) {
 					return name
 				}
 			}

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
@@ -74,14 +75,14 @@ var replicaPrimaryKind = host.Kind{
 
 // A replica as a resource names it.
 type replica struct {
-	v1.ReplicaServiceClient
+	apiclient.ReplicaService
 	group, name string
 	// unwanted says whether an online is to stop waiting. It may be nil.
 	unwanted func() bool
 }
 
-func replicaOf(client v1.ReplicaServiceClient, attributes map[string]string) replica {
-	return replica{ReplicaServiceClient: client, group: attributes["DiskGroup"], name: attributes["Replica"]}
+func replicaOf(client apiclient.ReplicaService, attributes map[string]string) replica {
+	return replica{ReplicaService: client, group: attributes["DiskGroup"], name: attributes["Replica"]}
 }
 
 var errUnwanted = errors.New("it has stopped waiting for the replica, because it is to go offline")
@@ -123,7 +124,7 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 		return r.monitor(ctx, h, c, primary)
 	}
 	if shared {
-		r.ReplicaServiceClient = VolumeManager(h).replicasAtMaster
+		r.ReplicaService = VolumeManager(h).replicasAtMaster
 		if err := importShared(ctx, h, r.group); err != nil {
 			return host.Failed(err)
 		}
@@ -152,11 +153,11 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 }
 
 func (r replica) show(ctx context.Context) (*v1.ReplicaInfo, error) {
-	m, err := r.Show(ctx, connect.NewRequest(&v1.ShowReplicaRequest{Group: r.group, Replica: r.name}))
+	m, err := r.Show(ctx, &v1.ShowReplicaRequest{Group: r.group, Replica: r.name})
 	if err != nil {
 		return nil, err
 	}
-	return m.Msg.Replica, nil
+	return m.Replica, nil
 }
 
 func (r replica) monitor(ctx context.Context, h *host.Host, c agent.Call, primary bool) agent.Result {
@@ -191,7 +192,7 @@ func (r replica) isAmbiguous(ctx context.Context, h *host.Host) bool {
 	if !unnamed {
 		return false
 	}
-	_, err := replica{ReplicaServiceClient: r.ReplicaServiceClient, group: r.group}.show(ctx)
+	_, err := replica{ReplicaService: r.ReplicaService, group: r.group}.show(ctx)
 	return connect.CodeOf(err) == connect.CodeInvalidArgument
 }
 
@@ -213,7 +214,7 @@ func importShared(ctx context.Context, h *host.Host, group string) error {
 	}
 	g, err := VolumeManager(h).Shared(ctx, group)
 	if err == nil && g.GetMaster() == "" {
-		_, err = VolumeManager(h).groups.Import(ctx, connect.NewRequest(&v1.ImportDiskGroupRequest{Group: group}))
+		_, err = VolumeManager(h).groups.Import(ctx, &v1.ImportDiskGroupRequest{Group: group})
 	}
 	return PlainError(err)
 }
@@ -260,7 +261,7 @@ func (r replica) bringRole(ctx context.Context, info *v1.ReplicaInfo, takeover b
 	}
 	connected := func(m *v1.ReplicaMember) bool { return m.Site == info.Primary && m.Connected }
 	if err != nil && takeover && info.Role != "primary" && !slices.ContainsFunc(info.Members, connected) {
-		_, err = r.Takeover(ctx, connect.NewRequest(&v1.TakeoverReplicaRequest{Group: r.group, Replica: r.name}))
+		_, err = r.Takeover(ctx, &v1.TakeoverReplicaRequest{Group: r.group, Replica: r.name})
 	}
 	if err != nil && info.Role != "primary" {
 		return PlainError(err)
@@ -277,7 +278,7 @@ func (r replica) migrate(ctx context.Context) error {
 	const timeForOneMore = 10 * time.Second
 	q := &v1.MigrateReplicaRequest{Group: r.group, Replica: r.name, IfUnused: true}
 	for {
-		_, err := r.Migrate(ctx, connect.NewRequest(q))
+		_, err := r.Migrate(ctx, q)
 		deadline, _ := ctx.Deadline()
 		if !core.IsSlowLink(err) || time.Until(deadline) < timeForOneMore {
 			return err

@@ -8,9 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -18,18 +17,18 @@ import (
 
 // reluctantPrimary refuses its role some times.
 type reluctantPrimary struct {
-	v1.ReplicaServiceClient
+	apiclient.ReplicaService
 	refusals int
 	why      string
 }
 
 func (p *reluctantPrimary) Migrate(
-	context.Context, *connect.Request[v1.MigrateReplicaRequest],
-) (*connect.Response[v1.MigrateReplicaResponse], error) {
+	context.Context, *v1.MigrateReplicaRequest,
+) (*v1.MigrateReplicaResponse, error) {
 	if p.refusals--; p.refusals >= 0 {
 		return nil, errors.New("west can't take the role: " + p.why)
 	}
-	return connect.NewResponse(&v1.MigrateReplicaResponse{}), nil
+	return &v1.MigrateReplicaResponse{}, nil
 }
 
 func TestRoleIsAwaitedWhileTheCopyCatchesUp(t *testing.T) {
@@ -46,7 +45,7 @@ func TestRoleIsAwaitedWhileTheCopyCatchesUp(t *testing.T) {
 		{"its disks have failed", time.Hour, false},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), c.timeout)
-		r := replica{ReplicaServiceClient: &reluctantPrimary{refusals: 3, why: c.why}}
+		r := replica{ReplicaService: &reluctantPrimary{refusals: 3, why: c.why}}
 		if err := r.migrate(ctx); (err == nil) != c.getsRole {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -56,10 +55,10 @@ func TestRoleIsAwaitedWhileTheCopyCatchesUp(t *testing.T) {
 
 // Show describes a Primary that waits for another site.
 func (p *reluctantPrimary) Show(
-	context.Context, *connect.Request[v1.ShowReplicaRequest],
-) (*connect.Response[v1.ShowReplicaResponse], error) {
+	context.Context, *v1.ShowReplicaRequest,
+) (*v1.ShowReplicaResponse, error) {
 	info := &v1.ReplicaInfo{Role: "primary", State: "starting"}
-	return connect.NewResponse(&v1.ShowReplicaResponse{Replica: info}), nil
+	return &v1.ShowReplicaResponse{Replica: info}, nil
 }
 
 // orderOnN1 is a cluster with one order for the group g.

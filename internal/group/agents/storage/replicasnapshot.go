@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
@@ -82,19 +80,19 @@ func (s replicaSnapshots) own(ctx context.Context) ([]*v1.SnapshotInfo, error) {
 	if here, err := s.imported(ctx, group); here == nil {
 		return nil, err
 	}
-	all, err := s.volumes.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: group}))
+	all, err := s.volumes.volumes.List(ctx, &v1.ListVolumesRequest{Group: group})
 	if err != nil {
 		return nil, err
 	}
-	snapshots, err := s.snapshots.List(ctx, connect.NewRequest(&v1.ListSnapshotsRequest{Group: group}))
+	snapshots, err := s.snapshots.List(ctx, &v1.ListSnapshotsRequest{Group: group})
 	if err != nil {
 		return nil, err
 	}
 	marked := map[string]bool{}
-	for _, volume := range all.Msg.GetVolumes() {
+	for _, volume := range all.GetVolumes() {
 		marked[volume.GetName()] = volume.GetComment() == s.mark
 	}
-	return slices.DeleteFunc(snapshots.Msg.GetSnapshots(), func(x *v1.SnapshotInfo) bool {
+	return slices.DeleteFunc(snapshots.GetSnapshots(), func(x *v1.SnapshotInfo) bool {
 		return !marked[x.GetName()] || x.GetState() == "deleted"
 	}), nil
 }
@@ -108,7 +106,7 @@ func (s replicaSnapshots) delete(ctx context.Context, force bool) error {
 	for _, x := range own {
 		q.Snapshots = append(q.Snapshots, x.GetName())
 	}
-	_, err = s.snapshots.Delete(ctx, connect.NewRequest(q))
+	_, err = s.snapshots.Delete(ctx, q)
 	return err
 }
 
@@ -131,7 +129,7 @@ func (s replicaSnapshots) renew(ctx context.Context, label, cache string) error 
 	for _, volume := range info.GetVolumes() {
 		q.Sources.Volumes = append(q.Sources.Volumes, volume.GetName())
 	}
-	_, err = s.snapshots.Create(ctx, connect.NewRequest(q))
+	_, err = s.snapshots.Create(ctx, q)
 	return err
 }
 

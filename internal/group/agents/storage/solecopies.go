@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"connectrpc.com/connect"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -119,11 +117,11 @@ func monitorSharedVolumes(ctx context.Context, h *host.Host, c agent.Call) agent
 			}
 			continue
 		}
-		all, err := v.atMaster.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{Group: g.GetName()}))
+		all, err := v.atMaster.List(ctx, &v1.ListVolumesRequest{Group: g.GetName()})
 		if err != nil {
 			continue
 		}
-		for _, x := range all.Msg.GetVolumes() {
+		for _, x := range all.GetVolumes() {
 			soleCopyLists.Of(h).note(x, h.Node, time.Now())
 			changing = changing || ailing[x.State] != "" && slices.Contains(x.GetSoleNodes(), h.Node)
 			// No DiskGroup resource speaks for the volumes that guests and CVMVolDg use, so their master does.

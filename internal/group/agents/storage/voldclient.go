@@ -12,7 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -20,15 +20,15 @@ import (
 
 // volumes are the services of this node's vold.
 type volumes struct {
-	groups    v1.DiskGroupServiceClient
-	volumes   v1.VolumeServiceClient
-	replicas  v1.ReplicaServiceClient
-	disks     v1.DiskServiceClient
-	snapshots v1.SnapshotServiceClient
+	groups    apiclient.DiskGroupService
+	volumes   apiclient.VolumeService
+	replicas  apiclient.ReplicaService
+	disks     apiclient.DiskService
+	snapshots apiclient.SnapshotService
 	// atMaster asks as a person does: vold answers an agent itself, and passes other questions to the group's master.
-	atMaster v1.VolumeServiceClient
+	atMaster apiclient.VolumeService
 	// replicasAtMaster does the same.
-	replicasAtMaster v1.ReplicaServiceClient
+	replicasAtMaster apiclient.ReplicaService
 }
 
 func VolumeManager(h *host.Host) volumes {
@@ -40,10 +40,10 @@ func VolumeManager(h *host.Host) volumes {
 	repeat := func(next connect.UnaryFunc) connect.UnaryFunc { return acrossRestarts(h, next) }
 	o := connect.WithOptions(audit.AsAgent, connect.WithInterceptors(connect.UnaryInterceptorFunc(repeat)))
 	return volumes{
-		v1.NewDiskGroupServiceClient(c, url, o), v1.NewVolumeServiceClient(c, url, o),
-		v1.NewReplicaServiceClient(c, url, o), v1.NewDiskServiceClient(c, url, o),
-		v1.NewSnapshotServiceClient(c, url, o),
-		v1.NewVolumeServiceClient(c, url), v1.NewReplicaServiceClient(c, url),
+		apiclient.NewDiskGroupService(c, url, o), apiclient.NewVolumeService(c, url, o),
+		apiclient.NewReplicaService(c, url, o), apiclient.NewDiskService(c, url, o),
+		apiclient.NewSnapshotService(c, url, o),
+		apiclient.NewVolumeService(c, url), apiclient.NewReplicaService(c, url),
 	}
 }
 

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
@@ -99,7 +98,7 @@ func recheckMounts(ctx context.Context, h *host.Host) {
 	v := VolumeManager(h)
 	// vold answers these when it has its groups again, and when their volumes have their devices.
 	_, _ = v.imported(ctx, "")
-	_, _ = v.volumes.List(ctx, connect.NewRequest(&v1.ListVolumesRequest{}))
+	_, _ = v.volumes.List(ctx, &v1.ListVolumesRequest{})
 	for _, k := range mountWatches.Of(h).watched() {
 		h.Notice(k, "")
 	}

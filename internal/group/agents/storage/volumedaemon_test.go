@@ -155,6 +155,8 @@ func TestVoldStarts(t *testing.T) {
 	mux := http.NewServeMux()
 	vold := &starting{}
 	mux.Handle(v1.NewDiskGroupServiceHandler(vold))
+	// Without any answer about volumes, each monitor would ask until its time is up.
+	mux.Handle(v1.NewVolumeServiceHandler(v1.UnimplementedVolumeServiceHandler{}))
 	srv := &http.Server{Handler: mux}
 	defer srv.Close()
 	go func() { _ = srv.Serve(l) }()
