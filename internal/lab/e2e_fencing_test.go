@@ -16,11 +16,12 @@ import (
 func (s *site) awaitCLI(node, want string, args ...string) string {
 	s.t.Helper()
 	for {
+		began := time.Now()
 		out := s.cli(node, args...)
 		if strings.Contains(out, want) {
 			return out
 		}
-		if err := retry.Sleep(s.ctx, 100*time.Millisecond); err != nil {
+		if err := retry.Sleep(s.ctx, pauseAfter(began)); err != nil {
 			testkit.TimedOut(s.t, "holdfast %s does not show %q:\n%s", strings.Join(args, " "), want, out)
 		}
 	}
@@ -103,6 +104,7 @@ func TestLabAgent(t *testing.T) {
 		t.Errorf("%s is %v, %v", active, st, err)
 	}
 	d.Parameters = nil
+	fault := monotonic()
 	if said, err := r.Off(s.ctx, d, active); err != nil {
 		t.Errorf("off: %q, %v", said, err)
 	}
@@ -110,6 +112,7 @@ func TestLabAgent(t *testing.T) {
 	if st, err := s.State(active); st != Off || err != nil {
 		t.Errorf("%s is %v, %v", active, st, err)
 	}
+	s.outage(fault, active) // until then the cluster itself may switch the node off
 	s.must(r.On(s.ctx, d, active))
 	if p, err := r.Status(s.ctx, d, active); p != fence.PowerOn || err != nil {
 		t.Errorf("status %v, %v", p, err)

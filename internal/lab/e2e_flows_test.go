@@ -165,11 +165,12 @@ func (x *flow) event(code, text string) {
 	x.t.Helper()
 	var last string
 	for end := time.Now().Add(patience); time.Now().Before(end); {
+		began := time.Now()
 		last = x.do("events", "--group", x.name)
 		if slices.ContainsFunc(strings.Split(last, "\n"), func(l string) bool { return strings.Contains(l, code) && strings.Contains(l, text) }) {
 			return
 		}
-		if err := retry.Sleep(x.ctx, 50*time.Millisecond); err != nil {
+		if err := retry.Sleep(x.ctx, pauseAfter(began)); err != nil {
 			break
 		}
 	}
@@ -184,17 +185,35 @@ const (
 	online = v1.GroupState_GROUP_STATE_ONLINE
 )
 
-func TestFlows(t *testing.T) {
+// runFlows in one lab. Its groups are monitored ten times a second until its end, so each lab takes only a few.
+func runFlows(t *testing.T, all map[string]func(*testing.T, *flows)) {
 	f := newFlows(t)
-	for name, test := range map[string]func(*testing.T, *flows){
-		"fault": flowFault, "online-hangs": flowOnlineHangs, "online-ineffective": flowOnlineIneffective, "clean-fails": flowCleanFails,
-		"monitor-hangs": flowMonitorHangs, "admin-wait": flowAdminWait, "group-retries": flowGroupRetries, "uncritical": flowUncritical,
-		"propagation": flowPropagation, "violation": flowViolation, "frozen": flowFrozen, "flush": flowFlush, "engine-dies": flowEngineDies,
-		"triggers": flowTriggers, "disabled": flowDisabled, "auto-clear": flowAutoClear, "persistent": flowPersistent, "two-levels": flowDependent,
-		"auto-restart": flowAutoRestart, "switch-refused": flowSwitchRefused, "migrate": flowMigrate,
-	} {
+	for name, test := range all {
 		t.Run(name, func(t *testing.T) { test(t, f) })
 	}
+}
+
+func TestFlowsOfFaults(t *testing.T) {
+	runFlows(t, map[string]func(*testing.T, *flows){
+		"fault": flowFault, "online-hangs": flowOnlineHangs, "online-ineffective": flowOnlineIneffective,
+		"clean-fails": flowCleanFails, "monitor-hangs": flowMonitorHangs, "admin-wait": flowAdminWait,
+		"engine-dies": flowEngineDies,
+	})
+}
+
+func TestFlowsOfPolicies(t *testing.T) {
+	runFlows(t, map[string]func(*testing.T, *flows){
+		"group-retries": flowGroupRetries, "uncritical": flowUncritical, "propagation": flowPropagation,
+		"violation": flowViolation, "auto-clear": flowAutoClear, "persistent": flowPersistent,
+		"auto-restart": flowAutoRestart,
+	})
+}
+
+func TestFlowsOfCommands(t *testing.T) {
+	runFlows(t, map[string]func(*testing.T, *flows){
+		"frozen": flowFrozen, "flush": flowFlush, "triggers": flowTriggers, "disabled": flowDisabled,
+		"two-levels": flowDependent, "switch-refused": flowSwitchRefused, "migrate": flowMigrate,
+	})
 }
 
 // Tolerated once, restarted once in place, then the group moves; cleared, it may come back.

@@ -58,8 +58,8 @@ func (s fsSite) holdfast(node, args string) string {
 
 func (s *site) eventually(what string, holds func() bool) {
 	s.t.Helper()
-	for !holds() {
-		if err := retry.Sleep(s.ctx, 20*time.Millisecond); err != nil {
+	for began := time.Now(); !holds(); began = time.Now() {
+		if err := retry.Sleep(s.ctx, pauseAfter(began)); err != nil {
 			s.must(fmt.Errorf("%s: %w", what, err))
 		}
 	}

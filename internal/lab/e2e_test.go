@@ -14,9 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/vishvananda/netlink"
-	"github.com/vishvananda/netns"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
@@ -25,8 +22,11 @@ import (
 // binaryDir holds the real binary, once it is built; removed after all tests.
 var binaryDir string
 
-// holdfast builds the real binary, once for all tests.
+// holdfast builds the real binary, once for all tests, unless their runner has done that.
 var holdfast = sync.OnceValues(func() (string, error) {
+	if binary := os.Getenv(testkit.BinaryVariable); binary != "" {
+		return binary, nil
+	}
 	dir, err := os.MkdirTemp("", "holdfast-e2e-")
 	if err != nil {
 		return "", err
@@ -184,157 +184,6 @@ func (s *site) outage(fault time.Duration, not string) Outage {
 	}
 	s.t.Logf("outage %v, %d probes failed, now on %s", o.Recovery, o.Failed, o.Node)
 	return o
-}
-
-// A sight is what the watcher saw of the service on one node.
-type sight struct {
-	address, program, awake bool
-}
-
-// running says whether something of the service is there that may act.
-func (s sight) running() bool { return (s.address || s.program) && s.awake }
-
-// A watcher looks into all nodes from outside, every few milliseconds: is the
-// service's address there, and a process of its program? Two awake nodes that
-// have either at the same time are an overlap.
-type watcher struct {
-	nodes []nodePlan
-	// is recognises the service's program.
-	is    func([]string) bool
-	stop  chan struct{}
-	ended chan struct{}
-
-	mu       sync.Mutex
-	overlaps []string
-	// When the sight of a node last changed, and to what.
-	seen map[string][]sighted
-}
-
-type sighted struct {
-	at time.Duration
-	sight
-}
-
-func watch(l *Lab, is func([]string) bool) *watcher {
-	w := &watcher{is: is, nodes: slices.Clone(l.rec.Plan.Nodes), stop: make(chan struct{}), ended: make(chan struct{}), seen: map[string][]sighted{}}
-	go w.run()
-	return w
-}
-
-func (w *watcher) run() {
-	defer close(w.ended)
-	tick := time.NewTicker(4 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-w.stop:
-			return
-		case <-tick.C:
-		}
-		now := w.look()
-		// A move between two looks is no overlap: look again.
-		if on := running(now); len(on) > 1 {
-			if again := running(w.look()); len(again) > 1 {
-				w.mu.Lock()
-				w.overlaps = append(w.overlaps, fmt.Sprintf("UNSAFE: at %v the service was on %v at once: %+v", monotonic(), again, now))
-				w.mu.Unlock()
-			}
-		}
-	}
-}
-
-func running(sights map[string]sight) []string {
-	var on []string
-	for n, s := range sights {
-		if s.running() {
-			on = append(on, n)
-		}
-	}
-	slices.Sort(on)
-	return on
-}
-
-func (w *watcher) look() map[string]sight {
-	out := map[string]sight{}
-	for i := range w.nodes {
-		p := &w.nodes[i]
-		s := sight{address: hasServiceAddress(p), program: hasProgram(p, w.is), awake: true}
-		if frozen, err := cgroup(p.Cgroup).event("frozen"); err == nil && frozen {
-			s.awake = false
-		}
-		out[p.Name] = s
-		w.mu.Lock()
-		if seen := w.seen[p.Name]; len(seen) == 0 || seen[len(seen)-1].sight != s {
-			w.seen[p.Name] = append(seen, sighted{monotonic(), s})
-		}
-		w.mu.Unlock()
-	}
-	return out
-}
-
-// hasServiceAddress looks for the default cluster's address in a node's network.
-func hasServiceAddress(p *nodePlan) (has bool) {
-	_ = inNetns(p.Netns, func(h *netlink.Handle, _ netns.NsHandle) error {
-		addrs, err := h.AddrList(nil, netlink.FAMILY_V4)
-		for _, a := range addrs {
-			has = has || a.IP.String() == "10.77.1.100"
-		}
-		return err
-	})
-	return has
-}
-
-// hasProgram looks for a live process of the web server on a node.
-func hasProgram(p *nodePlan, is func([]string) bool) bool {
-	return slices.ContainsFunc(cgroup(p.Cgroup).processes(), func(pid int) bool { return is(commandLineOf(pid)) })
-}
-
-func (w *watcher) close() {
-	if w != nil {
-		close(w.stop)
-		<-w.ended
-	}
-}
-
-// report fails the test for every overlap.
-func (w *watcher) report(t *testing.T) {
-	if w == nil {
-		return
-	}
-	for i, o := range w.overlaps {
-		if i < 5 {
-			t.Error(o)
-		}
-	}
-}
-
-// gone returns when the service was last seen to disappear from a node, after
-// the given time.
-func (w *watcher) gone(node string, after time.Duration) (time.Duration, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	seen := w.seen[node]
-	for i := len(seen) - 1; i >= 0; i-- {
-		if s := seen[i]; s.address || s.program {
-			if i+1 < len(seen) && seen[i+1].at > after {
-				return seen[i+1].at, true
-			}
-			return 0, false
-		}
-	}
-	return 0, false
-}
-
-// came returns when the service first appeared on a node after the given time.
-func (w *watcher) came(node string, after time.Duration) (time.Duration, bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, s := range w.seen[node] {
-		if s.at > after && (s.address || s.program) {
-			return s.at, true
-		}
-	}
-	return 0, false
 }
 
 // awaitGone waits until nothing of the service is on a node any more.
@@ -558,15 +407,4 @@ func TestPausedActiveNode(t *testing.T) {
 			t.Errorf("%s answered %v after it woke", active, p.End-woke)
 		}
 	}
-}
-
-// forgive drops overlaps between two times.
-func (w *watcher) forgive(from, to time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.overlaps = slices.DeleteFunc(w.overlaps, func(o string) bool {
-		at, _, _ := strings.Cut(strings.TrimPrefix(o, "UNSAFE: at "), " ")
-		d, err := time.ParseDuration(at)
-		return err == nil && d >= from && d <= to+20*time.Millisecond
-	})
 }

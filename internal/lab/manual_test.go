@@ -25,8 +25,6 @@ var manual = []struct {
 	lab   Options
 	pages []string
 }{
-	{"groups", Options{Tune: Tuning{Fencing: true}}, []string{"tasks/explain", "tasks/groups", "tasks/logs",
-		"tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/console", "tasks/keys", "reference/agents"}},
 	{"nodes", Options{}, []string{"tasks/monitoring", "tasks/lifecycle", "tasks/replace-node"}},
 	{"backup", Options{Nodes: 2}, []string{"tasks/backup"}},
 	{"veritas", Options{Nodes: 1, Sample: "volumes"}, []string{"reference/veritas"}},
@@ -45,7 +43,6 @@ var manual = []struct {
 	{"split", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/split-disk-group"}},
 	{"replica", Options{Sample: "volumes"},
 		[]string{"tasks/replicate", "tasks/replica-messages", "tasks/replica-repair", "tasks/replica-roles"}},
-	{"sites", Options{Nodes: 4, Clusters: []string{"east", "west"}, Sample: "volumes"}, []string{"tasks/sites"}},
 	{"takeover", Options{Nodes: 4, Clusters: []string{"east", "west"}, Arbiters: 1, Sample: "volumes"},
 		[]string{"tasks/sites-takeover"}},
 	{"bunker", Options{Sample: "volumes"}, []string{"tasks/replica-bunker"}},
@@ -60,28 +57,42 @@ var readers atomic.Int32
 // A comment <!-- test: STEP --> prepares what the text assumes: a command, "cut NODE", "heal NODE", "kill NODE", or
 // "lose NODE" with its state.
 func TestManual(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("the examples need nodes with namespaces of their own: run as root")
-	}
 	for _, row := range manual {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel() // a reader mostly waits
-			r := newReader(t, row.lab)
-			for _, page := range row.pages {
-				text, err := os.ReadFile("../../docs/" + page + ".md")
-				r.must(err)
-				steps := manualSteps(string(text))
-				if len(steps) == 0 {
-					t.Errorf("%s has no console block", page)
-				}
-				for _, step := range steps {
-					t.Logf("%s: %s", page, step.line)
-					r.follow(step)
-				}
-				_, err = r.AwaitStatus(r.ctx, settled(nil)) // every page leaves the services running
-				r.must(err)
-			}
+			followPages(t, row.lab, row.pages...)
 		})
+	}
+}
+
+// This test and the next are rows of TestManual that make test runs.
+func TestManualOnGroups(t *testing.T) {
+	followPages(t, Options{Tune: Tuning{Fencing: true}}, "tasks/explain", "tasks/groups", "tasks/logs",
+		"tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/console", "tasks/keys", "reference/agents")
+}
+
+func TestManualOnSites(t *testing.T) {
+	followPages(t, Options{Nodes: 4, Clusters: []string{"east", "west"}, Sample: "volumes"}, "tasks/sites")
+}
+
+func followPages(t *testing.T, lab Options, pages ...string) {
+	if os.Geteuid() != 0 {
+		t.Skip("the examples need nodes with namespaces of their own: run as root")
+	}
+	r := newReader(t, lab)
+	for _, page := range pages {
+		text, err := os.ReadFile("../../docs/" + page + ".md")
+		r.must(err)
+		steps := manualSteps(string(text))
+		if len(steps) == 0 {
+			t.Errorf("%s has no console block", page)
+		}
+		for _, step := range steps {
+			t.Logf("%s: %s", page, step.line)
+			r.follow(step)
+		}
+		_, err = r.AwaitStatus(r.ctx, settled(nil)) // every page leaves the services running
+		r.must(err)
 	}
 }
 

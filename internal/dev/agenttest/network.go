@@ -29,6 +29,9 @@ func InNamespaces(t *testing.T, flags uintptr) bool {
 	if os.Getenv(inside) == t.Name() {
 		return true
 	}
+	if os.Geteuid() != 0 {
+		t.Skip("namespaces need root")
+	}
 	exe, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,7 @@ package testkit
 
 import "testing"
 
-// TimeoutMark begins the only failures that make test may rerun after a stall of the machine.
+// TimeoutMark begins the only failures that internal/dev/testrun may rerun after a stall of the machine.
 const TimeoutMark = "TIMED OUT: "
 
 // TimedOut ends a test that has waited in vain. A test that has failed before gets no mark.

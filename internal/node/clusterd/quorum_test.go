@@ -45,10 +45,7 @@ type anArbiter struct {
 func newArbiter(t *testing.T) *anArbiter {
 	t.Helper()
 	a := &anArbiter{t: t, dir: t.TempDir() + "/arbiter"}
-	nextNet.Lock()
-	nextNet.n++
-	address := fmt.Sprintf("127.23.%d.1:7947", nextNet.n%250)
-	nextNet.Unlock()
+	address := fmt.Sprintf("127.23.%d.1:7947", claimNet(t))
 	if _, err := arbiterd.Make(arbiterd.Init{Dir: a.dir, Listen: address}); err != nil {
 		t.Fatal(err)
 	}

@@ -53,10 +53,7 @@ func setupNode(t *testing.T, args ...string) (out string, status int) {
 // Two machines are set up by response files, an arbiter with them. Each run goes
 // on where the one before ended; the last ones do nothing.
 func TestSetup(t *testing.T) {
-	nextNet.Lock()
-	nextNet.n++
-	third := nextNet.n % 250
-	nextNet.Unlock()
+	third := claimNet(t)
 	dir := t.TempDir()
 	var nodes string
 	var ms []*machine

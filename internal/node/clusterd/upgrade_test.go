@@ -22,7 +22,7 @@ func TestRollingUpgrade(t *testing.T) {
 	dir := t.TempDir()
 	older, newer := filepath.Join(dir, "older"), filepath.Join(dir, "newer")
 	for program, tags := range map[string]string{older: "", newer: "holdfast_next"} {
-		c := exec.Command("go", "build", "-tags", tags, "-o", program, "github.com/holdfast-ha/holdfast/cmd/holdfast")
+		c := exec.Command("go", "build", "-ldflags=-s -w", "-tags", tags, "-o", program, "../../../cmd/holdfast")
 		if out, err := c.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}

@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -136,18 +135,29 @@ func (l logFile) String() string {
 	return string(b)
 }
 
-// port of a test: guard and clusterd of all nodes use one number on addresses of their own.
-var nextNet = struct {
-	sync.Mutex
-	n int
-}{n: os.Getpid() % 100}
+// claimNet returns the third number of loopback addresses that no other test uses, in whatever process. Guard and
+// clusterd of all nodes use one port, on addresses of their own.
+func claimNet(t *testing.T) int {
+	t.Helper()
+	for i := range 250 {
+		third := (os.Getpid() + i) % 250
+		// The name of an abstract socket is free again however its process ends.
+		claim, err := net.Listen("unix", fmt.Sprintf("@holdfast-test-net-%d", third))
+		if err == nil {
+			claims = append(claims, claim)
+			return third
+		}
+	}
+	t.Fatal("other tests use all loopback networks")
+	return 0
+}
+
+// claims last as long as this process, since a daemon may outlive its test for a moment.
+var claims []net.Listener
 
 func cluster(t *testing.T, groups []*v1.Group, names ...string) map[string]*machine {
 	t.Helper()
-	nextNet.Lock()
-	nextNet.n++
-	third := nextNet.n % 250
-	nextNet.Unlock()
+	third := claimNet(t)
 	cfg := &v1.Configuration{Types: catalog.Types(), Cluster: &v1.Cluster{Name: "test", Timers: &v1.Timers{Peerinact: durationpb.New(2 * time.Second)}}, Groups: groups}
 	// Control groups are named after nodes, and other tests have nodes too.
 	full := func(n string) string { return fmt.Sprintf("%s-%d-%d", n, os.Getpid(), third) }

@@ -3,6 +3,7 @@
 package vold
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -87,7 +88,7 @@ func newHostIn(t testing.TB, dir string) *host {
 func (h *host) startIod() {
 	h.t.Helper()
 	run := filepath.Join(h.dir, "run")
-	h.iod = exec.Command(os.Args[0])
+	h.iod = exec.Command(cmp.Or(os.Getenv(testkit.PlainIodVariable), os.Args[0]))
 	h.iod.Env = append(os.Environ(), iodVariable+"="+run)
 	h.iod.Stderr = h.t.Output()
 	if err := h.iod.Start(); err != nil {
