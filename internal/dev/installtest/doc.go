@@ -1,6 +1,6 @@
 // Package installtest installs the packages on Debian systems with a booted systemd, and types the commands of
-// the manual's pages that need systemd there. Its tests need root and the build tag "machines": make test-install and
-// make test-upgrade run them.
+// the manual's pages that need systemd there. Its tests need root and the build tag "machines": internal/dev/testrun
+// has their suites.
 //
 // A machine is a set of namespaces on this kernel, with its own root, boot id and disk, on a network that reaches
 // nothing else. Losing its power ends all its processes and drops what the file systems of its volumes have cached. It

@@ -1,32 +1,22 @@
-// Command testrun runs everything that a change must pass. These steps run one after the other:
+// Command testrun runs the suites of tests. Each suite has one of three sizes:
 //
-//	needs        as root: Debian packages that the tests use are there, or get installed
-//	images    *  kernels and a Debian system are downloaded while the tree is compiled
-//	rules        internal/dev/archtest: floors, pure cores, format, links
-//	vet          go vet
-//	tests        packages with goroutines or processes, with the race detector
-//	alone        packages whose tests run real clusters and measure time: one at a time
-//	install   *  the pages on installation and upgrade, on booted Debian systems
-//	vm        *  tests that need a kernel of their own
+//	testrun quick      make test: what to run before each commit
+//	testrun system     make test-system: what CI runs after that
+//	testrun release    make test-release: the first two, and all long and emulated suites
 //
-// Those from tests on mostly wait. Steps that only compute run beside them, and yield the processors to them:
+// It also takes these:
 //
-//	staticcheck  the tool of this module
-//	packages  *  the .deb, .rpm and tar are reproducible and complete, and the release builds
-//	cores        packages that gain nothing from the race detector
-//	models       the protocol models of models/, all their states, and that broken variants are found out
-//	sim          the same seeds of the simulator each time
+//	testrun changed    make test-changed: the tests that recent changes can affect
+//	testrun list       all suites, with their sizes and areas
+//	testrun -only A,B  the named suites or areas
 //
-// Steps with a star run with -all. These run only if -only names them:
+// suites.go and release.go have the suites, and sizes.go sorts the tests into them. Suites that mostly wait run one
+// after the other. Those that only compute run beside them, and yield the processors to them.
 //
-//	peers        Debian packages of what benches compare with
-//	emulator     the Debian package that runs programs for arm64
-//	explore      fresh seeds for the property tests and the simulator: what they find was there before
-//	             the change, and becomes a test of its own
-//
-// If needs fails, nothing else runs. Other steps run even after one has failed; the last lines say which did. A
-// test that was skipped is a failure for root, who can run them all. One that has
-// timed out while the machine itself stood still is run again by itself.
+//	T1  Every test of the tree belongs to a suite.
+//	T2  A suite runs even after another one has failed, unless that has compiled the tree. The last lines say which did.
+//	T3  As root, a skipped test is a failure. Without root, the last lines name what was left out.
+//	T4  A failed test runs again only if it has timed out while the machine itself stood still.
 package main
 
 import (
@@ -35,196 +25,98 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
-	"runtime"
-	"slices"
-	"strings"
-	"sync"
 	"syscall"
-	"time"
 )
-
-// alone are packages that run without other timed tests and without the race detector, with the reason.
-var alone = map[string]string{
-	"internal/node/console": "a browser takes a core, and the detector would slow its cluster of 1,000 groups",
-	"internal/lab":          "its nodes are real processes with real timers; other tests look like a slow machine",
-	"internal/node/attach":  "its daemons get little memory: the detector alone needs more",
-}
-
-// plain are packages that gain nothing from the race detector, which makes
-// them several times slower. They get little of the processors, so their tests must not depend on real time.
-var plain = map[string]string{
-	"internal/dev/sim":           "one goroutine by design (rule A2 of internal/dev/archtest)",
-	"internal/dev/sim/volumes":   "one goroutine, like the simulator that it lives in",
-	"internal/dev/sim/files":     "one fiber runs at a time (rule A2)",
-	"internal/cluster/witness":   "one goroutine by design, like the simulator",
-	"internal/group/planner":     "a function of one goroutine (rule A2)",
-	"internal/volume/target":     "one goroutine by design (rule A2)",
-	"internal/volume/snapshot":   "one goroutine by design (rule A2)",
-	"internal/volume/replica":    "one goroutine by design (rule A2)",
-	"internal/volume/manager":    "one fiber runs at a time (rule A2); the tests of vold race it",
-	"internal/volume/diskgroup":  "one goroutine by design (rule A2)",
-	"internal/cluster/guard":     "one goroutine by design (rule A2)",
-	"internal/cluster/state":     "one goroutine by design (rule A2)",
-	"internal/cluster/consensus": "one goroutine by design (rule A2)",
-	"internal/cluster/lockdisk":  "one goroutine by design (rule A2)",
-	"internal/group/agent":       "one goroutine by design (rule A2)",
-	"internal/node/engine":       "one goroutine by design (rule A2)",
-	"internal/node/sites":        "one goroutine by design (rule A2)",
-	"internal/cluster/notify":    "one goroutine by design (rule A2)",
-	"internal/volume/layout":     "one goroutine by design (rule A2)",
-	"internal/config":            "parses and checks in one goroutine",
-	"internal/dev/corpus":        "parses and checks in one goroutine",
-	"internal/dev/protogen":      "waits for compilers",
-	"internal/dev/archtest":      "reads files; ran as its own step",
-}
-
-// longest packages begin first: they mostly wait, and in the end there would be nothing left to run beside them.
-var longest = []string{"./internal/node/vold", "./internal/node/clusterd", "./internal/group/agents/postgres",
-	"./internal/group/agents/guest", "./internal/group/agents/external"}
 
 var machine stalls
 
+// errFailed ends a run whose table says what has failed.
+var errFailed = errors.New("tests have failed")
+
 func main() {
-	only := flag.String("only", "", "run these steps only (comma-separated)")
-	all := flag.Bool("all", false, "also test the packages, on booted systems, and in virtual machines")
-	simTime := flag.Duration("sim", 30*time.Second, "how long explore looks for a failing seed")
+	only := flag.String("only", "", "run these suites or areas only (comma-separated)")
+	since := flag.String("since", "HEAD~1", "changed: the commit after which changes count")
+	fresh := flag.Bool("fresh", false, "release: also run the suites that have passed on this tree before")
+	flag.Usage = func() {
+		fmt.Fprintln(os.Stderr, "usage: testrun [FLAGS] [quick|system|release|changed|list]")
+		flag.PrintDefaults()
+	}
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	defer stop()
-	machine.watch(ctx)
-
-	chosen, err := choose(steps(*simTime), *only, *all)
+	err := command(ctx, flag.Args(), *only, *since, *fresh)
+	stop()
 	switch {
+	case errors.Is(err, errFailed):
+		os.Exit(1)
 	case err != nil:
 		fmt.Fprintln(os.Stderr, "testrun:", err)
 		os.Exit(2)
-	case *only != "":
-	case *all:
-		fmt.Println("All steps take about 40 minutes on two cores.")
+	}
+}
+
+func command(ctx context.Context, args []string, only, since string, fresh bool) error {
+	if _, err := os.Stat("internal/dev/testrun"); err != nil {
+		return errors.New("run this in the root of the repository")
+	}
+	if len(args) > 1 || len(args) == 0 && only == "" {
+		flag.Usage()
+		return errors.New("name one size, or suites with -only")
+	}
+	what := ""
+	if len(args) == 1 {
+		what = args[0]
+	}
+	var chosen []suite
+	var err error
+	switch what {
+	case "list":
+		return list(os.Stdout, suites())
+	case "changed":
+		chosen, err = changedSuites(ctx, since)
 	default:
-		fmt.Println("All steps take about 20 minutes on two cores. make lint is the quick part.")
+		chosen, err = choose(suites(), what, only)
+	}
+	if err != nil {
+		return err
+	}
+	var passed *journal
+	if what == "release" {
+		if passed, err = openJournal(ctx, journalFile, fresh); err != nil {
+			return err
+		}
+	}
+	return runAll(ctx, chosen, passed)
+}
+
+// runAll prepares the machine, runs the suites, and prints their table.
+func runAll(ctx context.Context, chosen []suite, passed *journal) (err error) {
+	if err := os.MkdirAll(results, 0o755); err != nil {
+		return err
+	}
+	if err := os.WriteFile(timesFile, []byte(timesHead), 0o644); err != nil {
+		return err
+	}
+	if scratch, err = os.MkdirTemp("", "holdfast-tests-"); err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch)
+	if err := os.Chmod(scratch, 0o755); err != nil {
+		return err
 	}
 	// With the race detector every process sleeps a second before it exits, and tests start many.
-	_ = os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
-	if !run(ctx, chosen) {
-		os.Exit(1)
+	if err := os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE")); err != nil {
+		return err
 	}
-}
-
-func steps(simTime time.Duration) []step {
-	installtest := func(args ...string) func(context.Context) error {
-		flags := append([]string{"-count=1", "-tags=machines"}, args...)
-		return test(append(flags, "./internal/dev/installtest")...)
-	}
-	cores := slices.DeleteFunc(existing(plain), func(p string) bool { return p == "./internal/dev/archtest" })
-	return []step{
-		{name: "needs", run: func(ctx context.Context) error { return install(ctx, programs) }},
-		{name: "npm", run: consolePackages},
-		{name: "postgresql", run: provideNewestPostgres},
-		{name: "images", when: withAll, run: together(
-			tool("build", "./..."),
-			tool("run", "./internal/dev/vmtest", "-fetch"),
-			installtest("-run=^TestImage$"),
-		)},
-		{name: "rules", run: test("-count=1", "./internal/dev/archtest")},
-		// These tags only add files.
-		{name: "vet", run: tool("vet", "-tags=vm,machines,speed,actions,long", "./...")},
-
-		{name: "staticcheck", beside: true, run: tool("tool", "staticcheck", "-tags=long,actions", "./...")},
-		{name: "packages", beside: true, when: withAll, run: installtest("-timeout=40m", "-run=^TestBuild")},
-		{name: "cores", beside: true, run: test(append([]string{"-timeout=40m"}, cores...)...)},
-		{name: "models", beside: true, run: models},
-		{name: "sim", beside: true, run: tool("run", "./internal/dev/sim/simrun", "-first", "1", "-seeds", "48")},
-
-		{name: "tests", run: raced},
-		{name: "alone", run: test(append([]string{"-count=1", "-p=1", "-timeout=45m"}, existing(alone)...)...)},
-		{name: "install", when: withAll,
-			run: installtest("-timeout=20m", "-parallel=4",
-				"-skip=^TestBuild|^TestReboots|^TestAppArmor|^TestArm64|^TestDatabase$|^TestRecipes")},
-		{name: "vm", when: withAll, run: tool("run", "./internal/dev/vmtest")},
-
-		{name: "peers", when: ifNamed, run: func(ctx context.Context) error { return install(ctx, peers) }},
-		{name: "emulator", when: ifNamed, run: func(ctx context.Context) error { return install(ctx, emulator) }},
-		{name: "explore", when: ifNamed, run: func(ctx context.Context) error { return explore(ctx, simTime) }},
-	}
-}
-
-// tool runs the go command for something other than tests.
-func tool(args ...string) func(context.Context) error {
-	return func(ctx context.Context) error {
-		cmd := program(ctx, "go", args...)
-		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), rareCollections...), os.Stdout, os.Stderr
-		return cmd.Run()
-	}
-}
-
-func test(args ...string) func(context.Context) error {
-	return func(ctx context.Context) error { return goTest(ctx, args...) }
-}
-
-func together(all ...func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
-		failed := make([]error, len(all))
-		var running sync.WaitGroup
-		for i, one := range all {
-			running.Go(func() { failed[i] = one(ctx) })
-		}
-		running.Wait()
-		return errors.Join(failed...)
-	}
-}
-
-// raced runs all packages but those of alone and plain, with the race detector.
-func raced(ctx context.Context) error {
-	out, err := exec.CommandContext(ctx, "go", "list", "./...").Output()
-	if err != nil {
-		return fmt.Errorf("go list: %w", err)
-	}
-	// The tests wait more than they compute, so there is one more of them than there are processors.
-	args := append([]string{"-race", "-timeout=20m", fmt.Sprintf("-p=%d", runtime.GOMAXPROCS(0)+1)}, longest...)
 	if os.Geteuid() == 0 {
-		// A new mount namespace copies all mounts, and so would keep the devices of another package's test in use.
-		args = append([]string{"-exec=unshare --mount --propagation private"}, args...)
-	}
-	for _, name := range strings.Fields(string(out)) {
-		dir := strings.TrimPrefix(name, "github.com/holdfast-ha/holdfast/")
-		if alone[dir] == "" && plain[dir] == "" && !slices.Contains(longest, "./"+dir) {
-			args = append(args, "./"+dir)
+		if err := install(ctx, needsOf(chosen, passed)); err != nil {
+			return err
 		}
 	}
-	return goTest(ctx, args...)
-}
-
-// explore runs the property tests and the simulator with seeds that nobody has seen.
-func explore(ctx context.Context, simTime time.Duration) error {
-	const format = "{{.ImportPath}} {{.TestImports}} {{.XTestImports}}"
-	out, err := exec.CommandContext(ctx, "go", "list", "-f", format, "./...").Output()
-	if err != nil {
-		return fmt.Errorf("go list: %w", err)
+	machine.watch(ctx)
+	all := run(ctx, chosen, passed)
+	if !report(os.Stdout, all) {
+		return errFailed
 	}
-	args := []string{"-count=1", "-timeout=30m"}
-	for line := range strings.Lines(string(out)) {
-		if name, imports, _ := strings.Cut(line, " "); strings.Contains(imports, "/internal/dev/fixedseed") {
-			args = append(args, name)
-		}
-	}
-	return errors.Join(
-		goTest(ctx, append(args, "-args", "-rapid.seed=0", "-rapid.checks", "2000")...),
-		tool("run", "./internal/dev/sim/simrun", "-k", "-for", simTime.String())(ctx),
-		tool("run", "./internal/dev/sim/simrun", "-volumes", "-k", "-for", simTime.String())(ctx),
-	)
-}
-
-// existing package directories of a table, sorted.
-func existing(table map[string]string) []string {
-	var dirs []string
-	for dir := range table {
-		if _, err := os.Stat(dir); err == nil {
-			dirs = append(dirs, "./"+dir)
-		}
-	}
-	slices.Sort(dirs)
-	return dirs
+	return nil
 }

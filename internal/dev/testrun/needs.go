@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -13,15 +14,39 @@ import (
 // need is a program and the Debian package that has it.
 type need struct{ program, pkg string }
 
-// programs that tests run, and the Debian package of each.
-var programs = []need{
-	{"gcc", "gcc libc6-dev"}, // the race detector links with it, and models are compiled
-	{"spin", "spin"},
-	{"mmdebstrap", "mmdebstrap"}, // of make test-install
+var forCompiling = []need{{"gcc", "gcc libc6-dev"}} // the program finds users through the C library
+
+var forDrivers = []need{
 	{"ip", "iproute2"},
+	{"nft", "nftables"},
+	{"ps", "procps"},
+	{"mkfs.ext4", "e2fsprogs"},
+	{"mkfs.xfs", "xfsprogs"},
+	{"qemu-io", "qemu-utils"},
+	{"nbdcopy", "libnbd-bin"},
+	{"nbdsh", "python3-libnbd"},
+	{"fio", "fio"},
+}
+
+var forTour = []need{
+	{"ip", "iproute2"},
+	{"nginx", "nginx-light"},
+	{"/usr/lib/postgresql", "postgresql"},
+	{"mkfs.ext4", "e2fsprogs"},
+	{"mkfs.xfs", "xfsprogs"},
+	{"qemu-io", "qemu-utils"},
+	{"qemu-system-x86_64", "qemu-system-x86"},
+	{"runc", "runc"},
+	{"busybox", "busybox-static"},
+}
+
+var forModels = []need{{"gcc", "gcc libc6-dev"}, {"spin", "spin"}}
+
+// forSystem has the programs of all other tests.
+var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
+	{"mmdebstrap", "mmdebstrap"},
 	{"arping", "iputils-arping"},
 	{"ping", "iputils-ping"},
-	{"nginx", "nginx-light"},
 	{"apache2", "apache2-bin"},
 	{"haproxy", "haproxy"},
 	{"smbd", "samba"},
@@ -30,20 +55,16 @@ var programs = []need{
 	{"redis-server", "redis-server"},
 	{"named", "bind9"},
 	{"nsupdate", "bind9-dnsutils"},
-	{"nft", "nftables"},
-	{"ps", "procps"},
 	{"curl", "curl"},
 	{"dbus-daemon", "dbus-daemon"},
 	{"/lib/systemd/system/dbus.service", "dbus"},
 	{"/lib/systemd/systemd", "systemd"},
 	{"openssl", "openssl"},
-	{"runc", "runc"},
 	{"crun", "crun"},
 	{"podman", "podman"},
 	{"sshd", "openssh-server"},
 	{"sfdisk", "fdisk"},
 	{"genisoimage", "genisoimage"},
-	{"busybox", "busybox-static"},
 	{"fence_dummy", "fence-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/pgsqlms", "resource-agents-paf"},
@@ -54,25 +75,17 @@ var programs = []need{
 	{"snmptrapd", "snmptrapd"},
 	{"promtool", "prometheus"},
 	{"smilint", "smitools"},
-	{"nbdcopy", "libnbd-bin"},
-	{"nbdsh", "python3-libnbd"},
-	{"qemu-io", "qemu-utils"},
 	{"libvirtd", "libvirt-daemon libvirt-daemon-driver-qemu"},
 	{"virsh", "libvirt-clients"},
-	{"fio", "fio"},
 	{"dbench", "dbench"},
 	{"stress-ng", "stress-ng"},
 	{"ping_pong", "ctdb"},
 	{"setfacl", "acl"},
-	{"mkfs.ext4", "e2fsprogs"},
-	{"mkfs.xfs", "xfsprogs"},
 	{"mkfs.btrfs", "btrfs-progs"},
 	{"sqlite3", "sqlite3"},
 	{"chromium", "chromium fonts-dejavu-core"},
-	{"/usr/lib/postgresql", "postgresql"},
-	{"qemu-system-x86_64", "qemu-system-x86"}, // of make test-vm
-	{"xz", "xz-utils"},                        // for its kernels' modules
-}
+	{"xz", "xz-utils"}, // for the modules of kernels in QEMU
+})
 
 // emulator runs programs for arm64.
 var emulator = []need{{"qemu-aarch64", "qemu-user"}}
@@ -91,24 +104,39 @@ var peers = []need{
 	{"glusterd", "glusterfs-server"},
 }
 
-// install makes sure that programs are there. If it can't install them, it says what to type.
-func install(ctx context.Context, programs []need) error {
-	var missing, packages []string
-	for _, p := range programs {
-		if !found(p.program) {
-			missing = append(missing, p.program)
-			packages = append(packages, strings.Fields(p.pkg)...)
+// missing returns the needs that this machine lacks, each once.
+func missing(needs []need) (lacking []need) {
+	for _, n := range needs {
+		if !slices.Contains(lacking, n) && !found(n.program) {
+			lacking = append(lacking, n)
 		}
 	}
-	if len(missing) == 0 {
+	return lacking
+}
+
+func debianPackages(needs []need) (packages []string) {
+	for _, n := range needs {
+		packages = append(packages, strings.Fields(n.pkg)...)
+	}
+	return packages
+}
+
+func installCommand(needs []need) []string {
+	return append([]string{"apt-get", "install", "-y", "-q", "--no-install-recommends"}, debianPackages(needs)...)
+}
+
+// install makes sure that programs are there. If it can't install them, it says what to type.
+func install(ctx context.Context, needs []need) error {
+	lacking := missing(needs)
+	if len(lacking) == 0 {
 		return nil
 	}
-	command := append([]string{"apt-get", "install", "-y", "-q", "--no-install-recommends"}, packages...)
+	command := installCommand(lacking)
 	if os.Geteuid() != 0 || !found("apt-get") {
-		return fmt.Errorf("the tests need %s; as root, run: %s",
-			strings.Join(missing, ", "), strings.Join(command, " "))
+		return fmt.Errorf("the tests need more programs; on Debian, run as root: %s", strings.Join(command, " "))
 	}
-	fmt.Printf("missing: %s; installing %s\n", strings.Join(missing, ", "), strings.Join(packages, " "))
+	fmt.Printf("The tests need these Debian packages, which are installed now. Their services stay off.\n  %s\n",
+		strings.Join(debianPackages(lacking), " "))
 	if err := apt(ctx, command); err == nil || locked(err) {
 		return err
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -35,19 +34,6 @@ func TestWaitsForThePackageLock(t *testing.T) {
 				t.Errorf("%+v: got %v after %v", c, err, time.Since(start))
 			}
 		})
-	}
-}
-
-func TestOnlyMissingNeedsStopTheRun(t *testing.T) {
-	for failing, wantNext := range map[string]bool{"needs": false, "vet": true} {
-		next := false
-		passed := run(t.Context(), []step{
-			{name: failing, run: func(context.Context) error { return errors.New("broken") }},
-			{name: "tests", run: func(context.Context) error { next = true; return nil }},
-		})
-		if passed || next != wantNext {
-			t.Errorf("after %s failed: passed %v, next step ran %v", failing, passed, next)
-		}
 	}
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 var agentsMachine = machine{
-	name: "agents", pkg: "./internal/group/agents/storage", run: "^TestVM", onRequest: true,
+	name: "agents", pkg: "./internal/group/agents/storage", run: "^TestVM",
 	modules: []string{"crc32c_generic", "loop", "dm_mod", "raid1", "iscsi_target_mod", "target_core_iblock",
 		"iscsi_tcp",
 		"sd_mod", "nfsd", "nfsv3", "nfsv4"},

@@ -20,7 +20,7 @@ import (
 // the block devices in turn.
 
 var drbdMachine = machine{
-	name: "drbd", onRequest: true, direct: compareWithDRBD,
+	name: "drbd", benchmark: true, direct: compareWithDRBD,
 	modules:  []string{"crc32c_generic", "virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "nbd", "drbd"},
 	packages: []string{"drbd-utils"},
 	files:    []string{"lib/drbd/drbdsetup-84", "sbin/drbdmeta"},

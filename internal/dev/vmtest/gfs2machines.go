@@ -14,7 +14,7 @@ import (
 const secondKernel = "linux-image-6.12-amd64"
 
 var gfs2Machine = machine{
-	name: "gfs2", onRequest: true, direct: testGFS2,
+	name: "gfs2", direct: testGFS2,
 	modules: []string{
 		"crc32c_generic", "virtio_pci", "virtio_blk", "virtio_net", "virtio_console", "ext4", "nbd", "dlm", "gfs2",
 	},

@@ -13,6 +13,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -39,8 +40,8 @@ type machine struct {
 	packages, files []string
 	// Programs of this machine that it has in /bin.
 	programs []string
-	// It runs only if -only names it.
-	onRequest bool
+	// It measures, and is no test.
+	benchmark bool
 	// It needs a kernel that is newer than that of Debian's release.
 	recent bool
 	// Further arguments of qemu.
@@ -110,7 +111,8 @@ var machines = []machine{
 }
 
 func main() {
-	only := flag.String("only", "", "run these machines only (comma-separated)")
+	only := flag.String("only", "", "the machines to run (comma-separated)")
+	list := flag.Bool("list", false, "print the machines and their tests as JSON")
 	limit := flag.Duration("limit", 15*time.Minute, "for everything together")
 	verbose := flag.Bool("v", false, "show the consoles")
 	fetchOnly := flag.Bool("fetch", false, "only put the kernels into the cache")
@@ -118,9 +120,12 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	ctx, cancel := context.WithTimeoutCause(ctx, *limit, fmt.Errorf("not done within %v", *limit))
 	var err error
-	if *fetchOnly {
+	switch {
+	case *list:
+		err = printMachines()
+	case *fetchOnly:
 		err = fetch(ctx)
-	} else {
+	default:
 		err = runAll(ctx, *only, *verbose)
 	}
 	cancel()
@@ -129,6 +134,16 @@ func main() {
 		fmt.Fprintln(os.Stderr, "vmtest:", err)
 		os.Exit(1)
 	}
+}
+
+// printMachines lets internal/dev/testrun prove that its suites run them all.
+func printMachines() error {
+	var all []map[string]any
+	for _, m := range machines {
+		tests := slices.DeleteFunc([]string{m.run, m.survivors}, func(pattern string) bool { return pattern == "" })
+		all = append(all, map[string]any{"name": m.name, "package": m.pkg, "tests": tests, "benchmark": m.benchmark})
+	}
+	return json.NewEncoder(os.Stdout).Encode(all)
 }
 
 func fetch(ctx context.Context) error {
@@ -145,18 +160,14 @@ func fetch(ctx context.Context) error {
 }
 
 func runAll(ctx context.Context, only string, verbose bool) error {
-	chosen := slices.DeleteFunc(slices.Clone(machines), func(m machine) bool { return m.onRequest })
-	if only != "" {
-		names := strings.Split(only, ",")
-		chosen = slices.DeleteFunc(slices.Clone(machines),
-			func(m machine) bool { return !slices.Contains(names, m.name) })
-		if len(chosen) != len(names) {
-			var all []string
-			for _, m := range machines {
-				all = append(all, m.name)
-			}
-			return fmt.Errorf("-only %s: there are %s", only, strings.Join(all, ", "))
+	names := strings.Split(only, ",")
+	chosen := slices.DeleteFunc(slices.Clone(machines), func(m machine) bool { return !slices.Contains(names, m.name) })
+	if len(chosen) != len(names) {
+		var all []string
+		for _, m := range machines {
+			all = append(all, m.name)
 		}
+		return fmt.Errorf("-only %q: name some of %s", only, strings.Join(all, ", "))
 	}
 	if _, err := exec.LookPath(qemu); err != nil {
 		return fmt.Errorf("%w: apt-get install qemu-system-x86", err)
@@ -289,7 +300,7 @@ func (m *machine) archive(
 	for _, name := range m.programs {
 		path, err := exec.LookPath(name)
 		if err != nil {
-			return nil, fmt.Errorf("%w: make test installs it", err)
+			return nil, fmt.Errorf("%w: make test-system installs it", err)
 		}
 		a.Program(ctx, "bin/"+name, path)
 	}

@@ -16,11 +16,11 @@ func TestRead(t *testing.T) {
 {"Action":"skip","Package":"a","Test":"TestShy"}
 {"Action":"pass","Package":"a","Elapsed":0.2}
 {"Action":"skip","Package":"empty"}
-{"ImportPath":"c [c.test]","Action":"build-output","Output":"c.go:1: broken\n"}
-{"ImportPath":"c [c.test]","Action":"build-fail"}
+{"Action":"output","Package":"c","Test":"TestBad","Output":"c.go:1: broken\n"}
+{"Action":"fail","Package":"c","Test":"TestBad"}
 `
 	var out strings.Builder
-	got, err := read(strings.NewReader(run), &out)
+	got, err := read(strings.NewReader(run), &out, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func TestVerdictRepeatsTheCause(t *testing.T) {
 	run := fmt.Sprintf(`{"Action":"output","Package":"a","Test":"TestDemo","Output":%q}
 {"Action":"fail","Package":"a","Test":"TestDemo"}
 `, said)
-	got, err := read(strings.NewReader(run), io.Discard)
+	got, err := read(strings.NewReader(run), io.Discard, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,13 +71,13 @@ func TestSlowTestsAreNamed(t *testing.T) {
 {"Action":"pass","Package":"x/a","Test":"TestSlow","Elapsed":30}
 {"Action":"pass","Package":"x/b","Test":"TestSlower","Elapsed":90}
 `
-	got, err := read(strings.NewReader(run), io.Discard)
+	got, err := read(strings.NewReader(run), io.Discard, false)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out strings.Builder
 	got.printSlow(&out)
-	if want := "slow  b.TestSlower 90s\nslow  a.TestSlow 30s\n"; out.String() != want {
+	if want := "slow  x/b.TestSlower 90s\nslow  x/a.TestSlow 30s\n"; out.String() != want {
 		t.Errorf("printed:\n%s", &out)
 	}
 }
@@ -100,7 +100,7 @@ func TestExcuses(t *testing.T) {
 {"Action":"fail","Package":"x/a"}
 {"Action":"fail","Package":"b"}
 `
-	got, err := read(strings.NewReader(run), io.Discard)
+	got, err := read(strings.NewReader(run), io.Discard, false)
 	if err != nil {
 		t.Fatal(err)
 	}

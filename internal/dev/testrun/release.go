@@ -1,0 +1,229 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+)
+
+// settings are the variables of the environment, and so of make, that change what a suite of a release does.
+var settings = []string{"SEED", "SEEDS", "ROUNDS", "FILES", "FROM", "REBOOTS", "SUITE"}
+
+// setting makes a flag with the value of a variable.
+func setting(flag, variable, otherwise string) string {
+	if !slices.Contains(settings, variable) {
+		panic("testrun: settings lacks " + variable)
+	}
+	return "-" + flag + "=" + cmp.Or(os.Getenv(variable), otherwise)
+}
+
+// endless is the limit of tests whose length a setting decides.
+const endless = 1000 * time.Hour
+
+// releaseSuites are too long for CI, or try seeds that nobody has seen. What those find was there before the last
+// change, and becomes a test of its own.
+func releaseSuites() []suite {
+	all := slices.Concat(simulationSuites(), clusterSuites(), machineSuites())
+	for i := range all {
+		all[i].size = release
+	}
+	return all
+}
+
+func simulationSuites() []suite {
+	seeds := setting("seeds", "SEEDS", "200")
+	fresh := []string{seeds, setting("first", "SEED", fmt.Sprint(time.Now().Unix()*1000))}
+	simulate := func(picks ...func(test) bool) *goTests {
+		return &goTests{picks: either(picks...), flags: fresh, limit: endless}
+	}
+	broken := func(dirs ...string) *goTests {
+		picks := func(t test) bool { return slices.Contains(dirs, t.dir) && t.name == "TestBrokenVariants" }
+		return &goTests{picks: picks, flags: []string{"-broken"}, limit: endless, atOnce: 1, verbose: true}
+	}
+	return []suite{
+		{
+			name: "sim", area: "cluster", about: "simulated clusters, with fresh seeds",
+			actions: []action{simrun(seeds)},
+		},
+		{
+			name: "sim-points", area: "cluster", about: "a fault at every step of each change of coordination points",
+			tests: &goTests{picks: named("internal/dev/sim", "TestNoWindowWhilePointsChange"),
+				flags: []string{"-sim.everystep"}, limit: endless},
+		},
+		{
+			name: "sim-databases", area: "agents", about: "a simulated database with lagging followers",
+			tests: simulate(containing("internal/dev/sim", "TestLeaderGroups")),
+		},
+		{
+			name: "sim-volumes", area: "volumes", about: "simulated clusters with a shared disk group",
+			actions: []action{simrun("-volumes", seeds)},
+		},
+		{
+			name: "sim-snapshots", area: "volumes", about: "snapshots on simulated disks that rot, fail and fill up",
+			tests: simulate(containing("internal/volume/manager", "SnapshotSimulation"),
+				containing("internal/volume/snapshot", "RandomHistories")),
+		},
+		{
+			name: "sim-replica", area: "sites", about: "simulated sites that replicate",
+			tests: simulate(containing("internal/volume/replica", "Simulation")),
+		},
+		{
+			name: "broken-replica", area: "sites", about: "the simulation finds a broken variant of each rule",
+			tests: broken("internal/volume/replica"),
+		},
+		{
+			name: "sim-tickets", area: "sites", about: "simulated tickets",
+			tests: simulate(containing("internal/cluster/ticket", "Test")),
+		},
+		{
+			name: "broken-tickets", area: "sites", about: "the tests find a broken variant of each rule",
+			tests: broken("internal/cluster/ticket", "internal/cluster/guard"),
+		},
+		{
+			name: "sim-sites", area: "sites", about: "storms over two and three simulated clusters",
+			tests: &goTests{picks: containing("internal/node/sites", "Test"), flags: []string{seeds}, limit: endless},
+		},
+		{
+			name: "broken-drills", area: "sites", about: "the tests find a drill that lacks a rule",
+			root: true, needs: forSystem, tests: broken("internal/node/sitedrill"),
+		},
+		{
+			name: "sim-fs", area: "fs", about: "a simulated cluster file system",
+			tests: simulate(containing("internal/dev/sim/files", "Simulation")),
+		},
+		{
+			name: "explore", area: "code", about: "fresh seeds for all property tests",
+			root: true, needs: forSystem,
+			tests: &goTests{picks: drawsAtRandom, limit: endless,
+				flags: []string{"-rapid.seed=0", "-rapid.checks=2000"}},
+		},
+	}
+}
+
+func clusterSuites() []suite {
+	first := setting("first", "SEED", fmt.Sprint(time.Now().Unix()))
+	lab := func(name, area, about, tags string, picks func(test) bool, flags ...string) suite {
+		tests := &goTests{build: build{tags: tags}, picks: picks, flags: flags, atOnce: 1, limit: endless, verbose: true}
+		return suite{name: name, area: area, about: about, tests: tests,
+			root: true, needs: forSystem, actions: []action{npm, holdfast}}
+	}
+	return []suite{
+		{
+			name: "long-labs", area: "code", about: "the longest tests of the lab",
+			root: true, needs: forSystem, actions: []action{npm, holdfast, fetchKernels},
+			tests: &goTests{picks: isLongLab, atOnce: clusters},
+		},
+		{
+			name: "race-rest", area: "code", about: "the race detector, where make test-system does without it",
+			root: true, needs: forSystem,
+			actions: []action{func(context.Context) error { return os.Unsetenv(testkit.PlainIodVariable) }},
+			tests:   &goTests{build: build{race: true}, picks: isRacedLast, atOnce: waiting},
+		},
+		lab("fs-faults", "fs", "overlapping faults under a cluster file system", "long",
+			named(labDir, "TestClusterFSFaults"), setting("fs-rounds", "ROUNDS", "200"), first),
+		lab("fs-many", "fs", "a directory of a million entries", "long",
+			named(labDir, "TestClusterFSWithManyFiles"), setting("fs-files", "FILES", "1000000")),
+		lab("site-faults", "sites", "overlapping faults under a database at two sites", "long",
+			named(labDir, "TestSiteFaults"), setting("site-rounds", "ROUNDS", "150"), first),
+		lab("ocf-databases", "agents", "the OCF agents for Redis, MariaDB, Galera, PAF and pgsql", "long",
+			named(labDir, "TestRedisAgent", "TestMySQLAgent", "TestGaleraAgent", "TestPAFAgent", "TestPgsqlAgent")),
+		lab("recipes", "services", "a service by each recipe that needs no systemd loses its node", "long",
+			containing(labDir, "TestRecipes")),
+		lab("imported", "import", "each sample of another product's cluster runs, and loses a node", "long",
+			either(named(labDir, "TestImportedClusters", "TestDRBDMovesToAMirror"), containing(labDir, "TestPacemaker")),
+			"-samples=."),
+		lab("console-actions", "console", "a browser acts on storage, replicas, guests and sites", "actions",
+			named(labDir, "TestConsoleActions", "TestConsoleSites", "TestConsolePages")),
+		lab("console-speed", "console", "failovers beside 50 viewers", "speed", named(labDir, "TestConsoleSpeed")),
+		{
+			name: "monitors", area: "import", about: "no other product's command hides a pair of troubles",
+			needs: forSystem, tests: &goTests{picks: named("internal/cli", "TestNoMonitorHidesTrouble"),
+				flags: []string{"-mixtures=420"}, limit: time.Hour},
+		},
+		{
+			name: "import-meaning", area: "import", about: "crm_simulate judges the imports of 150 random CIBs",
+			needs: forSystem, tests: &goTests{picks: named(corpusDir, "TestRandomConfigurations"),
+				flags: []string{"-seeds=150"}, limit: time.Hour},
+		},
+		{
+			name: "import-suite", area: "import", about: "crm_simulate judges the imports of the CIBs in SUITE",
+			needs: forSystem, lacks: lacksCIBs, tests: &goTests{build: build{tags: "long"},
+				picks: named(corpusDir, "TestSuite"), flags: []string{"-suite=" + cibs()},
+				limit: endless, verbose: true},
+		},
+	}
+}
+
+func machineSuites() []suite {
+	booted := func(name, area, about string, picks func(test) bool, flags ...string) suite {
+		tests := &goTests{build: build{tags: "machines"}, picks: picks, flags: flags, limit: endless, verbose: true}
+		return suite{name: name, area: area, about: about, tests: tests, root: true, needs: forSystem}
+	}
+	arm64 := booted("arm64", "installation", "the arm64 package, under emulation", named(installDir, "TestArm64"))
+	arm64.needs = slices.Concat(forSystem, emulator)
+	return []suite{
+		booted("install-recipes", "services", "a database by hand, and the recipes that need systemd",
+			named(installDir, "TestDatabase", "TestRecipes")),
+		booted("upgrade", "installation", "upgrades under load from each release", named(installDir, "TestUpgrade"),
+			setting("from", "FROM", "releases")),
+		booted("reboots", "installation", "the active node reboots again and again", named(installDir, "TestReboots"),
+			setting("reboots", "REBOOTS", "20")),
+		booted("apparmor", "kernels", "Debian 13 on its own kernel, with a confined guest",
+			named(installDir, "TestAppArmor")),
+		arm64,
+		{
+			name: "vm-agents", area: "kernels", about: "the agents for NFS, LVM, md and iSCSI in QEMU",
+			needs: forSystem, machines: []string{"agents"},
+		},
+		{
+			name: "vm-nfs", area: "services", about: "the recipe nfs in QEMU",
+			needs: forSystem, machines: []string{"nfs"},
+		},
+		{
+			name: "vm-gfs2", area: "fs", about: "GFS2 on Linux 6.1 and 6.12 in QEMU, from Debian 12's packages",
+			needs: forSystem, machines: []string{"gfs2"},
+		},
+	}
+}
+
+// containing picks the tests of one package that have a text in their names.
+func containing(dir, text string) func(test) bool {
+	return func(t test) bool { return t.dir == dir && strings.Contains(t.name, text) }
+}
+
+const corpusDir = "internal/dev/corpus"
+
+// cibs is the directory that SUITE names.
+func cibs() string {
+	dir, _ := filepath.Abs(os.Getenv("SUITE")) // TestSuite fails without one
+	return dir
+}
+
+func lacksCIBs() string {
+	if os.Getenv("SUITE") == "" {
+		return "set SUITE to cts/scheduler/xml of Pacemaker's source"
+	}
+	return ""
+}
+
+// drawsAtRandom picks the tests of packages with property tests. Rule A7 of internal/dev/archtest makes those import
+// internal/dev/fixedseed.
+func drawsAtRandom(t test) bool { return slices.Contains(withFixedSeeds(), t.dir) }
+
+var withFixedSeeds = sync.OnceValue(func() (dirs []string) {
+	all, _ := listPackages(context.Background(), "") // a suite without tests fails
+	for _, p := range all {
+		if slices.Contains(slices.Concat(p.TestImports, p.XTestImports), module+"internal/dev/fixedseed") {
+			dirs = append(dirs, p.dir())
+		}
+	}
+	return dirs
+})
