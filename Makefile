@@ -7,8 +7,8 @@ TESTRUN = $(GO) run ./internal/dev/testrun
 # traces and profiles need no debugging data; for a debugger, run go build yourself.
 export GOFLAGS := -trimpath -gcflags=all=-dwarf=false $(shell $(GO) env GOFLAGS)
 
-# With this environment the compiler collects its garbage less often, which saves a quarter of its time.
-BUILD = GOGC=400 GOMEMLIMIT=2GiB $(GO) build
+# With this environment the compiler collects its garbage less often, which saves a tenth of its time.
+BUILD = GOGC=400 GOMEMLIMIT=3GiB $(GO) build
 
 .PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*\#\# .*/\1/p' Makefile)
 

@@ -49,7 +49,7 @@ func TestReachOfChanges(t *testing.T) {
 		"rig/rig.go":         "package rig\n",
 		"rig/rig_test.go":    importing("rig_test", "top"),
 		"far/far.go":         importing("far", "rig"),
-		"reader/r_test.go":   "package reader\nconst page, story = \"../docs/a.md\", \"../low/testdata/story\"\n",
+		"reader/r_test.go":   "package reader\nconst page, story = \"../manual/a.txt\", \"../low/testdata/story\"\n",
 	})
 	packages, err := listPackages(t.Context(), "")
 	check(t, err)
@@ -59,7 +59,7 @@ func TestReachOfChanges(t *testing.T) {
 		"low/low_test.go":    "low | ",
 		"low/testdata/story": "low | reader",
 		"top/top.go":         "top | rig",
-		"docs/a.md":          " | reader",
+		"manual/a.txt":       " | reader",
 		"LICENSE":            " | ",
 		"go.sum":             " | far low mid reader rig top",
 	} {

@@ -166,6 +166,7 @@ func (g *goTests) runJob(ctx context.Context, j job) *tally {
 		full := j.dir + ": " + name
 		ran := slices.Contains(t.passed, full) || slices.Contains(t.skipped, full)
 		if !ran && !strings.HasPrefix(name, "Example") { // one without output is only compiled
+			fmt.Println(full, "has not run")
 			t.fail(full, ": it has not run")
 		}
 	}

@@ -22,6 +22,8 @@ var forDrivers = []need{
 	{"ps", "procps"},
 	{"mkfs.ext4", "e2fsprogs"},
 	{"mkfs.xfs", "xfsprogs"},
+	{"mkfs.btrfs", "btrfs-progs"},
+	{"/lib/systemd/systemd", "systemd"},
 	{"qemu-io", "qemu-utils"},
 	{"nbdcopy", "libnbd-bin"},
 	{"nbdsh", "python3-libnbd"},
@@ -38,6 +40,10 @@ var forTour = []need{
 	{"qemu-system-x86_64", "qemu-system-x86"},
 	{"runc", "runc"},
 	{"busybox", "busybox-static"},
+	{"curl", "curl"},
+	{"openssl", "openssl"},
+	{"sqlite3", "sqlite3"},
+	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
 }
 
 var forModels = []need{{"gcc", "gcc libc6-dev"}, {"spin", "spin"}}
@@ -55,18 +61,14 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"redis-server", "redis-server"},
 	{"named", "bind9"},
 	{"nsupdate", "bind9-dnsutils"},
-	{"curl", "curl"},
 	{"dbus-daemon", "dbus-daemon"},
 	{"/lib/systemd/system/dbus.service", "dbus"},
-	{"/lib/systemd/systemd", "systemd"},
-	{"openssl", "openssl"},
 	{"crun", "crun"},
 	{"podman", "podman"},
 	{"sshd", "openssh-server"},
 	{"sfdisk", "fdisk"},
 	{"genisoimage", "genisoimage"},
 	{"fence_dummy", "fence-agents"},
-	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/pgsqlms", "resource-agents-paf"},
 	{"crm_simulate", "pacemaker-cli-utils"}, // judges imports
 	{"xmllint", "libxml2-utils"},
@@ -81,8 +83,6 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"stress-ng", "stress-ng"},
 	{"ping_pong", "ctdb"},
 	{"setfacl", "acl"},
-	{"mkfs.btrfs", "btrfs-progs"},
-	{"sqlite3", "sqlite3"},
 	{"chromium", "chromium fonts-dejavu-core"},
 	{"xz", "xz-utils"}, // for the modules of kernels in QEMU
 })

@@ -111,7 +111,8 @@ func simulationSuites() []suite {
 func clusterSuites() []suite {
 	first := setting("first", "SEED", fmt.Sprint(time.Now().Unix()))
 	lab := func(name, area, about, tags string, picks func(test) bool, flags ...string) suite {
-		tests := &goTests{build: build{tags: tags}, picks: picks, flags: flags, atOnce: 1, limit: endless, verbose: true}
+		tests := &goTests{build: build{tags: tags}, picks: picks, flags: flags,
+			atOnce: 1, limit: endless, verbose: true}
 		return suite{name: name, area: area, about: about, tests: tests,
 			root: true, needs: forSystem, actions: []action{npm, holdfast}}
 	}
@@ -138,8 +139,8 @@ func clusterSuites() []suite {
 		lab("recipes", "services", "a service by each recipe that needs no systemd loses its node", "long",
 			containing(labDir, "TestRecipes")),
 		lab("imported", "import", "each sample of another product's cluster runs, and loses a node", "long",
-			either(named(labDir, "TestImportedClusters", "TestDRBDMovesToAMirror"), containing(labDir, "TestPacemaker")),
-			"-samples=."),
+			either(named(labDir, "TestImportedClusters", "TestDRBDMovesToAMirror"),
+				containing(labDir, "TestPacemaker")), "-samples=."),
 		lab("console-actions", "console", "a browser acts on storage, replicas, guests and sites", "actions",
 			named(labDir, "TestConsoleActions", "TestConsoleSites", "TestConsolePages")),
 		lab("console-speed", "console", "failovers beside 50 viewers", "speed", named(labDir, "TestConsoleSpeed")),

@@ -60,7 +60,8 @@ func TestWhatIsLeftOutIsNamed(t *testing.T) {
 	lacking.lacks = func() string { return "plug in a disk" }
 	var out strings.Builder
 	passed := report(&out, run(t.Context(), []suite{good, lacking}, nil))
-	if !passed || !strings.Contains(out.String(), "plug in a disk") || !strings.Contains(out.String(), "1 of 2 suites") {
+	said := out.String()
+	if !passed || !strings.Contains(said, "plug in a disk") || !strings.Contains(said, "1 of 2 suites") {
 		t.Errorf("passed is %v, with\n%s", passed, &out)
 	}
 	if passes(t.Context(), lacking) {

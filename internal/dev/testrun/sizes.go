@@ -46,10 +46,12 @@ var cores = map[string]string{
 
 // drivers are packages whose unit tests use other programs, which forDrivers lists.
 var drivers = []string{
+	"internal/dev/testrun",
 	"internal/group/agents/network",
 	"internal/group/agents/storage",
 	"internal/lab/bootimage",
 	"internal/node/iod",
+	"internal/node/machine",
 	"internal/node/recipe",
 	"internal/node/servicehost",
 	"internal/volume/diskgroup/disks",

@@ -140,7 +140,8 @@ func TestEveryTestHasASize(t *testing.T) {
 	}
 	for tag, file := range tags {
 		builds := func(s suite) bool {
-			return s.name == programTags[tag] || s.tests != nil && s.tests.tags == tag || tag == "vm" && s.machines != nil
+			boots := tag == "vm" && s.machines != nil
+			return boots || s.name == programTags[tag] || s.tests != nil && s.tests.tags == tag
 		}
 		if !slices.ContainsFunc(all, builds) {
 			t.Errorf("no suite builds with the tag %s of %s", tag, file)
@@ -150,7 +151,8 @@ func TestEveryTestHasASize(t *testing.T) {
 		}
 	}
 	for _, m := range vms {
-		if !m.Benchmark && !slices.ContainsFunc(all, func(s suite) bool { return slices.Contains(s.machines, m.Name) }) {
+		boots := func(s suite) bool { return slices.Contains(s.machines, m.Name) }
+		if !m.Benchmark && !slices.ContainsFunc(all, boots) {
 			t.Errorf("no suite boots the machine %s of internal/dev/vmtest", m.Name)
 		}
 	}
@@ -164,7 +166,8 @@ func tagsOf(t *testing.T, file string) (tags []string) {
 			break
 		}
 		if constraint.IsGoBuild(line) {
-			tags = append(tags, regexp.MustCompile(`[\w.]+`).FindAllString(strings.TrimPrefix(line, "//go:build"), -1)...)
+			expression := strings.TrimPrefix(line, "//go:build")
+			tags = append(tags, regexp.MustCompile(`[\w.]+`).FindAllString(expression, -1)...)
 		}
 	}
 	return tags

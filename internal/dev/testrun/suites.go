@@ -42,16 +42,16 @@ func quickSuites() []suite {
 			tests: &goTests{picks: isRule},
 		},
 		{
-			name: "cores", size: quick, area: "code", about: "protocol cores and their simulators",
-			beside: true, tests: &goTests{picks: isCore, limit: 40 * time.Minute},
-		},
-		{
 			name: "vet", size: quick, area: "lint", about: "go vet",
 			beside: true, actions: []action{goTool("vet", "-tags="+testTags, "./...")},
 		},
 		{
 			name: "staticcheck", size: quick, area: "lint", about: "staticcheck",
 			beside: true, actions: []action{goTool("tool", "staticcheck", "-tags="+testTags, "./...")},
+		},
+		{
+			name: "cores", size: quick, area: "code", about: "protocol cores and their simulators",
+			beside: true, tests: &goTests{picks: isCore, limit: 40 * time.Minute},
 		},
 		{
 			name: "units", size: quick, area: "code", about: "unit tests",
@@ -103,7 +103,7 @@ func systemSuites() []suite {
 			tests: &goTests{picks: isLab, atOnce: clusters},
 		},
 		{
-			name: "install", size: system, area: "installation", about: "set-up and an upgrade on booted Debian systems",
+			name: "install", size: system, area: "installation", about: "set-up and an upgrade on booted systems",
 			root: true, needs: forSystem,
 			tests: &goTests{build: build{tags: "machines"}, picks: isInstall, flags: []string{"-test.parallel=4"}},
 		},

@@ -5,6 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -52,18 +55,19 @@ type test struct{ dir, name string }
 
 func (t test) String() string { return t.dir + "." + t.name }
 
-var testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Fuzz|Example)(?:[^a-z(][^(]*)?)\(`)
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)([^a-z]|$)`)
 
 // testsIn a file of the package in dir.
 func testsIn(dir, file string) ([]test, error) {
-	source, err := os.ReadFile(file)
+	parsed, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.SkipObjectResolution)
 	if err != nil {
 		return nil, err
 	}
 	var all []test
-	for _, match := range testFunction.FindAllSubmatch(source, -1) {
-		if name := string(match[1]); name != "TestMain" {
-			all = append(all, test{dir, name})
+	for _, declaration := range parsed.Decls {
+		f, isFunction := declaration.(*ast.FuncDecl)
+		if isFunction && f.Recv == nil && testName.MatchString(f.Name.Name) && f.Name.Name != "TestMain" {
+			all = append(all, test{dir, f.Name.Name})
 		}
 	}
 	return all, nil
