@@ -21,7 +21,8 @@ func (s *site) loopDevice(file string) string {
 func TestLabSeesNoStrangeDisks(t *testing.T) {
 	s := fsSite{site: newSite(t, Options{Nodes: 2, Sample: "volumes"})}
 	own := s.loopDevice(filepath.Join(s.Dir(), "own.disk"))
-	strange := s.loopDevice(s.Dir() + "-of-another-lab.disk")
+	strangeFile := s.Dir() + "-of-another-lab.disk"
+	strange := s.loopDevice(strangeFile)
 	sees := func(node, device string) bool {
 		return strings.Contains(s.holdfast(node, "disk list -o json"), `"`+device+`"`)
 	}
@@ -36,5 +37,13 @@ func TestLabSeesNoStrangeDisks(t *testing.T) {
 	}
 	if !sees("n1", strange) {
 		t.Errorf("n1 has forgotten %s, which a command has named", strange)
+	}
+
+	// The number of that device goes to a stranger, here with a copy of the disk.
+	const reuse = `cp "$0" "$0.copy"; /sbin/losetup --detach "$1"
+		until /sbin/losetup "$1" "$0.copy"; do sleep 0.1; done`
+	s.must(exec.CommandContext(s.ctx, "sh", "-ec", reuse, strangeFile, strange).Run())
+	if sees("n1", strange) {
+		t.Errorf("n1 has read %s, which has another file now", strange)
 	}
 }

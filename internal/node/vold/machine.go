@@ -91,34 +91,29 @@ func (m *machine) Remembers(path string) bool { return slices.Contains(m.Named, 
 func (m *machine) Remember(paths []string, known bool) error {
 	defer m.loop.Lock(&m.remembering)()
 	files := slices.Clone(m.Named)
+	var hidden error
 	m.loop.Outside(func() {
 		for _, path := range paths {
+			if known {
+				hidden = errors.Join(hidden, m.Reveal(path))
+			}
 			if known && slices.Contains(files, path) {
 				continue
 			}
 			files = slices.DeleteFunc(files, func(f string) bool { return f == path })
-			if known && m.scanMisses(path) {
+			if info, err := os.Stat(path); known && (err == nil && info.Mode().IsRegular() || remote.IsURI(path)) {
 				files = append(files, path)
 			}
 		}
 	})
-	if slices.Equal(files, m.Named) {
-		return nil
+	if hidden != nil || slices.Equal(files, m.Named) {
+		return hidden
 	}
 	err := m.writePaths(filesName, files)
 	if err == nil {
 		m.Named = files
 	}
 	return err
-}
-
-// scanMisses a disk, so that only its name leads to it.
-func (m *machine) scanMisses(path string) bool {
-	if remote.IsURI(path) {
-		return true
-	}
-	info, err := os.Stat(path)
-	return err == nil && (info.Mode().IsRegular() || m.Hides(path))
 }
 
 func (m *machine) Resolve(path string) string {

@@ -28,8 +28,8 @@ type Options struct {
 	Named []string
 	// OnlyNamed: do not look at the machine's block devices.
 	OnlyNamed bool
-	// OnlyBelow is a directory. Of the machine's block devices, only loop devices of files below it are looked at.
-	// Empty: all are.
+	// OnlyBelow is a directory. Of the machine's block devices, scans then find only the loop devices of files below it,
+	// and those given to [Devices.Reveal]. Empty: they find all.
 	OnlyBelow string
 	// Skip a block device: it is a volume, and who reads it may wait for the very daemon that serves it. Nil: none.
 	Skip func(path string) bool

@@ -68,27 +68,9 @@ func (s *Devices) blockDevices() (paths []string) {
 			continue
 		}
 		path := "/dev/" + strings.ReplaceAll(e.Name(), "!", "/")
-		if !s.Hides(path) && (s.Skip == nil || !s.Skip(path)) {
+		if !s.hides(path) && (s.Skip == nil || !s.Skip(path)) {
 			paths = append(paths, path)
 		}
 	}
 	return paths
-}
-
-// Hides says whether OnlyBelow keeps a block device out of scans.
-func (s *Devices) Hides(device string) bool {
-	return s.OnlyBelow != "" && !strings.HasPrefix(loopFile(device), s.OnlyBelow+"/")
-}
-
-// loopFile is the file below a loop device or a partition of one. Empty: it is neither.
-func loopFile(device string) string {
-	dir, err := filepath.EvalSymlinks(filepath.Join("/sys/class/block", filepath.Base(device)))
-	if err != nil {
-		return ""
-	}
-	if attribute(dir, "partition") != "" {
-		dir = filepath.Dir(dir)
-	}
-	file, _ := os.ReadFile(filepath.Join(dir, "loop/backing_file")) // other devices have none
-	return strings.TrimSuffix(string(file), "\n")
 }
