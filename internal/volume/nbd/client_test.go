@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -118,6 +119,42 @@ func TestClientIsDevice(t *testing.T) {
 				}}
 			})
 		})
+	}
+}
+
+// flagsSeen notes the flags of the writes that reach a device.
+type flagsSeen struct {
+	block.Device
+	writes []block.Flags
+}
+
+func (d *flagsSeen) Submit(r *block.Request) {
+	if r.Op == block.Write {
+		d.writes = append(d.writes, r.Flags&block.FUA)
+	}
+	d.Device.Submit(r)
+}
+
+// A write that must be durable reaches the server's disk as such, or a power cut there would lose it.
+func TestClientPassesFUA(t *testing.T) {
+	loop := volsim.NewLoop(time.Hour)
+	disk := &flagsSeen{Device: volsim.NewDisk(loop, rand.New(rand.NewPCG(5, 6)), "disk", 1<<20, 512)}
+	w := newWire(t, disk, loop)
+	if !loop.RunUntil(func() bool { return w.client.phase == clientServed }, time.Minute) || w.err != nil {
+		t.Fatalf("not connected: %v", w.err)
+	}
+	w.client.Ready = func() { loop.Set(&w.timer, loop.Now()) }
+	want := []block.Flags{0, block.FUA}
+	for _, flags := range want {
+		answered := false
+		w.client.Submit(&block.Request{Op: block.Write, Flags: flags, Length: 512, Data: make([]byte, 512),
+			Owner: owner(func(*block.Request) { answered = true })})
+		if !loop.RunUntil(func() bool { return answered }, time.Minute) {
+			t.Fatal("a write is not answered")
+		}
+	}
+	if !slices.Equal(disk.writes, want) {
+		t.Errorf("the disk has got writes with the flags %v, want %v", disk.writes, want)
 	}
 }
 
