@@ -79,7 +79,7 @@ test-system: ## as root: what CI runs after make test
 	$(TESTRUN) system
 
 test-release: ## as root: all suites; goes on after an interruption unless FRESH=1; AREA=NAME runs an area or a suite
-	$(TESTRUN) -only '$(AREA)' $(if $(filter-out 0 no,$(FRESH)),-fresh) release
+	$(TESTRUN) -only '$(AREA)' $(if $(filter-out 0 no false,$(FRESH)),-fresh) release
 
 test-list: ## all suites, with their sizes and areas
 	@$(TESTRUN) list

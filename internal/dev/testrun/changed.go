@@ -26,7 +26,11 @@ func changedSuites(ctx context.Context, since string) ([]suite, error) {
 	if err != nil {
 		return nil, err
 	}
-	packages, err := listPackages(ctx, "")
+	packages, err := listPackages(ctx, testTags)
+	if err != nil {
+		return nil, err
+	}
+	untagged, err := untaggedTests(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -38,8 +42,12 @@ func changedSuites(ctx context.Context, since string) ([]suite, error) {
 		since, len(files), len(r.changed), len(r.affected))
 
 	picks := func(t test) bool {
+		if !untagged[t] {
+			return false
+		}
 		isQuick := isUnit(t) || isDriver(t) || isCore(t)
-		return isRule(t) || r.affected[t.dir] && isQuick || r.changed[t.dir] && (os.Geteuid() == 0 || !runsApart(t.dir))
+		canRun := os.Geteuid() == 0 || !runsApart(t.dir)
+		return isRule(t) || r.affected[t.dir] && isQuick || r.changed[t.dir] && canRun
 	}
 	s := suite{name: "changed", area: "code", about: "the rules, and the tests that the changes can affect",
 		needs: forCompiling, tests: &goTests{picks: picks, atOnce: waiting}}
@@ -63,13 +71,41 @@ func changedSuites(ctx context.Context, since string) ([]suite, error) {
 			}
 		}
 	}
-	if len(rest) == 0 {
-		return []suite{s}, nil
+	chosen := []suite{s}
+	if len(r.changed) > 0 {
+		// vet also compiles what has no tests, or tests with a build tag.
+		args := []string{"vet", "-tags=" + testTags}
+		for _, dir := range slices.Sorted(maps.Keys(r.changed)) {
+			args = append(args, "./"+dir)
+		}
+		vet := suite{name: "changed-vet", area: "lint", about: "go vet of the changed packages"}
+		vet.actions = []action{goTool(args...)}
+		chosen = append(chosen, vet)
 	}
-	why := "make test-system runs those of " + strings.Join(slices.Sorted(maps.Keys(rest)), ", ")
-	unproven := suite{name: "affected-system", area: "code", about: "longer tests that the changes can affect",
-		lacks: func() string { return why }}
-	return []suite{s, unproven}, nil
+	if len(rest) > 0 {
+		why := "larger sizes have more tests in " + strings.Join(slices.Sorted(maps.Keys(rest)), ", ")
+		chosen = append(chosen, suite{name: "affected", area: "code", about: "longer tests that the changes can affect",
+			lacks: func() string { return why }})
+	}
+	return chosen, nil
+}
+
+func untaggedTests(ctx context.Context) (map[test]bool, error) {
+	packages, err := listPackages(ctx, "")
+	if err != nil {
+		return nil, err
+	}
+	untagged := map[test]bool{}
+	for _, p := range packages {
+		all, err := p.tests()
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range all {
+			untagged[t] = true
+		}
+	}
+	return untagged, nil
 }
 
 // changedFiles differ from a commit, whether or not git knows them yet.
@@ -162,7 +198,7 @@ func (p *pkg) testsName(names []string) (bool, error) {
 	for _, name := range names {
 		quoted = append(quoted, regexp.QuoteMeta(name))
 	}
-	inPath := regexp.MustCompile(`["/](` + strings.Join(quoted, "|") + `)["/]`)
+	inPath := regexp.MustCompile("[\"`/](" + strings.Join(quoted, "|") + `)["/]`)
 	for _, file := range p.testFiles() {
 		source, err := os.ReadFile(filepath.Join(p.Dir, file))
 		if err != nil {

@@ -72,6 +72,21 @@ func TestReachOfChanges(t *testing.T) {
 	}
 }
 
+func TestChangedTestWithATag(t *testing.T) {
+	const tagged = "//go:build long\n\npackage a\n\nimport \"testing\"\n\nfunc TestLong(t *testing.T) {}\n"
+	inTree(t, map[string]string{"a/a.go": "package a\n", "a/long_test.go": tagged})
+	write(t, "a/long_test.go", tagged+"var broken int = \"text\"\n")
+	chosen, err := changedSuites(t.Context(), "HEAD")
+	check(t, err)
+	var got []string
+	for _, r := range run(t.Context(), chosen[1:], nil) {
+		got = append(got, r.suite.name+": "+string(r.verdict))
+	}
+	if want := []string{"changed-vet: FAIL", "affected: left out"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestChangedFiles(t *testing.T) {
 	inTree(t, map[string]string{"kept": "a", "edited": "b", "deleted": "c"})
 	write(t, "edited", "more")

@@ -100,7 +100,9 @@ func (g *goTests) run(ctx context.Context) (*tally, error) {
 	do := func(i int) {
 		start := time.Now()
 		tallies[i] = g.runJob(ctx, jobs[i])
-		progress.ended(jobs[i], tallies[i], time.Since(start))
+		if ctx.Err() == nil {
+			progress.ended(jobs[i], tallies[i], time.Since(start))
+		}
 	}
 	var lonely []int
 	var running sync.WaitGroup

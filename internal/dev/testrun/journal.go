@@ -17,40 +17,54 @@ import (
 
 var journalFile = filepath.Join(results, "release.json")
 
-// A journal has the suites that have passed, so that a release's tests can go on after an interruption. It holds only
-// for the same files and settings. A nil journal remembers nothing.
+// A journal has the suites that have passed, so that a release's tests can go on after an interruption. A nil journal
+// remembers nothing.
 type journal struct {
 	mu   sync.Mutex
 	file string
-
-	Inputs string                   `json:"inputs"`
-	Passed map[string]time.Duration `json:"passed"`
+	// inputs are those of this run.
+	inputs string
+	passes map[string]pass
 }
 
-func openJournal(ctx context.Context, file string, fresh bool) (*journal, error) {
+// A pass of a suite counts only in a run with the same inputs.
+type pass struct {
+	Inputs string        `json:"inputs"`
+	Took   time.Duration `json:"nanoseconds"`
+}
+
+// openJournal forgets the passes of the suites that are to run afresh.
+func openJournal(ctx context.Context, file string, afresh []suite) (*journal, error) {
 	inputs, err := sumOfInputs(ctx)
 	if err != nil {
 		return nil, err
 	}
-	j := &journal{file: file}
+	j := &journal{file: file, inputs: inputs}
 	text, err := os.ReadFile(file)
-	if fresh || err != nil || json.Unmarshal(text, j) != nil || j.Inputs != inputs || len(j.Passed) == 0 {
-		// At once, or what has passed before a fresh start would count again after its interruption.
-		j = &journal{file: file, Inputs: inputs, Passed: map[string]time.Duration{}}
-		return j, j.save()
+	if err != nil || json.Unmarshal(text, &j.passes) != nil || j.passes == nil {
+		j.passes = map[string]pass{} // then all suites run
 	}
-	fmt.Printf("Suites that have passed on these files before: %d. FRESH=1 runs them again.\n", len(j.Passed))
-	return j, nil
+	for _, s := range afresh {
+		delete(j.passes, s.name)
+	}
+	// At once, or an old pass would count again after an interruption.
+	return j, j.save()
 }
 
-// sumOfInputs covers the compiler, the settings of the suites, and all files that git does not ignore.
+// sumOfInputs covers the compiler, the settings of the suites, the files of SUITE, and all that git does not ignore.
 func sumOfInputs(ctx context.Context) (string, error) {
 	files, err := gitFiles(ctx, "ls-files", "--cached", "--others", "--exclude-standard")
 	if err != nil {
 		return "", err
 	}
+	if os.Getenv("SUITE") != "" {
+		entries, _ := os.ReadDir(cibs()) // its suite fails without them
+		for _, e := range entries {
+			files = append(files, filepath.Join(cibs(), e.Name()))
+		}
+	}
 	sum := sha256.New()
-	fmt.Fprintln(sum, runtime.Version())
+	fmt.Fprintln(sum, runtime.Version(), os.Getenv("GOFLAGS"))
 	for _, name := range settings {
 		fmt.Fprintf(sum, "%s=%q\n", name, os.Getenv(name))
 	}
@@ -68,8 +82,8 @@ func (j *journal) has(suite string) (took time.Duration, passed bool) {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	took, passed = j.Passed[suite]
-	return took, passed
+	p := j.passes[suite]
+	return p.Took, p.Inputs == j.inputs
 }
 
 // add a suite that has passed.
@@ -83,15 +97,15 @@ func (j *journal) add(ctx context.Context, suite string, took time.Duration) err
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if inputs != j.Inputs {
+	if inputs != j.inputs {
 		return errors.New("files were changed while it ran, so its result does not count")
 	}
-	j.Passed[suite] = took
+	j.passes[suite] = pass{Inputs: inputs, Took: took}
 	return j.save()
 }
 
 func (j *journal) save() error {
-	text, err := json.MarshalIndent(j, "", "  ")
+	text, err := json.MarshalIndent(j.passes, "", "  ")
 	if err != nil {
 		return err
 	}

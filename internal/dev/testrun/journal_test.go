@@ -17,16 +17,19 @@ func TestReleaseGoesOn(t *testing.T) {
 		t.Helper()
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
-		passed, err := openJournal(ctx, journalFile, fresh)
-		check(t, err)
 		ran = nil
-		var all []suite
+		var all, afresh []suite
 		for _, name := range []string{"a", "b", "c"} {
 			all = append(all, doing(name, func(context.Context) error {
 				ran = append(ran, name)
 				return during(name, interrupt)
 			}))
 		}
+		if fresh {
+			afresh = all
+		}
+		passed, err := openJournal(ctx, journalFile, afresh)
+		check(t, err)
 		if got := report(io.Discard, run(ctx, all, passed)); got != passes || strings.Join(ran, " ") != suites {
 			t.Errorf("%s: %q ran, and passed is %v; want %q and %v", why, ran, got, suites, passes)
 		}
@@ -61,6 +64,15 @@ func TestReleaseGoesOn(t *testing.T) {
 	want("with a new file", "a b c", true, false)
 	t.Setenv("SEEDS", "1")
 	want("with another setting", "a b c", true, false)
+	outside := t.TempDir()
+	t.Setenv("SUITE", outside)
+	want("with a directory outside of the tree", "a b c", true, false)
+	write(t, outside+"/new.xml", "")
+	want("with a new file there", "a b c", true, false)
+
+	_, err := openJournal(t.Context(), journalFile, []suite{{name: "b"}})
+	check(t, err)
+	want("after a fresh start of one suite", "b", true, false)
 
 	during = func(name string, _ context.CancelFunc) error {
 		if name == "b" {

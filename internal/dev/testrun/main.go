@@ -26,7 +26,10 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 var machine stalls
@@ -43,6 +46,7 @@ func main() {
 		flag.PrintDefaults()
 	}
 	flag.Parse()
+	endWithParent()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	err := command(ctx, flag.Args(), *only, *since, *fresh)
 	stop()
@@ -55,6 +59,14 @@ func main() {
 	}
 }
 
+// endWithParent asks for SIGTERM when the parent ends. go run passes no signal on, and would leave the tests running.
+func endWithParent() {
+	runtime.LockOSThread() // the wish ends with its thread
+	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(syscall.SIGTERM), 0, 0, 0); err != nil {
+		fmt.Fprintln(os.Stderr, "testrun: this run will outlive make:", err)
+	}
+}
+
 func command(ctx context.Context, args []string, only, since string, fresh bool) error {
 	if _, err := os.Stat("internal/dev/testrun"); err != nil {
 		return errors.New("run this in the root of the repository")
@@ -62,6 +74,9 @@ func command(ctx context.Context, args []string, only, since string, fresh bool)
 	if len(args) > 1 || len(args) == 0 && only == "" {
 		flag.Usage()
 		return errors.New("name one size, or suites with -only")
+	}
+	if err := checkSettings(); err != nil {
+		return err
 	}
 	what := ""
 	if len(args) == 1 {
@@ -82,7 +97,11 @@ func command(ctx context.Context, args []string, only, since string, fresh bool)
 	}
 	var passed *journal
 	if what == "release" {
-		if passed, err = openJournal(ctx, journalFile, fresh); err != nil {
+		var afresh []suite
+		if fresh {
+			afresh = chosen
+		}
+		if passed, err = openJournal(ctx, journalFile, afresh); err != nil {
 			return err
 		}
 	}

@@ -42,9 +42,6 @@ func (p *progress) packages() (all []string) {
 func (p *progress) ended(j job, t *tally, took time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(t.passed)+len(t.failed)+len(t.skipped) == 0 {
-		return // interrupted
-	}
 	sum := p.sums[j.dir]
 	sum.add(t)
 	p.left[j.dir]--

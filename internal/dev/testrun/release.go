@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +17,17 @@ import (
 
 // settings are the variables of the environment, and so of make, that change what a suite of a release does.
 var settings = []string{"SEED", "SEEDS", "ROUNDS", "FILES", "FROM", "REBOOTS", "SUITE"}
+
+// checkSettings that are numbers.
+func checkSettings() error {
+	for _, name := range []string{"SEED", "SEEDS", "ROUNDS", "FILES", "REBOOTS"} {
+		value := os.Getenv(name)
+		if _, err := strconv.ParseUint(value, 10, 63); value != "" && err != nil {
+			return fmt.Errorf("%s is %q: give a whole number, or leave it out", name, value)
+		}
+	}
+	return nil
+}
 
 // setting makes a flag with the value of a variable.
 func setting(flag, variable, otherwise string) string {
@@ -51,7 +63,7 @@ func simulationSuites() []suite {
 	return []suite{
 		{
 			name: "sim", area: "cluster", about: "simulated clusters, with fresh seeds",
-			actions: []action{simrun(seeds)},
+			actions: []action{simrun(fresh...)},
 		},
 		{
 			name: "sim-points", area: "cluster", about: "a fault at every step of each change of coordination points",
@@ -64,7 +76,7 @@ func simulationSuites() []suite {
 		},
 		{
 			name: "sim-volumes", area: "volumes", about: "simulated clusters with a shared disk group",
-			actions: []action{simrun("-volumes", seeds)},
+			actions: []action{simrun(append([]string{"-volumes"}, fresh...)...)},
 		},
 		{
 			name: "sim-snapshots", area: "volumes", about: "snapshots on simulated disks that rot, fail and fill up",

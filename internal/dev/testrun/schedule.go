@@ -48,7 +48,7 @@ func run(ctx context.Context, suites []suite, passed *journal) []result {
 
 func runOne(ctx context.Context, s suite, passed *journal) result {
 	if took, done := passed.has(s.name); done {
-		return result{suite: s, verdict: ok, took: took, note: "in an earlier run"}
+		return result{suite: s, verdict: ok, took: took, note: "in an earlier run; FRESH=1 repeats it"}
 	}
 	if why := s.leftOut(); why != "" {
 		return result{suite: s, verdict: leftOut, note: why}

@@ -80,6 +80,7 @@ var later = []string{
 	// These need large programs of other projects.
 	"internal/cli.TestCIBHasUniqueIDs",
 	"internal/cli.TestPacemakerAcceptsTheXML",
+	"internal/cli/groupcmd.TestTypeImport",
 	"internal/cluster/fence.TestFenceDummy",
 	"internal/cluster/fence.TestMetadataOfOthers",
 	"internal/cluster/fence.TestOneMachineForTwoNodes",
@@ -149,9 +150,10 @@ var longLabs = map[string]string{
 
 // alone are tests that no other test of their suite runs beside, with the reason.
 var alone = map[string]string{
-	"internal/lab.TestOrphansAreRemoved":   "each new lab would remove its orphans",
-	"internal/lab.TestLabWithoutDirectory": "each new lab would remove its orphan",
-	"internal/lab.TestKilledUp":            "each new lab would remove its orphan",
+	"internal/lab.TestOrphansAreRemoved":     "each new lab would remove its orphans",
+	"internal/lab.TestLabWithoutDirectory":   "each new lab would remove its orphan",
+	"internal/lab.TestLabSeesNoStrangeDisks": "another lab would take the loop device that it frees",
+	"internal/lab.TestKilledUp":              "each new lab would remove its orphan",
 }
 
 // longest tests and packages begin first, in this order.
