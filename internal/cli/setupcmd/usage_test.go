@@ -9,6 +9,9 @@ import (
 )
 
 func TestSetupExampleAndUsage(t *testing.T) {
+	if kit.IsNode() {
+		t.Skip("this machine is a node, or only root can tell")
+	}
 	run := func(args ...string) (string, int) {
 		var out strings.Builder
 		status := holdfast(t.Context(), kit.Streams{In: strings.NewReader("nodes: 7\n"), Out: &out, Err: &out},

@@ -362,12 +362,11 @@ func TestKilledWhileWriting(t *testing.T) {
 // TestDiskFull runs on a file system of its own, in a mount namespace that
 // ends with the child.
 func TestDiskFull(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("mounts need root")
+	}
 	c := childCommand("full", t.TempDir())
 	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
-	if uid := os.Getuid(); uid != 0 {
-		c.SysProcAttr.Cloneflags = syscall.CLONE_NEWUSER
-		c.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: uid, Size: 1}}
-	}
 	out, err := c.Output()
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)

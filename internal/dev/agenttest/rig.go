@@ -45,6 +45,9 @@ func NewRig(t *testing.T, mode string, families ...host.Family) *Rig {
 	opts := host.Options{Node: "n1", RunDir: t.TempDir(), Families: families}
 	opts.CgroupRoot = t.TempDir() // not a control group
 	if mode == "cgroups" {
+		if os.Geteuid() != 0 {
+			t.Skip("control groups need root")
+		}
 		own, err := host.OwnCgroup()
 		if err != nil {
 			t.Fatal(err)

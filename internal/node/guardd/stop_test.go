@@ -85,6 +85,9 @@ func awaitDead(t *testing.T, what string, dead <-chan struct{}) {
 // makeCgroup below a hierarchy, with one more below it.
 func makeCgroup(t *testing.T, hierarchy string) string {
 	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("control groups need root")
+	}
 	dir, err := os.MkdirTemp(hierarchy, "holdfast-test-")
 	if err != nil {
 		t.Fatal(err)
@@ -256,6 +259,9 @@ func hasAddress(t *testing.T, h *netlink.Handle, ip string) bool {
 // The whole way: a lease is taken, a group is protected, the node is evicted, and
 // what ran is gone: processes that refuse to end, and addresses of both families.
 func TestLeaseEndStopsEverything(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("namespaces need root")
+	}
 	p := testPlan(t, "a", "127.0.0.1:7801")
 	_, h := inNamespace(t, p, "10.99.0.9/24")
 	lo, err := h.LinkByName("lo")
@@ -299,6 +305,9 @@ func TestLeaseEndStopsEverything(t *testing.T) {
 
 // A link whose address is not there yet is a condition, and bound when it comes.
 func TestLinkAddressComesLater(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("namespaces need root")
+	}
 	p := testPlan(t, "a", "10.99.0.1") // without a port: the usual one
 	_, h := inNamespace(t, p, "10.99.0.9/32")
 	e := dial(t, p)

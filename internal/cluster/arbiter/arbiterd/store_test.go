@@ -390,6 +390,9 @@ func TestKill(t *testing.T) {
 
 // TestControlIsPrivate: nobody but root and the arbiter's user is obeyed.
 func TestControlIsPrivate(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("to act as other users needs root")
+	}
 	w := newWorld(t)
 	// Even where the directories let him through.
 	for d := w.dir; len(d) > len(os.TempDir()); d = filepath.Dir(d) {

@@ -38,6 +38,9 @@ func image(t *testing.T, slots int) string {
 // loop is a block device with sectors of so many bytes.
 func loop(t *testing.T, path string, sector int) string {
 	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("loop devices need root")
+	}
 	out, err := exec.Command("losetup", "--find", "--show", "--sector-size", fmt.Sprint(sector), path).Output()
 	if err != nil {
 		t.Fatalf("losetup: %v", err)
