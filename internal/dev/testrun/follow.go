@@ -28,11 +28,11 @@ var test2json = sync.OnceValues(func() (string, error) {
 
 // follow runs a test program, and counts its results.
 func follow(ctx context.Context, tests *exec.Cmd, dir string, verbose bool) (*tally, error) {
-	tool, err := test2json()
+	path, err := test2json()
 	if err != nil {
 		return nil, err
 	}
-	converter := exec.CommandContext(ctx, tool, "-t", "-p", dir)
+	converter := exec.CommandContext(ctx, path, "-t", "-p", dir)
 	converter.Stderr = os.Stderr
 	text, err := converter.StdinPipe()
 	if err != nil {

@@ -127,6 +127,10 @@ func runAll(ctx context.Context, chosen []suite, passed *journal) (err error) {
 	if err := os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE")); err != nil {
 		return err
 	}
+	// Tests also use the programs of administrators, which an ordinary user's PATH lacks.
+	if err := os.Setenv("PATH", os.Getenv("PATH")+":/usr/sbin:/sbin"); err != nil {
+		return err
+	}
 	if os.Geteuid() == 0 {
 		if err := install(ctx, needsOf(chosen, passed)); err != nil {
 			return err

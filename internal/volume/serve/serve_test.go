@@ -33,6 +33,9 @@ const size = 64 << 20
 // start a loop with a disk, and what serves it.
 func startServer(t *testing.T, o ring.Options, listen func(Config) (*Server, error)) *Server {
 	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("io_uring needs more locked memory than an ordinary user may have")
+	}
 	o.Memory = 16 << 20
 	loop, err := ring.Start(o)
 	if err != nil {
