@@ -17,10 +17,9 @@ import (
 	"net/http"
 	"time"
 
-	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // Socket is where the volume manager listens by default.
@@ -38,8 +37,13 @@ const (
 
 // A Replica is this site's copy. Its methods may be called concurrently.
 type Replica struct {
-	client      v1.MessageServiceClient
 	group, name string
+	register    method[v1.RegisterApplicationRequest, v1.RegisterApplicationResponse]
+	unregister  method[v1.UnregisterApplicationRequest, v1.UnregisterApplicationResponse]
+	send        method[v1.SendMessageRequest, v1.SendMessageResponse]
+	receive     method[v1.ReceiveMessageRequest, v1.ReceiveMessageResponse]
+	unfreeze    method[v1.UnfreezeReplicaRequest, v1.UnfreezeReplicaResponse]
+	status      method[v1.MessageStatusRequest, v1.MessageStatusResponse]
 }
 
 // Open a replica through the volume manager's socket. An empty name stands for the disk group's only one. It connects
@@ -49,17 +53,12 @@ func Open(socket, group, name string) *Replica {
 		return (&net.Dialer{}).DialContext(ctx, "unix", socket)
 	}
 	h := &http.Client{Transport: &http.Transport{DialContext: dial, IdleConnTimeout: time.Minute}}
-	return New(v1.NewMessageServiceClient(h, "http://holdfast"), group, name)
-}
-
-// New is Open for a client that the caller has made.
-func New(client v1.MessageServiceClient, group, name string) *Replica {
-	return &Replica{client, group, name}
+	return OpenURL(h, "http://holdfast", group, name)
 }
 
 // Status lists the applications, and says for which one the replica is frozen.
 func (r *Replica) Status(ctx context.Context) (*v1.MessageStatusResponse, error) {
-	return call(ctx, r.client.Status, &v1.MessageStatusRequest{Group: r.group, Replica: r.name})
+	return call(ctx, r.status, &v1.MessageStatusRequest{Group: r.group, Replica: r.name})
 }
 
 // An Application is a name under which messages are sent and received.
@@ -73,7 +72,7 @@ func (r *Replica) Register(ctx context.Context, name string, deliver time.Durati
 	q := &v1.RegisterApplicationRequest{
 		Group: r.group, Replica: r.name, Application: name, DeliverTimeout: timeout(deliver),
 	}
-	if _, err := call(ctx, r.client.Register, q); err != nil {
+	if _, err := call(ctx, r.register, q); err != nil {
 		return nil, err
 	}
 	return r.Application(name), nil
@@ -97,7 +96,7 @@ func (r *Replica) With(ctx context.Context, name string, deliver time.Duration, 
 
 // Unregister it. Messages that were sent still arrive.
 func (a *Application) Unregister(ctx context.Context) error {
-	_, err := call(ctx, a.r.client.Unregister,
+	_, err := call(ctx, a.r.unregister,
 		&v1.UnregisterApplicationRequest{Group: a.r.group, Replica: a.r.name, Application: a.name})
 	return err
 }
@@ -130,7 +129,7 @@ type Message struct {
 // Send a message on the Primary. It returns as a flush does: when the logs here and of all synchronous Secondaries
 // have it.
 func (a *Application) Send(ctx context.Context, body []byte, o SendOptions) (*Message, error) {
-	m, err := call(ctx, a.r.client.Send, &v1.SendMessageRequest{
+	m, err := call(ctx, a.r.send, &v1.SendMessageRequest{
 		Group: a.r.group, Replica: a.r.name, Application: a.name, Body: body, Site: o.Site, Label: o.Label,
 		NoSnapshot: o.NoSnapshot, Freeze: o.Freeze, FreezeTimeout: timeout(o.FreezeTimeout),
 	})
@@ -149,7 +148,7 @@ func (a *Application) Receive(ctx context.Context, wait time.Duration) (*Message
 		if q.Wait = durationpb.New(waitMost); last {
 			q.Wait = durationpb.New(wait)
 		}
-		m, err := call(ctx, a.r.client.Receive, q)
+		m, err := call(ctx, a.r.receive, q)
 		if err == nil {
 			return &Message{m.Body, m.Position, m.Label, m.Site, m.Snapshots, m.Frozen}, nil
 		}
@@ -168,7 +167,7 @@ func rest(wait time.Duration, end time.Time) time.Duration {
 
 // Unfreeze lets the Secondary apply the writes behind the message.
 func (a *Application) Unfreeze(ctx context.Context) error {
-	_, err := call(ctx, a.r.client.Unfreeze,
+	_, err := call(ctx, a.r.unfreeze,
 		&v1.UnfreezeReplicaRequest{Group: a.r.group, Replica: a.r.name, Application: a.name})
 	return err
 }
@@ -200,14 +199,4 @@ func timeout(d time.Duration) *durationpb.Duration {
 		return durationpb.New(0)
 	}
 	return durationpb.New(d)
-}
-
-func call[Q, R any](
-	ctx context.Context, f func(context.Context, *connect.Request[Q]) (*connect.Response[R], error), q *Q,
-) (*R, error) {
-	r, err := f(ctx, connect.NewRequest(q))
-	if err != nil {
-		return nil, named(err)
-	}
-	return r.Msg, nil
 }

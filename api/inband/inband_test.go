@@ -14,7 +14,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 )
 
 // vold notes its calls. It refuses with the next of its texts, and succeeds where that is empty or none is left.
@@ -50,7 +51,7 @@ func (v *vold) open(t *testing.T) *Replica {
 		t.Fatal(err)
 	}
 	answer := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc { return v.answer })
-	_, h := v1.NewMessageServiceHandler(v1.UnimplementedMessageServiceHandler{}, connect.WithInterceptors(answer))
+	_, h := apiserver.NewMessageServiceHandler(apiserver.UnimplementedMessageServiceHandler{}, connect.WithInterceptors(answer))
 	server := &http.Server{Handler: h}
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(func() { server.Close() })

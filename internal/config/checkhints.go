@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // maxOrderDepth is how many groups may start one after another. The planner looks no deeper.

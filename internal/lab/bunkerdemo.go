@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // vaultSite is the lab's bunker.

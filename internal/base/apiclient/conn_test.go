@@ -10,13 +10,14 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 )
 
 // operations is served by the API's own handler, as it would be for any other program.
 type operations struct {
-	v1.UnimplementedOperationServiceHandler
+	apiserver.UnimplementedOperationServiceHandler
 }
 
 func (operations) Get(
@@ -43,7 +44,7 @@ func (operations) Watch(
 
 func newClient(t *testing.T) apiclient.OperationService {
 	mux := http.NewServeMux()
-	mux.Handle(v1.NewOperationServiceHandler(operations{}))
+	mux.Handle(apiserver.NewOperationServiceHandler(operations{}))
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	return apiclient.NewOperationService(server.Client(), server.URL+"/")

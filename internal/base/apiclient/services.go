@@ -7,7 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // ClusterFSService is a client of holdfast.v1.ClusterFSService.
@@ -25,15 +25,15 @@ func NewClusterFSService(client connect.HTTPClient, url string, options ...conne
 type clusterFSService struct{ conn Conn }
 
 func (s *clusterFSService) List(ctx context.Context, q *v1.ListClusterFSRequest) (*v1.ListClusterFSResponse, error) {
-	return call(ctx, s.conn, v1.ClusterFSServiceListProcedure, q, new(v1.ListClusterFSResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterFSService/List", q, new(v1.ListClusterFSResponse))
 }
 
 func (s *clusterFSService) Watch(ctx context.Context, q *v1.WatchMountedFSRequest) (*Stream[v1.WatchMountedFSResponse], error) {
-	return open[v1.WatchMountedFSResponse](ctx, s.conn, v1.ClusterFSServiceWatchProcedure, q)
+	return open[v1.WatchMountedFSResponse](ctx, s.conn, "/holdfast.v1.ClusterFSService/Watch", q)
 }
 
 func (s *clusterFSService) Change(ctx context.Context, q *v1.ChangeMountedFSRequest) (*v1.ChangeMountedFSResponse, error) {
-	return call(ctx, s.conn, v1.ClusterFSServiceChangeProcedure, q, new(v1.ChangeMountedFSResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterFSService/Change", q, new(v1.ChangeMountedFSResponse))
 }
 
 // StatusService is a client of holdfast.v1.StatusService.
@@ -49,7 +49,7 @@ func NewStatusService(client connect.HTTPClient, url string, options ...connect.
 type statusService struct{ conn Conn }
 
 func (s *statusService) Watch(ctx context.Context, q *v1.WatchStatusRequest) (*Stream[v1.WatchStatusResponse], error) {
-	return open[v1.WatchStatusResponse](ctx, s.conn, v1.StatusServiceWatchProcedure, q)
+	return open[v1.WatchStatusResponse](ctx, s.conn, "/holdfast.v1.StatusService/Watch", q)
 }
 
 // HistoryService is a client of holdfast.v1.HistoryService.
@@ -65,7 +65,7 @@ func NewHistoryService(client connect.HTTPClient, url string, options ...connect
 type historyService struct{ conn Conn }
 
 func (s *historyService) Query(ctx context.Context, q *v1.QueryHistoryRequest) (*v1.QueryHistoryResponse, error) {
-	return call(ctx, s.conn, v1.HistoryServiceQueryProcedure, q, new(v1.QueryHistoryResponse))
+	return call(ctx, s.conn, "/holdfast.v1.HistoryService/Query", q, new(v1.QueryHistoryResponse))
 }
 
 // DocumentService is a client of holdfast.v1.DocumentService.
@@ -82,11 +82,11 @@ func NewDocumentService(client connect.HTTPClient, url string, options ...connec
 type documentService struct{ conn Conn }
 
 func (s *documentService) Parse(ctx context.Context, q *v1.ParseDocumentsRequest) (*v1.ParseDocumentsResponse, error) {
-	return call(ctx, s.conn, v1.DocumentServiceParseProcedure, q, new(v1.ParseDocumentsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DocumentService/Parse", q, new(v1.ParseDocumentsResponse))
 }
 
 func (s *documentService) Print(ctx context.Context, q *v1.PrintDocumentsRequest) (*v1.PrintDocumentsResponse, error) {
-	return call(ctx, s.conn, v1.DocumentServicePrintProcedure, q, new(v1.PrintDocumentsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DocumentService/Print", q, new(v1.PrintDocumentsResponse))
 }
 
 // SignInService is a client of holdfast.v1.SignInService.
@@ -103,11 +103,11 @@ func NewSignInService(client connect.HTTPClient, url string, options ...connect.
 type signInService struct{ conn Conn }
 
 func (s *signInService) Ticket(ctx context.Context, q *v1.TicketRequest) (*v1.TicketResponse, error) {
-	return call(ctx, s.conn, v1.SignInServiceTicketProcedure, q, new(v1.TicketResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SignInService/Ticket", q, new(v1.TicketResponse))
 }
 
 func (s *signInService) SetPassword(ctx context.Context, q *v1.SetPasswordRequest) (*v1.SetPasswordResponse, error) {
-	return call(ctx, s.conn, v1.SignInServiceSetPasswordProcedure, q, new(v1.SetPasswordResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SignInService/SetPassword", q, new(v1.SetPasswordResponse))
 }
 
 // FenceService is a client of holdfast.v1.FenceService.
@@ -126,19 +126,19 @@ func NewFenceService(client connect.HTTPClient, url string, options ...connect.C
 type fenceService struct{ conn Conn }
 
 func (s *fenceService) List(ctx context.Context, q *v1.ListFenceRequest) (*v1.ListFenceResponse, error) {
-	return call(ctx, s.conn, v1.FenceServiceListProcedure, q, new(v1.ListFenceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FenceService/List", q, new(v1.ListFenceResponse))
 }
 
 func (s *fenceService) History(ctx context.Context, q *v1.FenceHistoryRequest) (*v1.FenceHistoryResponse, error) {
-	return call(ctx, s.conn, v1.FenceServiceHistoryProcedure, q, new(v1.FenceHistoryResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FenceService/History", q, new(v1.FenceHistoryResponse))
 }
 
 func (s *fenceService) Test(ctx context.Context, q *v1.TestFenceRequest) (*v1.TestFenceResponse, error) {
-	return call(ctx, s.conn, v1.FenceServiceTestProcedure, q, new(v1.TestFenceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FenceService/Test", q, new(v1.TestFenceResponse))
 }
 
 func (s *fenceService) ConfirmDown(ctx context.Context, q *v1.ConfirmDownRequest) (*v1.ConfirmDownResponse, error) {
-	return call(ctx, s.conn, v1.FenceServiceConfirmDownProcedure, q, new(v1.ConfirmDownResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FenceService/ConfirmDown", q, new(v1.ConfirmDownResponse))
 }
 
 // FileSystemService is a client of holdfast.v1.FileSystemService.
@@ -158,23 +158,23 @@ func NewFileSystemService(client connect.HTTPClient, url string, options ...conn
 type fileSystemService struct{ conn Conn }
 
 func (s *fileSystemService) Resize(ctx context.Context, q *v1.ResizeFileSystemRequest) (*v1.ResizeFileSystemResponse, error) {
-	return call(ctx, s.conn, v1.FileSystemServiceResizeProcedure, q, new(v1.ResizeFileSystemResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FileSystemService/Resize", q, new(v1.ResizeFileSystemResponse))
 }
 
 func (s *fileSystemService) Fit(ctx context.Context, q *v1.FitFileSystemRequest) (*v1.FitFileSystemResponse, error) {
-	return call(ctx, s.conn, v1.FileSystemServiceFitProcedure, q, new(v1.FitFileSystemResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FileSystemService/Fit", q, new(v1.FitFileSystemResponse))
 }
 
 func (s *fileSystemService) Freeze(ctx context.Context, q *v1.FreezeFileSystemsRequest) (*v1.FreezeFileSystemsResponse, error) {
-	return call(ctx, s.conn, v1.FileSystemServiceFreezeProcedure, q, new(v1.FreezeFileSystemsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FileSystemService/Freeze", q, new(v1.FreezeFileSystemsResponse))
 }
 
 func (s *fileSystemService) Thaw(ctx context.Context, q *v1.ThawFileSystemsRequest) (*v1.ThawFileSystemsResponse, error) {
-	return call(ctx, s.conn, v1.FileSystemServiceThawProcedure, q, new(v1.ThawFileSystemsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FileSystemService/Thaw", q, new(v1.ThawFileSystemsResponse))
 }
 
 func (s *fileSystemService) Protect(ctx context.Context, q *v1.ProtectDevicesRequest) (*v1.ProtectDevicesResponse, error) {
-	return call(ctx, s.conn, v1.FileSystemServiceProtectProcedure, q, new(v1.ProtectDevicesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.FileSystemService/Protect", q, new(v1.ProtectDevicesResponse))
 }
 
 // GlobalService is a client of holdfast.v1.GlobalService.
@@ -203,59 +203,59 @@ func NewGlobalService(client connect.HTTPClient, url string, options ...connect.
 type globalService struct{ conn Conn }
 
 func (s *globalService) List(ctx context.Context, q *v1.ListGlobalRequest) (*v1.ListGlobalResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceListProcedure, q, new(v1.ListGlobalResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/List", q, new(v1.ListGlobalResponse))
 }
 
 func (s *globalService) Invite(ctx context.Context, q *v1.InviteClusterRequest) (*v1.InviteClusterResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceInviteProcedure, q, new(v1.InviteClusterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/Invite", q, new(v1.InviteClusterResponse))
 }
 
 func (s *globalService) Join(ctx context.Context, q *v1.JoinClusterRequest) (*v1.JoinClusterResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceJoinProcedure, q, new(v1.JoinClusterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/Join", q, new(v1.JoinClusterResponse))
 }
 
 func (s *globalService) Remove(ctx context.Context, q *v1.RemoveClusterRequest) (*v1.RemoveClusterResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceRemoveProcedure, q, new(v1.RemoveClusterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/Remove", q, new(v1.RemoveClusterResponse))
 }
 
 func (s *globalService) SetAddresses(ctx context.Context, q *v1.SetClusterAddressesRequest) (*v1.SetClusterAddressesResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceSetAddressesProcedure, q, new(v1.SetClusterAddressesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/SetAddresses", q, new(v1.SetClusterAddressesResponse))
 }
 
 func (s *globalService) Switch(ctx context.Context, q *v1.SwitchSiteRequest) (*v1.SwitchSiteResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceSwitchProcedure, q, new(v1.SwitchSiteResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/Switch", q, new(v1.SwitchSiteResponse))
 }
 
 func (s *globalService) Takeover(ctx context.Context, q *v1.TakeoverGroupRequest) (*v1.TakeoverGroupResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceTakeoverProcedure, q, new(v1.TakeoverGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/Takeover", q, new(v1.TakeoverGroupResponse))
 }
 
 func (s *globalService) Yield(ctx context.Context, q *v1.YieldGroupRequest) (*v1.YieldGroupResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceYieldProcedure, q, new(v1.YieldGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/Yield", q, new(v1.YieldGroupResponse))
 }
 
 func (s *globalService) Drill(ctx context.Context, q *v1.DrillSiteRequest) (*v1.DrillSiteResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceDrillProcedure, q, new(v1.DrillSiteResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/Drill", q, new(v1.DrillSiteResponse))
 }
 
 func (s *globalService) CancelDrill(ctx context.Context, q *v1.CancelDrillRequest) (*v1.CancelDrillResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceCancelDrillProcedure, q, new(v1.CancelDrillResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/CancelDrill", q, new(v1.CancelDrillResponse))
 }
 
 func (s *globalService) ListDrills(ctx context.Context, q *v1.ListDrillsRequest) (*v1.ListDrillsResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceListDrillsProcedure, q, new(v1.ListDrillsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/ListDrills", q, new(v1.ListDrillsResponse))
 }
 
 func (s *globalService) RunPlan(ctx context.Context, q *v1.RunPlanRequest) (*v1.RunPlanResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceRunPlanProcedure, q, new(v1.RunPlanResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/RunPlan", q, new(v1.RunPlanResponse))
 }
 
 func (s *globalService) SteerPlan(ctx context.Context, q *v1.SteerPlanRequest) (*v1.SteerPlanResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceSteerPlanProcedure, q, new(v1.SteerPlanResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/SteerPlan", q, new(v1.SteerPlanResponse))
 }
 
 func (s *globalService) ListPlans(ctx context.Context, q *v1.ListPlansRequest) (*v1.ListPlansResponse, error) {
-	return call(ctx, s.conn, v1.GlobalServiceListPlansProcedure, q, new(v1.ListPlansResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/ListPlans", q, new(v1.ListPlansResponse))
 }
 
 // LockspaceService is a client of holdfast.v1.LockspaceService.
@@ -272,11 +272,11 @@ func NewLockspaceService(client connect.HTTPClient, url string, options ...conne
 type lockspaceService struct{ conn Conn }
 
 func (s *lockspaceService) Watch(ctx context.Context, q *v1.WatchLockspacesRequest) (*Stream[v1.WatchLockspacesResponse], error) {
-	return open[v1.WatchLockspacesResponse](ctx, s.conn, v1.LockspaceServiceWatchProcedure, q)
+	return open[v1.WatchLockspacesResponse](ctx, s.conn, "/holdfast.v1.LockspaceService/Watch", q)
 }
 
 func (s *lockspaceService) Change(ctx context.Context, q *v1.ChangeLockspaceRequest) (*v1.ChangeLockspaceResponse, error) {
-	return call(ctx, s.conn, v1.LockspaceServiceChangeProcedure, q, new(v1.ChangeLockspaceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.LockspaceService/Change", q, new(v1.ChangeLockspaceResponse))
 }
 
 // MachineService is a client of holdfast.v1.MachineService.
@@ -302,47 +302,47 @@ func NewMachineService(client connect.HTTPClient, url string, options ...connect
 type machineService struct{ conn Conn }
 
 func (s *machineService) PreviewCommand(ctx context.Context, q *v1.PreviewCommandRequest) (*v1.PreviewCommandResponse, error) {
-	return call(ctx, s.conn, v1.MachineServicePreviewCommandProcedure, q, new(v1.PreviewCommandResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/PreviewCommand", q, new(v1.PreviewCommandResponse))
 }
 
 func (s *machineService) StartCommand(ctx context.Context, q *v1.StartCommandRequest) (*v1.StartCommandResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceStartCommandProcedure, q, new(v1.StartCommandResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/StartCommand", q, new(v1.StartCommandResponse))
 }
 
 func (s *machineService) GetCommand(ctx context.Context, q *v1.GetCommandRequest) (*v1.GetCommandResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceGetCommandProcedure, q, new(v1.GetCommandResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/GetCommand", q, new(v1.GetCommandResponse))
 }
 
 func (s *machineService) InterruptCommand(ctx context.Context, q *v1.InterruptCommandRequest) (*v1.InterruptCommandResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceInterruptCommandProcedure, q, new(v1.InterruptCommandResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/InterruptCommand", q, new(v1.InterruptCommandResponse))
 }
 
 func (s *machineService) ResourceLog(ctx context.Context, q *v1.ResourceLogRequest) (*v1.ResourceLogResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceResourceLogProcedure, q, new(v1.ResourceLogResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/ResourceLog", q, new(v1.ResourceLogResponse))
 }
 
 func (s *machineService) DaemonLog(ctx context.Context, q *v1.DaemonLogRequest) (*v1.DaemonLogResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceDaemonLogProcedure, q, new(v1.DaemonLogResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/DaemonLog", q, new(v1.DaemonLogResponse))
 }
 
 func (s *machineService) Usage(ctx context.Context, q *v1.UsageRequest) (*v1.UsageResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceUsageProcedure, q, new(v1.UsageResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/Usage", q, new(v1.UsageResponse))
 }
 
 func (s *machineService) CheckMountPoint(ctx context.Context, q *v1.CheckMountPointRequest) (*v1.CheckMountPointResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceCheckMountPointProcedure, q, new(v1.CheckMountPointResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/CheckMountPoint", q, new(v1.CheckMountPointResponse))
 }
 
 func (s *machineService) OpenGuest(ctx context.Context, q *v1.OpenGuestRequest) (*v1.OpenGuestResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceOpenGuestProcedure, q, new(v1.OpenGuestResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/OpenGuest", q, new(v1.OpenGuestResponse))
 }
 
 func (s *machineService) ReadGuest(ctx context.Context, q *v1.ReadGuestRequest) (*v1.ReadGuestResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceReadGuestProcedure, q, new(v1.ReadGuestResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/ReadGuest", q, new(v1.ReadGuestResponse))
 }
 
 func (s *machineService) WriteGuest(ctx context.Context, q *v1.WriteGuestRequest) (*v1.WriteGuestResponse, error) {
-	return call(ctx, s.conn, v1.MachineServiceWriteGuestProcedure, q, new(v1.WriteGuestResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MachineService/WriteGuest", q, new(v1.WriteGuestResponse))
 }
 
 // MapService is a client of holdfast.v1.MapService.
@@ -358,7 +358,7 @@ func NewMapService(client connect.HTTPClient, url string, options ...connect.Cli
 type mapService struct{ conn Conn }
 
 func (s *mapService) Show(ctx context.Context, q *v1.ShowMapRequest) (*v1.ShowMapResponse, error) {
-	return call(ctx, s.conn, v1.MapServiceShowProcedure, q, new(v1.ShowMapResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MapService/Show", q, new(v1.ShowMapResponse))
 }
 
 // MonitorService is a client of holdfast.v1.MonitorService.
@@ -378,23 +378,23 @@ func NewMonitorService(client connect.HTTPClient, url string, options ...connect
 type monitorService struct{ conn Conn }
 
 func (s *monitorService) Watch(ctx context.Context, q *v1.WatchViewsRequest) (*Stream[v1.ClusterView], error) {
-	return open[v1.ClusterView](ctx, s.conn, v1.MonitorServiceWatchProcedure, q)
+	return open[v1.ClusterView](ctx, s.conn, "/holdfast.v1.MonitorService/Watch", q)
 }
 
 func (s *monitorService) Answer(ctx context.Context, q *v1.AnswerViewRequest) (*v1.AnswerViewResponse, error) {
-	return call(ctx, s.conn, v1.MonitorServiceAnswerProcedure, q, new(v1.AnswerViewResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MonitorService/Answer", q, new(v1.AnswerViewResponse))
 }
 
 func (s *monitorService) Records(ctx context.Context, q *v1.ListRecordsRequest) (*v1.ListRecordsResponse, error) {
-	return call(ctx, s.conn, v1.MonitorServiceRecordsProcedure, q, new(v1.ListRecordsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MonitorService/Records", q, new(v1.ListRecordsResponse))
 }
 
 func (s *monitorService) WriteRecord(ctx context.Context, q *v1.WriteRecordRequest) (*v1.WriteRecordResponse, error) {
-	return call(ctx, s.conn, v1.MonitorServiceWriteRecordProcedure, q, new(v1.WriteRecordResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MonitorService/WriteRecord", q, new(v1.WriteRecordResponse))
 }
 
 func (s *monitorService) Audit(ctx context.Context, q *v1.AuditRequest) (*v1.AuditResponse, error) {
-	return call(ctx, s.conn, v1.MonitorServiceAuditProcedure, q, new(v1.AuditResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MonitorService/Audit", q, new(v1.AuditResponse))
 }
 
 // MoveService is a client of holdfast.v1.MoveService.
@@ -414,23 +414,23 @@ func NewMoveService(client connect.HTTPClient, url string, options ...connect.Cl
 type moveService struct{ conn Conn }
 
 func (s *moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.RelayoutResponse, error) {
-	return call(ctx, s.conn, v1.MoveServiceRelayoutProcedure, q, new(v1.RelayoutResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MoveService/Relayout", q, new(v1.RelayoutResponse))
 }
 
 func (s *moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.EvacuateResponse, error) {
-	return call(ctx, s.conn, v1.MoveServiceEvacuateProcedure, q, new(v1.EvacuateResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MoveService/Evacuate", q, new(v1.EvacuateResponse))
 }
 
 func (s *moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*v1.ReportDiskResponse, error) {
-	return call(ctx, s.conn, v1.MoveServiceReportDiskProcedure, q, new(v1.ReportDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MoveService/ReportDisk", q, new(v1.ReportDiskResponse))
 }
 
 func (s *moveService) Transfer(ctx context.Context, q *v1.TransferRequest) (*v1.TransferResponse, error) {
-	return call(ctx, s.conn, v1.MoveServiceTransferProcedure, q, new(v1.TransferResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MoveService/Transfer", q, new(v1.TransferResponse))
 }
 
 func (s *moveService) RecoverTransfer(ctx context.Context, q *v1.RecoverTransferRequest) (*v1.RecoverTransferResponse, error) {
-	return call(ctx, s.conn, v1.MoveServiceRecoverTransferProcedure, q, new(v1.RecoverTransferResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MoveService/RecoverTransfer", q, new(v1.RecoverTransferResponse))
 }
 
 // NodeAttributeService is a client of holdfast.v1.NodeAttributeService.
@@ -447,11 +447,11 @@ func NewNodeAttributeService(client connect.HTTPClient, url string, options ...c
 type nodeAttributeService struct{ conn Conn }
 
 func (s *nodeAttributeService) List(ctx context.Context, q *v1.ListNodeAttributesRequest) (*v1.ListNodeAttributesResponse, error) {
-	return call(ctx, s.conn, v1.NodeAttributeServiceListProcedure, q, new(v1.ListNodeAttributesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeAttributeService/List", q, new(v1.ListNodeAttributesResponse))
 }
 
 func (s *nodeAttributeService) Set(ctx context.Context, q *v1.SetNodeAttributeRequest) (*v1.SetNodeAttributeResponse, error) {
-	return call(ctx, s.conn, v1.NodeAttributeServiceSetProcedure, q, new(v1.SetNodeAttributeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeAttributeService/Set", q, new(v1.SetNodeAttributeResponse))
 }
 
 // NotifierService is a client of holdfast.v1.NotifierService.
@@ -468,11 +468,11 @@ func NewNotifierService(client connect.HTTPClient, url string, options ...connec
 type notifierService struct{ conn Conn }
 
 func (s *notifierService) List(ctx context.Context, q *v1.ListNotifiersRequest) (*v1.ListNotifiersResponse, error) {
-	return call(ctx, s.conn, v1.NotifierServiceListProcedure, q, new(v1.ListNotifiersResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NotifierService/List", q, new(v1.ListNotifiersResponse))
 }
 
 func (s *notifierService) Test(ctx context.Context, q *v1.TestNotifierRequest) (*v1.TestNotifierResponse, error) {
-	return call(ctx, s.conn, v1.NotifierServiceTestProcedure, q, new(v1.TestNotifierResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NotifierService/Test", q, new(v1.TestNotifierResponse))
 }
 
 // PathService is a client of holdfast.v1.PathService.
@@ -490,15 +490,15 @@ func NewPathService(client connect.HTTPClient, url string, options ...connect.Cl
 type pathService struct{ conn Conn }
 
 func (s *pathService) List(ctx context.Context, q *v1.ListPathsRequest) (*v1.ListPathsResponse, error) {
-	return call(ctx, s.conn, v1.PathServiceListProcedure, q, new(v1.ListPathsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.PathService/List", q, new(v1.ListPathsResponse))
 }
 
 func (s *pathService) SetPath(ctx context.Context, q *v1.SetPathRequest) (*v1.SetPathResponse, error) {
-	return call(ctx, s.conn, v1.PathServiceSetPathProcedure, q, new(v1.SetPathResponse))
+	return call(ctx, s.conn, "/holdfast.v1.PathService/SetPath", q, new(v1.SetPathResponse))
 }
 
 func (s *pathService) SetPolicy(ctx context.Context, q *v1.SetPathPolicyRequest) (*v1.SetPathPolicyResponse, error) {
-	return call(ctx, s.conn, v1.PathServiceSetPolicyProcedure, q, new(v1.SetPathPolicyResponse))
+	return call(ctx, s.conn, "/holdfast.v1.PathService/SetPolicy", q, new(v1.SetPathPolicyResponse))
 }
 
 // RecipeService is a client of holdfast.v1.RecipeService.
@@ -521,35 +521,35 @@ func NewRecipeService(client connect.HTTPClient, url string, options ...connect.
 type recipeService struct{ conn Conn }
 
 func (s *recipeService) List(ctx context.Context, q *v1.ListRecipesRequest) (*v1.ListRecipesResponse, error) {
-	return call(ctx, s.conn, v1.RecipeServiceListProcedure, q, new(v1.ListRecipesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/List", q, new(v1.ListRecipesResponse))
 }
 
 func (s *recipeService) ListServices(ctx context.Context, q *v1.ListServicesRequest) (*v1.ListServicesResponse, error) {
-	return call(ctx, s.conn, v1.RecipeServiceListServicesProcedure, q, new(v1.ListServicesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/ListServices", q, new(v1.ListServicesResponse))
 }
 
 func (s *recipeService) Create(ctx context.Context, q *v1.CreateServiceRequest) (*v1.ServiceRunResponse, error) {
-	return call(ctx, s.conn, v1.RecipeServiceCreateProcedure, q, new(v1.ServiceRunResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/Create", q, new(v1.ServiceRunResponse))
 }
 
 func (s *recipeService) Test(ctx context.Context, q *v1.TestServiceRequest) (*v1.ServiceRunResponse, error) {
-	return call(ctx, s.conn, v1.RecipeServiceTestProcedure, q, new(v1.ServiceRunResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/Test", q, new(v1.ServiceRunResponse))
 }
 
 func (s *recipeService) Delete(ctx context.Context, q *v1.DeleteServiceRequest) (*v1.ServiceRunResponse, error) {
-	return call(ctx, s.conn, v1.RecipeServiceDeleteProcedure, q, new(v1.ServiceRunResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/Delete", q, new(v1.ServiceRunResponse))
 }
 
 func (s *recipeService) GetRun(ctx context.Context, q *v1.GetServiceRunRequest) (*v1.ServiceRunResponse, error) {
-	return call(ctx, s.conn, v1.RecipeServiceGetRunProcedure, q, new(v1.ServiceRunResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/GetRun", q, new(v1.ServiceRunResponse))
 }
 
 func (s *recipeService) ListRuns(ctx context.Context, q *v1.ListServiceRunsRequest) (*v1.ListServiceRunsResponse, error) {
-	return call(ctx, s.conn, v1.RecipeServiceListRunsProcedure, q, new(v1.ListServiceRunsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/ListRuns", q, new(v1.ListServiceRunsResponse))
 }
 
 func (s *recipeService) CancelRun(ctx context.Context, q *v1.CancelServiceRunRequest) (*v1.ServiceRunResponse, error) {
-	return call(ctx, s.conn, v1.RecipeServiceCancelRunProcedure, q, new(v1.ServiceRunResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/CancelRun", q, new(v1.ServiceRunResponse))
 }
 
 // RecipeWorkService is a client of holdfast.v1.RecipeWorkService.
@@ -566,11 +566,11 @@ func NewRecipeWorkService(client connect.HTTPClient, url string, options ...conn
 type recipeWorkService struct{ conn Conn }
 
 func (s *recipeWorkService) Survey(ctx context.Context, q *v1.SurveyRequest) (*v1.SurveyResponse, error) {
-	return call(ctx, s.conn, v1.RecipeWorkServiceSurveyProcedure, q, new(v1.SurveyResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RecipeWorkService/Survey", q, new(v1.SurveyResponse))
 }
 
 func (s *recipeWorkService) Work(ctx context.Context, q *v1.WorkRequest) (*Stream[v1.WorkResponse], error) {
-	return open[v1.WorkResponse](ctx, s.conn, v1.RecipeWorkServiceWorkProcedure, q)
+	return open[v1.WorkResponse](ctx, s.conn, "/holdfast.v1.RecipeWorkService/Work", q)
 }
 
 // RehearsalService is a client of holdfast.v1.RehearsalService.
@@ -586,7 +586,7 @@ func NewRehearsalService(client connect.HTTPClient, url string, options ...conne
 type rehearsalService struct{ conn Conn }
 
 func (s *rehearsalService) Rehearse(ctx context.Context, q *v1.RehearseCommandRequest) (*v1.RehearseCommandResponse, error) {
-	return call(ctx, s.conn, v1.RehearsalServiceRehearseProcedure, q, new(v1.RehearseCommandResponse))
+	return call(ctx, s.conn, "/holdfast.v1.RehearsalService/Rehearse", q, new(v1.RehearseCommandResponse))
 }
 
 // SiteService is a client of holdfast.v1.SiteService.
@@ -606,23 +606,23 @@ func NewSiteService(client connect.HTTPClient, url string, options ...connect.Cl
 type siteService struct{ conn Conn }
 
 func (s *siteService) List(ctx context.Context, q *v1.ListSitesRequest) (*v1.ListSitesResponse, error) {
-	return call(ctx, s.conn, v1.SiteServiceListProcedure, q, new(v1.ListSitesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SiteService/List", q, new(v1.ListSitesResponse))
 }
 
 func (s *siteService) Invite(ctx context.Context, q *v1.InviteSiteRequest) (*v1.InviteSiteResponse, error) {
-	return call(ctx, s.conn, v1.SiteServiceInviteProcedure, q, new(v1.InviteSiteResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SiteService/Invite", q, new(v1.InviteSiteResponse))
 }
 
 func (s *siteService) Pair(ctx context.Context, q *v1.PairSiteRequest) (*v1.PairSiteResponse, error) {
-	return call(ctx, s.conn, v1.SiteServicePairProcedure, q, new(v1.PairSiteResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SiteService/Pair", q, new(v1.PairSiteResponse))
 }
 
 func (s *siteService) Unpair(ctx context.Context, q *v1.UnpairSiteRequest) (*v1.UnpairSiteResponse, error) {
-	return call(ctx, s.conn, v1.SiteServiceUnpairProcedure, q, new(v1.UnpairSiteResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SiteService/Unpair", q, new(v1.UnpairSiteResponse))
 }
 
 func (s *siteService) Set(ctx context.Context, q *v1.SetSiteRequest) (*v1.SetSiteResponse, error) {
-	return call(ctx, s.conn, v1.SiteServiceSetProcedure, q, new(v1.SetSiteResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SiteService/Set", q, new(v1.SetSiteResponse))
 }
 
 // ReplicaService is a client of holdfast.v1.ReplicaService.
@@ -660,95 +660,95 @@ func NewReplicaService(client connect.HTTPClient, url string, options ...connect
 type replicaService struct{ conn Conn }
 
 func (s *replicaService) List(ctx context.Context, q *v1.ListReplicasRequest) (*v1.ListReplicasResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceListProcedure, q, new(v1.ListReplicasResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/List", q, new(v1.ListReplicasResponse))
 }
 
 func (s *replicaService) Show(ctx context.Context, q *v1.ShowReplicaRequest) (*v1.ShowReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceShowProcedure, q, new(v1.ShowReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Show", q, new(v1.ShowReplicaResponse))
 }
 
 func (s *replicaService) Create(ctx context.Context, q *v1.CreateReplicaRequest) (*v1.CreateReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceCreateProcedure, q, new(v1.CreateReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Create", q, new(v1.CreateReplicaResponse))
 }
 
 func (s *replicaService) Delete(ctx context.Context, q *v1.DeleteReplicaRequest) (*v1.DeleteReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceDeleteProcedure, q, new(v1.DeleteReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Delete", q, new(v1.DeleteReplicaResponse))
 }
 
 func (s *replicaService) AddSecondary(ctx context.Context, q *v1.AddSecondaryRequest) (*v1.AddSecondaryResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceAddSecondaryProcedure, q, new(v1.AddSecondaryResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/AddSecondary", q, new(v1.AddSecondaryResponse))
 }
 
 func (s *replicaService) RemoveSecondary(ctx context.Context, q *v1.RemoveSecondaryRequest) (*v1.RemoveSecondaryResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceRemoveSecondaryProcedure, q, new(v1.RemoveSecondaryResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/RemoveSecondary", q, new(v1.RemoveSecondaryResponse))
 }
 
 func (s *replicaService) AddVolumes(ctx context.Context, q *v1.AddReplicaVolumesRequest) (*v1.AddReplicaVolumesResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceAddVolumesProcedure, q, new(v1.AddReplicaVolumesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/AddVolumes", q, new(v1.AddReplicaVolumesResponse))
 }
 
 func (s *replicaService) RemoveVolumes(ctx context.Context, q *v1.RemoveReplicaVolumesRequest) (*v1.RemoveReplicaVolumesResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceRemoveVolumesProcedure, q, new(v1.RemoveReplicaVolumesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/RemoveVolumes", q, new(v1.RemoveReplicaVolumesResponse))
 }
 
 func (s *replicaService) Resize(ctx context.Context, q *v1.ResizeReplicaRequest) (*v1.ResizeReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceResizeProcedure, q, new(v1.ResizeReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Resize", q, new(v1.ResizeReplicaResponse))
 }
 
 func (s *replicaService) Set(ctx context.Context, q *v1.SetReplicaRequest) (*v1.SetReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceSetProcedure, q, new(v1.SetReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Set", q, new(v1.SetReplicaResponse))
 }
 
 func (s *replicaService) Pause(ctx context.Context, q *v1.PauseReplicaRequest) (*v1.PauseReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServicePauseProcedure, q, new(v1.PauseReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Pause", q, new(v1.PauseReplicaResponse))
 }
 
 func (s *replicaService) Resume(ctx context.Context, q *v1.ResumeReplicaRequest) (*v1.ResumeReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceResumeProcedure, q, new(v1.ResumeReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Resume", q, new(v1.ResumeReplicaResponse))
 }
 
 func (s *replicaService) Stop(ctx context.Context, q *v1.StopReplicaRequest) (*v1.StopReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceStopProcedure, q, new(v1.StopReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Stop", q, new(v1.StopReplicaResponse))
 }
 
 func (s *replicaService) CreateCheckpoint(ctx context.Context, q *v1.CreateCheckpointRequest) (*v1.CreateCheckpointResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceCreateCheckpointProcedure, q, new(v1.CreateCheckpointResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/CreateCheckpoint", q, new(v1.CreateCheckpointResponse))
 }
 
 func (s *replicaService) DeleteCheckpoint(ctx context.Context, q *v1.DeleteCheckpointRequest) (*v1.DeleteCheckpointResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceDeleteCheckpointProcedure, q, new(v1.DeleteCheckpointResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/DeleteCheckpoint", q, new(v1.DeleteCheckpointResponse))
 }
 
 func (s *replicaService) Migrate(ctx context.Context, q *v1.MigrateReplicaRequest) (*v1.MigrateReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceMigrateProcedure, q, new(v1.MigrateReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Migrate", q, new(v1.MigrateReplicaResponse))
 }
 
 func (s *replicaService) Takeover(ctx context.Context, q *v1.TakeoverReplicaRequest) (*v1.TakeoverReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceTakeoverProcedure, q, new(v1.TakeoverReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Takeover", q, new(v1.TakeoverReplicaResponse))
 }
 
 func (s *replicaService) Snapshot(ctx context.Context, q *v1.SnapshotReplicaRequest) (*v1.SnapshotReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceSnapshotProcedure, q, new(v1.SnapshotReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Snapshot", q, new(v1.SnapshotReplicaResponse))
 }
 
 func (s *replicaService) Verify(ctx context.Context, q *v1.VerifyReplicaRequest) (*v1.VerifyReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceVerifyProcedure, q, new(v1.VerifyReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Verify", q, new(v1.VerifyReplicaResponse))
 }
 
 func (s *replicaService) Repair(ctx context.Context, q *v1.RepairReplicaRequest) (*v1.RepairReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceRepairProcedure, q, new(v1.RepairReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Repair", q, new(v1.RepairReplicaResponse))
 }
 
 func (s *replicaService) Resync(ctx context.Context, q *v1.ResyncReplicaRequest) (*v1.ResyncReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceResyncProcedure, q, new(v1.ResyncReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Resync", q, new(v1.ResyncReplicaResponse))
 }
 
 func (s *replicaService) Accept(ctx context.Context, q *v1.AcceptReplicaRequest) (*v1.AcceptReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServiceAcceptProcedure, q, new(v1.AcceptReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Accept", q, new(v1.AcceptReplicaResponse))
 }
 
 func (s *replicaService) Pledge(ctx context.Context, q *v1.PledgeReplicaRequest) (*v1.PledgeReplicaResponse, error) {
-	return call(ctx, s.conn, v1.ReplicaServicePledgeProcedure, q, new(v1.PledgeReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ReplicaService/Pledge", q, new(v1.PledgeReplicaResponse))
 }
 
 // MessageService is a client of holdfast.v1.MessageService.
@@ -769,27 +769,27 @@ func NewMessageService(client connect.HTTPClient, url string, options ...connect
 type messageService struct{ conn Conn }
 
 func (s *messageService) Register(ctx context.Context, q *v1.RegisterApplicationRequest) (*v1.RegisterApplicationResponse, error) {
-	return call(ctx, s.conn, v1.MessageServiceRegisterProcedure, q, new(v1.RegisterApplicationResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MessageService/Register", q, new(v1.RegisterApplicationResponse))
 }
 
 func (s *messageService) Unregister(ctx context.Context, q *v1.UnregisterApplicationRequest) (*v1.UnregisterApplicationResponse, error) {
-	return call(ctx, s.conn, v1.MessageServiceUnregisterProcedure, q, new(v1.UnregisterApplicationResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MessageService/Unregister", q, new(v1.UnregisterApplicationResponse))
 }
 
 func (s *messageService) Send(ctx context.Context, q *v1.SendMessageRequest) (*v1.SendMessageResponse, error) {
-	return call(ctx, s.conn, v1.MessageServiceSendProcedure, q, new(v1.SendMessageResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MessageService/Send", q, new(v1.SendMessageResponse))
 }
 
 func (s *messageService) Receive(ctx context.Context, q *v1.ReceiveMessageRequest) (*v1.ReceiveMessageResponse, error) {
-	return call(ctx, s.conn, v1.MessageServiceReceiveProcedure, q, new(v1.ReceiveMessageResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MessageService/Receive", q, new(v1.ReceiveMessageResponse))
 }
 
 func (s *messageService) Unfreeze(ctx context.Context, q *v1.UnfreezeReplicaRequest) (*v1.UnfreezeReplicaResponse, error) {
-	return call(ctx, s.conn, v1.MessageServiceUnfreezeProcedure, q, new(v1.UnfreezeReplicaResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MessageService/Unfreeze", q, new(v1.UnfreezeReplicaResponse))
 }
 
 func (s *messageService) Status(ctx context.Context, q *v1.MessageStatusRequest) (*v1.MessageStatusResponse, error) {
-	return call(ctx, s.conn, v1.MessageServiceStatusProcedure, q, new(v1.MessageStatusResponse))
+	return call(ctx, s.conn, "/holdfast.v1.MessageService/Status", q, new(v1.MessageStatusResponse))
 }
 
 // LoadService is a client of holdfast.v1.LoadService.
@@ -806,11 +806,11 @@ func NewLoadService(client connect.HTTPClient, url string, options ...connect.Cl
 type loadService struct{ conn Conn }
 
 func (s *loadService) Collect(ctx context.Context, q *v1.CollectLoadRequest) (*v1.CollectLoadResponse, error) {
-	return call(ctx, s.conn, v1.LoadServiceCollectProcedure, q, new(v1.CollectLoadResponse))
+	return call(ctx, s.conn, "/holdfast.v1.LoadService/Collect", q, new(v1.CollectLoadResponse))
 }
 
 func (s *loadService) Advise(ctx context.Context, q *v1.AdviseRequest) (*v1.AdviseResponse, error) {
-	return call(ctx, s.conn, v1.LoadServiceAdviseProcedure, q, new(v1.AdviseResponse))
+	return call(ctx, s.conn, "/holdfast.v1.LoadService/Advise", q, new(v1.AdviseResponse))
 }
 
 // ClusterService is a client of holdfast.v1.ClusterService.
@@ -834,39 +834,39 @@ func NewClusterService(client connect.HTTPClient, url string, options ...connect
 type clusterService struct{ conn Conn }
 
 func (s *clusterService) Status(ctx context.Context, q *v1.StatusRequest) (*v1.StatusResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceStatusProcedure, q, new(v1.StatusResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Status", q, new(v1.StatusResponse))
 }
 
 func (s *clusterService) Show(ctx context.Context, q *v1.ShowClusterRequest) (*v1.ShowClusterResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceShowProcedure, q, new(v1.ShowClusterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Show", q, new(v1.ShowClusterResponse))
 }
 
 func (s *clusterService) Set(ctx context.Context, q *v1.SetClusterRequest) (*v1.SetClusterResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceSetProcedure, q, new(v1.SetClusterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Set", q, new(v1.SetClusterResponse))
 }
 
 func (s *clusterService) Security(ctx context.Context, q *v1.SecurityRequest) (*v1.SecurityResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceSecurityProcedure, q, new(v1.SecurityResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Security", q, new(v1.SecurityResponse))
 }
 
 func (s *clusterService) Rotate(ctx context.Context, q *v1.RotateRequest) (*v1.RotateResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceRotateProcedure, q, new(v1.RotateResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Rotate", q, new(v1.RotateResponse))
 }
 
 func (s *clusterService) Seed(ctx context.Context, q *v1.SeedClusterRequest) (*v1.SeedClusterResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceSeedProcedure, q, new(v1.SeedClusterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Seed", q, new(v1.SeedClusterResponse))
 }
 
 func (s *clusterService) Destroy(ctx context.Context, q *v1.DestroyClusterRequest) (*v1.DestroyClusterResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceDestroyProcedure, q, new(v1.DestroyClusterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Destroy", q, new(v1.DestroyClusterResponse))
 }
 
 func (s *clusterService) Backup(ctx context.Context, q *v1.BackupRequest) (*v1.BackupResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceBackupProcedure, q, new(v1.BackupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Backup", q, new(v1.BackupResponse))
 }
 
 func (s *clusterService) Snapshot(ctx context.Context, q *v1.SnapshotRequest) (*v1.SnapshotResponse, error) {
-	return call(ctx, s.conn, v1.ClusterServiceSnapshotProcedure, q, new(v1.SnapshotResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Snapshot", q, new(v1.SnapshotResponse))
 }
 
 // UserService is a client of holdfast.v1.UserService.
@@ -886,23 +886,23 @@ func NewUserService(client connect.HTTPClient, url string, options ...connect.Cl
 type userService struct{ conn Conn }
 
 func (s *userService) List(ctx context.Context, q *v1.ListUsersRequest) (*v1.ListUsersResponse, error) {
-	return call(ctx, s.conn, v1.UserServiceListProcedure, q, new(v1.ListUsersResponse))
+	return call(ctx, s.conn, "/holdfast.v1.UserService/List", q, new(v1.ListUsersResponse))
 }
 
 func (s *userService) Set(ctx context.Context, q *v1.SetUserRequest) (*v1.SetUserResponse, error) {
-	return call(ctx, s.conn, v1.UserServiceSetProcedure, q, new(v1.SetUserResponse))
+	return call(ctx, s.conn, "/holdfast.v1.UserService/Set", q, new(v1.SetUserResponse))
 }
 
 func (s *userService) Delete(ctx context.Context, q *v1.DeleteUserRequest) (*v1.DeleteUserResponse, error) {
-	return call(ctx, s.conn, v1.UserServiceDeleteProcedure, q, new(v1.DeleteUserResponse))
+	return call(ctx, s.conn, "/holdfast.v1.UserService/Delete", q, new(v1.DeleteUserResponse))
 }
 
 func (s *userService) Certificate(ctx context.Context, q *v1.UserCertificateRequest) (*v1.UserCertificateResponse, error) {
-	return call(ctx, s.conn, v1.UserServiceCertificateProcedure, q, new(v1.UserCertificateResponse))
+	return call(ctx, s.conn, "/holdfast.v1.UserService/Certificate", q, new(v1.UserCertificateResponse))
 }
 
 func (s *userService) Whoami(ctx context.Context, q *v1.WhoamiRequest) (*v1.WhoamiResponse, error) {
-	return call(ctx, s.conn, v1.UserServiceWhoamiProcedure, q, new(v1.WhoamiResponse))
+	return call(ctx, s.conn, "/holdfast.v1.UserService/Whoami", q, new(v1.WhoamiResponse))
 }
 
 // NodeService is a client of holdfast.v1.NodeService.
@@ -930,55 +930,55 @@ func NewNodeService(client connect.HTTPClient, url string, options ...connect.Cl
 type nodeService struct{ conn Conn }
 
 func (s *nodeService) List(ctx context.Context, q *v1.ListNodesRequest) (*v1.ListNodesResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceListProcedure, q, new(v1.ListNodesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/List", q, new(v1.ListNodesResponse))
 }
 
 func (s *nodeService) Show(ctx context.Context, q *v1.ShowNodeRequest) (*v1.ShowNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceShowProcedure, q, new(v1.ShowNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Show", q, new(v1.ShowNodeResponse))
 }
 
 func (s *nodeService) Freeze(ctx context.Context, q *v1.FreezeNodeRequest) (*v1.FreezeNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceFreezeProcedure, q, new(v1.FreezeNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Freeze", q, new(v1.FreezeNodeResponse))
 }
 
 func (s *nodeService) Unfreeze(ctx context.Context, q *v1.UnfreezeNodeRequest) (*v1.UnfreezeNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceUnfreezeProcedure, q, new(v1.UnfreezeNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Unfreeze", q, new(v1.UnfreezeNodeResponse))
 }
 
 func (s *nodeService) Stop(ctx context.Context, q *v1.StopNodeRequest) (*v1.StopNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceStopProcedure, q, new(v1.StopNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Stop", q, new(v1.StopNodeResponse))
 }
 
 func (s *nodeService) Evacuate(ctx context.Context, q *v1.EvacuateNodeRequest) (*v1.EvacuateNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceEvacuateProcedure, q, new(v1.EvacuateNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Evacuate", q, new(v1.EvacuateNodeResponse))
 }
 
 func (s *nodeService) SetLoad(ctx context.Context, q *v1.SetNodeLoadRequest) (*v1.SetNodeLoadResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceSetLoadProcedure, q, new(v1.SetNodeLoadResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/SetLoad", q, new(v1.SetNodeLoadResponse))
 }
 
 func (s *nodeService) Silence(ctx context.Context, q *v1.SilenceNodeRequest) (*v1.SilenceNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceSilenceProcedure, q, new(v1.SilenceNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Silence", q, new(v1.SilenceNodeResponse))
 }
 
 func (s *nodeService) Add(ctx context.Context, q *v1.AddNodeRequest) (*v1.AddNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceAddProcedure, q, new(v1.AddNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Add", q, new(v1.AddNodeResponse))
 }
 
 func (s *nodeService) Invite(ctx context.Context, q *v1.InviteNodeRequest) (*v1.InviteNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceInviteProcedure, q, new(v1.InviteNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Invite", q, new(v1.InviteNodeResponse))
 }
 
 func (s *nodeService) ListInvitations(ctx context.Context, q *v1.ListInvitationsRequest) (*v1.ListInvitationsResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceListInvitationsProcedure, q, new(v1.ListInvitationsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/ListInvitations", q, new(v1.ListInvitationsResponse))
 }
 
 func (s *nodeService) Withdraw(ctx context.Context, q *v1.WithdrawInvitationRequest) (*v1.WithdrawInvitationResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceWithdrawProcedure, q, new(v1.WithdrawInvitationResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Withdraw", q, new(v1.WithdrawInvitationResponse))
 }
 
 func (s *nodeService) Remove(ctx context.Context, q *v1.RemoveNodeRequest) (*v1.RemoveNodeResponse, error) {
-	return call(ctx, s.conn, v1.NodeServiceRemoveProcedure, q, new(v1.RemoveNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.NodeService/Remove", q, new(v1.RemoveNodeResponse))
 }
 
 // LinkService is a client of holdfast.v1.LinkService.
@@ -994,7 +994,7 @@ func NewLinkService(client connect.HTTPClient, url string, options ...connect.Cl
 type linkService struct{ conn Conn }
 
 func (s *linkService) List(ctx context.Context, q *v1.ListLinksRequest) (*v1.ListLinksResponse, error) {
-	return call(ctx, s.conn, v1.LinkServiceListProcedure, q, new(v1.ListLinksResponse))
+	return call(ctx, s.conn, "/holdfast.v1.LinkService/List", q, new(v1.ListLinksResponse))
 }
 
 // QuorumService is a client of holdfast.v1.QuorumService.
@@ -1014,23 +1014,23 @@ func NewQuorumService(client connect.HTTPClient, url string, options ...connect.
 type quorumService struct{ conn Conn }
 
 func (s *quorumService) Show(ctx context.Context, q *v1.ShowQuorumRequest) (*v1.ShowQuorumResponse, error) {
-	return call(ctx, s.conn, v1.QuorumServiceShowProcedure, q, new(v1.ShowQuorumResponse))
+	return call(ctx, s.conn, "/holdfast.v1.QuorumService/Show", q, new(v1.ShowQuorumResponse))
 }
 
 func (s *quorumService) Change(ctx context.Context, q *v1.ChangeQuorumRequest) (*v1.ChangeQuorumResponse, error) {
-	return call(ctx, s.conn, v1.QuorumServiceChangeProcedure, q, new(v1.ChangeQuorumResponse))
+	return call(ctx, s.conn, "/holdfast.v1.QuorumService/Change", q, new(v1.ChangeQuorumResponse))
 }
 
 func (s *quorumService) Watch(ctx context.Context, q *v1.WatchQuorumRequest) (*Stream[v1.WatchQuorumResponse], error) {
-	return open[v1.WatchQuorumResponse](ctx, s.conn, v1.QuorumServiceWatchProcedure, q)
+	return open[v1.WatchQuorumResponse](ctx, s.conn, "/holdfast.v1.QuorumService/Watch", q)
 }
 
 func (s *quorumService) SetPaths(ctx context.Context, q *v1.SetPointPathsRequest) (*v1.SetPointPathsResponse, error) {
-	return call(ctx, s.conn, v1.QuorumServiceSetPathsProcedure, q, new(v1.SetPointPathsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.QuorumService/SetPaths", q, new(v1.SetPointPathsResponse))
 }
 
 func (s *quorumService) TryPoint(ctx context.Context, q *v1.TryPointRequest) (*v1.TryPointResponse, error) {
-	return call(ctx, s.conn, v1.QuorumServiceTryPointProcedure, q, new(v1.TryPointResponse))
+	return call(ctx, s.conn, "/holdfast.v1.QuorumService/TryPoint", q, new(v1.TryPointResponse))
 }
 
 // GroupService is a client of holdfast.v1.GroupService.
@@ -1064,79 +1064,79 @@ func NewGroupService(client connect.HTTPClient, url string, options ...connect.C
 type groupService struct{ conn Conn }
 
 func (s *groupService) List(ctx context.Context, q *v1.ListGroupsRequest) (*v1.ListGroupsResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceListProcedure, q, new(v1.ListGroupsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/List", q, new(v1.ListGroupsResponse))
 }
 
 func (s *groupService) Show(ctx context.Context, q *v1.ShowGroupRequest) (*v1.ShowGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceShowProcedure, q, new(v1.ShowGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Show", q, new(v1.ShowGroupResponse))
 }
 
 func (s *groupService) Online(ctx context.Context, q *v1.OnlineGroupRequest) (*v1.OnlineGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceOnlineProcedure, q, new(v1.OnlineGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Online", q, new(v1.OnlineGroupResponse))
 }
 
 func (s *groupService) Offline(ctx context.Context, q *v1.OfflineGroupRequest) (*v1.OfflineGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceOfflineProcedure, q, new(v1.OfflineGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Offline", q, new(v1.OfflineGroupResponse))
 }
 
 func (s *groupService) Switch(ctx context.Context, q *v1.SwitchGroupRequest) (*v1.SwitchGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceSwitchProcedure, q, new(v1.SwitchGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Switch", q, new(v1.SwitchGroupResponse))
 }
 
 func (s *groupService) Migrate(ctx context.Context, q *v1.MigrateGroupRequest) (*v1.MigrateGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceMigrateProcedure, q, new(v1.MigrateGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Migrate", q, new(v1.MigrateGroupResponse))
 }
 
 func (s *groupService) CancelMigration(ctx context.Context, q *v1.CancelMigrationRequest) (*v1.CancelMigrationResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceCancelMigrationProcedure, q, new(v1.CancelMigrationResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/CancelMigration", q, new(v1.CancelMigrationResponse))
 }
 
 func (s *groupService) Freeze(ctx context.Context, q *v1.FreezeGroupRequest) (*v1.FreezeGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceFreezeProcedure, q, new(v1.FreezeGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Freeze", q, new(v1.FreezeGroupResponse))
 }
 
 func (s *groupService) Unfreeze(ctx context.Context, q *v1.UnfreezeGroupRequest) (*v1.UnfreezeGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceUnfreezeProcedure, q, new(v1.UnfreezeGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Unfreeze", q, new(v1.UnfreezeGroupResponse))
 }
 
 func (s *groupService) Clear(ctx context.Context, q *v1.ClearGroupRequest) (*v1.ClearGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceClearProcedure, q, new(v1.ClearGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Clear", q, new(v1.ClearGroupResponse))
 }
 
 func (s *groupService) Flush(ctx context.Context, q *v1.FlushGroupRequest) (*v1.FlushGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceFlushProcedure, q, new(v1.FlushGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Flush", q, new(v1.FlushGroupResponse))
 }
 
 func (s *groupService) Enable(ctx context.Context, q *v1.EnableGroupRequest) (*v1.EnableGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceEnableProcedure, q, new(v1.EnableGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Enable", q, new(v1.EnableGroupResponse))
 }
 
 func (s *groupService) Disable(ctx context.Context, q *v1.DisableGroupRequest) (*v1.DisableGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceDisableProcedure, q, new(v1.DisableGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Disable", q, new(v1.DisableGroupResponse))
 }
 
 func (s *groupService) AutoEnable(ctx context.Context, q *v1.AutoEnableGroupRequest) (*v1.AutoEnableGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceAutoEnableProcedure, q, new(v1.AutoEnableGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/AutoEnable", q, new(v1.AutoEnableGroupResponse))
 }
 
 func (s *groupService) SetSwitching(ctx context.Context, q *v1.SetGroupSwitchingRequest) (*v1.SetGroupSwitchingResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceSetSwitchingProcedure, q, new(v1.SetGroupSwitchingResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/SetSwitching", q, new(v1.SetGroupSwitchingResponse))
 }
 
 func (s *groupService) SetMaintenance(ctx context.Context, q *v1.SetGroupMaintenanceRequest) (*v1.SetGroupMaintenanceResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceSetMaintenanceProcedure, q, new(v1.SetGroupMaintenanceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/SetMaintenance", q, new(v1.SetGroupMaintenanceResponse))
 }
 
 func (s *groupService) Forecast(ctx context.Context, q *v1.ForecastGroupRequest) (*v1.ForecastGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceForecastProcedure, q, new(v1.ForecastGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Forecast", q, new(v1.ForecastGroupResponse))
 }
 
 func (s *groupService) Dependencies(ctx context.Context, q *v1.GroupDependenciesRequest) (*v1.GroupDependenciesResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceDependenciesProcedure, q, new(v1.GroupDependenciesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Dependencies", q, new(v1.GroupDependenciesResponse))
 }
 
 func (s *groupService) Drill(ctx context.Context, q *v1.DrillGroupRequest) (*v1.DrillGroupResponse, error) {
-	return call(ctx, s.conn, v1.GroupServiceDrillProcedure, q, new(v1.DrillGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.GroupService/Drill", q, new(v1.DrillGroupResponse))
 }
 
 // ResourceService is a client of holdfast.v1.ResourceService.
@@ -1159,35 +1159,35 @@ func NewResourceService(client connect.HTTPClient, url string, options ...connec
 type resourceService struct{ conn Conn }
 
 func (s *resourceService) List(ctx context.Context, q *v1.ListResourcesRequest) (*v1.ListResourcesResponse, error) {
-	return call(ctx, s.conn, v1.ResourceServiceListProcedure, q, new(v1.ListResourcesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ResourceService/List", q, new(v1.ListResourcesResponse))
 }
 
 func (s *resourceService) Show(ctx context.Context, q *v1.ShowResourceRequest) (*v1.ShowResourceResponse, error) {
-	return call(ctx, s.conn, v1.ResourceServiceShowProcedure, q, new(v1.ShowResourceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ResourceService/Show", q, new(v1.ShowResourceResponse))
 }
 
 func (s *resourceService) Online(ctx context.Context, q *v1.OnlineResourceRequest) (*v1.OnlineResourceResponse, error) {
-	return call(ctx, s.conn, v1.ResourceServiceOnlineProcedure, q, new(v1.OnlineResourceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ResourceService/Online", q, new(v1.OnlineResourceResponse))
 }
 
 func (s *resourceService) Offline(ctx context.Context, q *v1.OfflineResourceRequest) (*v1.OfflineResourceResponse, error) {
-	return call(ctx, s.conn, v1.ResourceServiceOfflineProcedure, q, new(v1.OfflineResourceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ResourceService/Offline", q, new(v1.OfflineResourceResponse))
 }
 
 func (s *resourceService) Probe(ctx context.Context, q *v1.ProbeResourceRequest) (*v1.ProbeResourceResponse, error) {
-	return call(ctx, s.conn, v1.ResourceServiceProbeProcedure, q, new(v1.ProbeResourceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ResourceService/Probe", q, new(v1.ProbeResourceResponse))
 }
 
 func (s *resourceService) Clear(ctx context.Context, q *v1.ClearResourceRequest) (*v1.ClearResourceResponse, error) {
-	return call(ctx, s.conn, v1.ResourceServiceClearProcedure, q, new(v1.ClearResourceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ResourceService/Clear", q, new(v1.ClearResourceResponse))
 }
 
 func (s *resourceService) Action(ctx context.Context, q *v1.ResourceActionRequest) (*v1.ResourceActionResponse, error) {
-	return call(ctx, s.conn, v1.ResourceServiceActionProcedure, q, new(v1.ResourceActionResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ResourceService/Action", q, new(v1.ResourceActionResponse))
 }
 
 func (s *resourceService) ClearAdminWait(ctx context.Context, q *v1.ClearAdminWaitRequest) (*v1.ClearAdminWaitResponse, error) {
-	return call(ctx, s.conn, v1.ResourceServiceClearAdminWaitProcedure, q, new(v1.ClearAdminWaitResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ResourceService/ClearAdminWait", q, new(v1.ClearAdminWaitResponse))
 }
 
 // SignalService is a client of holdfast.v1.SignalService.
@@ -1205,15 +1205,15 @@ func NewSignalService(client connect.HTTPClient, url string, options ...connect.
 type signalService struct{ conn Conn }
 
 func (s *signalService) List(ctx context.Context, q *v1.ListSignalsRequest) (*v1.ListSignalsResponse, error) {
-	return call(ctx, s.conn, v1.SignalServiceListProcedure, q, new(v1.ListSignalsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SignalService/List", q, new(v1.ListSignalsResponse))
 }
 
 func (s *signalService) Set(ctx context.Context, q *v1.SetSignalRequest) (*v1.SetSignalResponse, error) {
-	return call(ctx, s.conn, v1.SignalServiceSetProcedure, q, new(v1.SetSignalResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SignalService/Set", q, new(v1.SetSignalResponse))
 }
 
 func (s *signalService) Clear(ctx context.Context, q *v1.ClearSignalRequest) (*v1.ClearSignalResponse, error) {
-	return call(ctx, s.conn, v1.SignalServiceClearProcedure, q, new(v1.ClearSignalResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SignalService/Clear", q, new(v1.ClearSignalResponse))
 }
 
 // TypeService is a client of holdfast.v1.TypeService.
@@ -1230,11 +1230,11 @@ func NewTypeService(client connect.HTTPClient, url string, options ...connect.Cl
 type typeService struct{ conn Conn }
 
 func (s *typeService) List(ctx context.Context, q *v1.ListTypesRequest) (*v1.ListTypesResponse, error) {
-	return call(ctx, s.conn, v1.TypeServiceListProcedure, q, new(v1.ListTypesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.TypeService/List", q, new(v1.ListTypesResponse))
 }
 
 func (s *typeService) Show(ctx context.Context, q *v1.ShowTypeRequest) (*v1.ShowTypeResponse, error) {
-	return call(ctx, s.conn, v1.TypeServiceShowProcedure, q, new(v1.ShowTypeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.TypeService/Show", q, new(v1.ShowTypeResponse))
 }
 
 // ConfigService is a client of holdfast.v1.ConfigService.
@@ -1252,15 +1252,15 @@ func NewConfigService(client connect.HTTPClient, url string, options ...connect.
 type configService struct{ conn Conn }
 
 func (s *configService) Apply(ctx context.Context, q *v1.ApplyRequest) (*v1.ApplyResponse, error) {
-	return call(ctx, s.conn, v1.ConfigServiceApplyProcedure, q, new(v1.ApplyResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ConfigService/Apply", q, new(v1.ApplyResponse))
 }
 
 func (s *configService) Export(ctx context.Context, q *v1.ExportRequest) (*v1.ExportResponse, error) {
-	return call(ctx, s.conn, v1.ConfigServiceExportProcedure, q, new(v1.ExportResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ConfigService/Export", q, new(v1.ExportResponse))
 }
 
 func (s *configService) Diff(ctx context.Context, q *v1.DiffRequest) (*v1.DiffResponse, error) {
-	return call(ctx, s.conn, v1.ConfigServiceDiffProcedure, q, new(v1.DiffResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ConfigService/Diff", q, new(v1.DiffResponse))
 }
 
 // EventService is a client of holdfast.v1.EventService.
@@ -1277,11 +1277,11 @@ func NewEventService(client connect.HTTPClient, url string, options ...connect.C
 type eventService struct{ conn Conn }
 
 func (s *eventService) List(ctx context.Context, q *v1.ListEventsRequest) (*v1.ListEventsResponse, error) {
-	return call(ctx, s.conn, v1.EventServiceListProcedure, q, new(v1.ListEventsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.EventService/List", q, new(v1.ListEventsResponse))
 }
 
 func (s *eventService) Follow(ctx context.Context, q *v1.FollowEventsRequest) (*Stream[v1.FollowEventsResponse], error) {
-	return open[v1.FollowEventsResponse](ctx, s.conn, v1.EventServiceFollowProcedure, q)
+	return open[v1.FollowEventsResponse](ctx, s.conn, "/holdfast.v1.EventService/Follow", q)
 }
 
 // ExplainService is a client of holdfast.v1.ExplainService.
@@ -1300,19 +1300,19 @@ func NewExplainService(client connect.HTTPClient, url string, options ...connect
 type explainService struct{ conn Conn }
 
 func (s *explainService) Group(ctx context.Context, q *v1.ExplainGroupRequest) (*v1.ExplainGroupResponse, error) {
-	return call(ctx, s.conn, v1.ExplainServiceGroupProcedure, q, new(v1.ExplainGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ExplainService/Group", q, new(v1.ExplainGroupResponse))
 }
 
 func (s *explainService) Resource(ctx context.Context, q *v1.ExplainResourceRequest) (*v1.ExplainResourceResponse, error) {
-	return call(ctx, s.conn, v1.ExplainServiceResourceProcedure, q, new(v1.ExplainResourceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ExplainService/Resource", q, new(v1.ExplainResourceResponse))
 }
 
 func (s *explainService) Node(ctx context.Context, q *v1.ExplainNodeRequest) (*v1.ExplainNodeResponse, error) {
-	return call(ctx, s.conn, v1.ExplainServiceNodeProcedure, q, new(v1.ExplainNodeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ExplainService/Node", q, new(v1.ExplainNodeResponse))
 }
 
 func (s *explainService) Event(ctx context.Context, q *v1.ExplainEventRequest) (*v1.ExplainEventResponse, error) {
-	return call(ctx, s.conn, v1.ExplainServiceEventProcedure, q, new(v1.ExplainEventResponse))
+	return call(ctx, s.conn, "/holdfast.v1.ExplainService/Event", q, new(v1.ExplainEventResponse))
 }
 
 // SimulateService is a client of holdfast.v1.SimulateService.
@@ -1328,7 +1328,7 @@ func NewSimulateService(client connect.HTTPClient, url string, options ...connec
 type simulateService struct{ conn Conn }
 
 func (s *simulateService) Simulate(ctx context.Context, q *v1.SimulateRequest) (*v1.SimulateResponse, error) {
-	return call(ctx, s.conn, v1.SimulateServiceSimulateProcedure, q, new(v1.SimulateResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SimulateService/Simulate", q, new(v1.SimulateResponse))
 }
 
 // OperationService is a client of holdfast.v1.OperationService.
@@ -1348,23 +1348,23 @@ func NewOperationService(client connect.HTTPClient, url string, options ...conne
 type operationService struct{ conn Conn }
 
 func (s *operationService) List(ctx context.Context, q *v1.ListOperationsRequest) (*v1.ListOperationsResponse, error) {
-	return call(ctx, s.conn, v1.OperationServiceListProcedure, q, new(v1.ListOperationsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.OperationService/List", q, new(v1.ListOperationsResponse))
 }
 
 func (s *operationService) Get(ctx context.Context, q *v1.GetOperationRequest) (*v1.GetOperationResponse, error) {
-	return call(ctx, s.conn, v1.OperationServiceGetProcedure, q, new(v1.GetOperationResponse))
+	return call(ctx, s.conn, "/holdfast.v1.OperationService/Get", q, new(v1.GetOperationResponse))
 }
 
 func (s *operationService) Watch(ctx context.Context, q *v1.WatchOperationRequest) (*Stream[v1.WatchOperationResponse], error) {
-	return open[v1.WatchOperationResponse](ctx, s.conn, v1.OperationServiceWatchProcedure, q)
+	return open[v1.WatchOperationResponse](ctx, s.conn, "/holdfast.v1.OperationService/Watch", q)
 }
 
 func (s *operationService) Cancel(ctx context.Context, q *v1.CancelOperationRequest) (*v1.CancelOperationResponse, error) {
-	return call(ctx, s.conn, v1.OperationServiceCancelProcedure, q, new(v1.CancelOperationResponse))
+	return call(ctx, s.conn, "/holdfast.v1.OperationService/Cancel", q, new(v1.CancelOperationResponse))
 }
 
 func (s *operationService) Rehearse(ctx context.Context, q *v1.RehearseOperationsRequest) (*v1.RehearseOperationsResponse, error) {
-	return call(ctx, s.conn, v1.OperationServiceRehearseProcedure, q, new(v1.RehearseOperationsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.OperationService/Rehearse", q, new(v1.RehearseOperationsResponse))
 }
 
 // SnapshotService is a client of holdfast.v1.SnapshotService.
@@ -1391,51 +1391,51 @@ func NewSnapshotService(client connect.HTTPClient, url string, options ...connec
 type snapshotService struct{ conn Conn }
 
 func (s *snapshotService) List(ctx context.Context, q *v1.ListSnapshotsRequest) (*v1.ListSnapshotsResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceListProcedure, q, new(v1.ListSnapshotsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/List", q, new(v1.ListSnapshotsResponse))
 }
 
 func (s *snapshotService) Create(ctx context.Context, q *v1.CreateSnapshotsRequest) (*v1.CreateSnapshotsResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceCreateProcedure, q, new(v1.CreateSnapshotsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/Create", q, new(v1.CreateSnapshotsResponse))
 }
 
 func (s *snapshotService) Delete(ctx context.Context, q *v1.DeleteSnapshotsRequest) (*v1.DeleteSnapshotsResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceDeleteProcedure, q, new(v1.DeleteSnapshotsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/Delete", q, new(v1.DeleteSnapshotsResponse))
 }
 
 func (s *snapshotService) Refresh(ctx context.Context, q *v1.RefreshSnapshotsRequest) (*v1.RefreshSnapshotsResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceRefreshProcedure, q, new(v1.RefreshSnapshotsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/Refresh", q, new(v1.RefreshSnapshotsResponse))
 }
 
 func (s *snapshotService) Restore(ctx context.Context, q *v1.RestoreSnapshotsRequest) (*v1.RestoreSnapshotsResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceRestoreProcedure, q, new(v1.RestoreSnapshotsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/Restore", q, new(v1.RestoreSnapshotsResponse))
 }
 
 func (s *snapshotService) Reattach(ctx context.Context, q *v1.ReattachSnapshotsRequest) (*v1.ReattachSnapshotsResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceReattachProcedure, q, new(v1.ReattachSnapshotsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/Reattach", q, new(v1.ReattachSnapshotsResponse))
 }
 
 func (s *snapshotService) Dissociate(ctx context.Context, q *v1.DissociateSnapshotsRequest) (*v1.DissociateSnapshotsResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceDissociateProcedure, q, new(v1.DissociateSnapshotsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/Dissociate", q, new(v1.DissociateSnapshotsResponse))
 }
 
 func (s *snapshotService) Diff(ctx context.Context, q *v1.DiffSnapshotsRequest) (*v1.DiffSnapshotsResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceDiffProcedure, q, new(v1.DiffSnapshotsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/Diff", q, new(v1.DiffSnapshotsResponse))
 }
 
 func (s *snapshotService) CreateCache(ctx context.Context, q *v1.CreateCacheRequest) (*v1.CreateCacheResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceCreateCacheProcedure, q, new(v1.CreateCacheResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/CreateCache", q, new(v1.CreateCacheResponse))
 }
 
 func (s *snapshotService) SetCache(ctx context.Context, q *v1.SetCacheRequest) (*v1.SetCacheResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceSetCacheProcedure, q, new(v1.SetCacheResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/SetCache", q, new(v1.SetCacheResponse))
 }
 
 func (s *snapshotService) SetSchedule(ctx context.Context, q *v1.SetScheduleRequest) (*v1.SetScheduleResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceSetScheduleProcedure, q, new(v1.SetScheduleResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/SetSchedule", q, new(v1.SetScheduleResponse))
 }
 
 func (s *snapshotService) DeleteSchedule(ctx context.Context, q *v1.DeleteScheduleRequest) (*v1.DeleteScheduleResponse, error) {
-	return call(ctx, s.conn, v1.SnapshotServiceDeleteScheduleProcedure, q, new(v1.DeleteScheduleResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SnapshotService/DeleteSchedule", q, new(v1.DeleteScheduleResponse))
 }
 
 // SpaceService is a client of holdfast.v1.SpaceService.
@@ -1451,7 +1451,7 @@ func NewSpaceService(client connect.HTTPClient, url string, options ...connect.C
 type spaceService struct{ conn Conn }
 
 func (s *spaceService) Reclaim(ctx context.Context, q *v1.ReclaimSpaceRequest) (*v1.ReclaimSpaceResponse, error) {
-	return call(ctx, s.conn, v1.SpaceServiceReclaimProcedure, q, new(v1.ReclaimSpaceResponse))
+	return call(ctx, s.conn, "/holdfast.v1.SpaceService/Reclaim", q, new(v1.ReclaimSpaceResponse))
 }
 
 // TierService is a client of holdfast.v1.TierService.
@@ -1468,11 +1468,11 @@ func NewTierService(client connect.HTTPClient, url string, options ...connect.Cl
 type tierService struct{ conn Conn }
 
 func (s *tierService) Show(ctx context.Context, q *v1.ShowTiersRequest) (*v1.ShowTiersResponse, error) {
-	return call(ctx, s.conn, v1.TierServiceShowProcedure, q, new(v1.ShowTiersResponse))
+	return call(ctx, s.conn, "/holdfast.v1.TierService/Show", q, new(v1.ShowTiersResponse))
 }
 
 func (s *tierService) SetPolicy(ctx context.Context, q *v1.SetTierPolicyRequest) (*v1.SetTierPolicyResponse, error) {
-	return call(ctx, s.conn, v1.TierServiceSetPolicyProcedure, q, new(v1.SetTierPolicyResponse))
+	return call(ctx, s.conn, "/holdfast.v1.TierService/SetPolicy", q, new(v1.SetTierPolicyResponse))
 }
 
 // DiskService is a client of holdfast.v1.DiskService.
@@ -1494,31 +1494,31 @@ func NewDiskService(client connect.HTTPClient, url string, options ...connect.Cl
 type diskService struct{ conn Conn }
 
 func (s *diskService) List(ctx context.Context, q *v1.ListDisksRequest) (*v1.ListDisksResponse, error) {
-	return call(ctx, s.conn, v1.DiskServiceListProcedure, q, new(v1.ListDisksResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskService/List", q, new(v1.ListDisksResponse))
 }
 
 func (s *diskService) Init(ctx context.Context, q *v1.InitDiskRequest) (*v1.InitDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskServiceInitProcedure, q, new(v1.InitDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskService/Init", q, new(v1.InitDiskResponse))
 }
 
 func (s *diskService) Clear(ctx context.Context, q *v1.ClearDiskRequest) (*v1.ClearDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskServiceClearProcedure, q, new(v1.ClearDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskService/Clear", q, new(v1.ClearDiskResponse))
 }
 
 func (s *diskService) Identify(ctx context.Context, q *v1.IdentifyDiskRequest) (*v1.IdentifyDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskServiceIdentifyProcedure, q, new(v1.IdentifyDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskService/Identify", q, new(v1.IdentifyDiskResponse))
 }
 
 func (s *diskService) Share(ctx context.Context, q *v1.ShareDisksRequest) (*v1.ShareDisksResponse, error) {
-	return call(ctx, s.conn, v1.DiskServiceShareProcedure, q, new(v1.ShareDisksResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskService/Share", q, new(v1.ShareDisksResponse))
 }
 
 func (s *diskService) Resize(ctx context.Context, q *v1.ResizeDiskRequest) (*v1.ResizeDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskServiceResizeProcedure, q, new(v1.ResizeDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskService/Resize", q, new(v1.ResizeDiskResponse))
 }
 
 func (s *diskService) Measure(ctx context.Context, q *v1.MeasureDiskRequest) (*v1.MeasureDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskServiceMeasureProcedure, q, new(v1.MeasureDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskService/Measure", q, new(v1.MeasureDiskResponse))
 }
 
 // DiskGroupService is a client of holdfast.v1.DiskGroupService.
@@ -1548,63 +1548,63 @@ func NewDiskGroupService(client connect.HTTPClient, url string, options ...conne
 type diskGroupService struct{ conn Conn }
 
 func (s *diskGroupService) List(ctx context.Context, q *v1.ListDiskGroupsRequest) (*v1.ListDiskGroupsResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceListProcedure, q, new(v1.ListDiskGroupsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/List", q, new(v1.ListDiskGroupsResponse))
 }
 
 func (s *diskGroupService) Show(ctx context.Context, q *v1.ShowDiskGroupRequest) (*v1.ShowDiskGroupResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceShowProcedure, q, new(v1.ShowDiskGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/Show", q, new(v1.ShowDiskGroupResponse))
 }
 
 func (s *diskGroupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) (*v1.CreateDiskGroupResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceCreateProcedure, q, new(v1.CreateDiskGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/Create", q, new(v1.CreateDiskGroupResponse))
 }
 
 func (s *diskGroupService) Import(ctx context.Context, q *v1.ImportDiskGroupRequest) (*v1.ImportDiskGroupResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceImportProcedure, q, new(v1.ImportDiskGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/Import", q, new(v1.ImportDiskGroupResponse))
 }
 
 func (s *diskGroupService) Deport(ctx context.Context, q *v1.DeportDiskGroupRequest) (*v1.DeportDiskGroupResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceDeportProcedure, q, new(v1.DeportDiskGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/Deport", q, new(v1.DeportDiskGroupResponse))
 }
 
 func (s *diskGroupService) Destroy(ctx context.Context, q *v1.DestroyDiskGroupRequest) (*v1.DestroyDiskGroupResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceDestroyProcedure, q, new(v1.DestroyDiskGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/Destroy", q, new(v1.DestroyDiskGroupResponse))
 }
 
 func (s *diskGroupService) Rename(ctx context.Context, q *v1.RenameDiskGroupRequest) (*v1.RenameDiskGroupResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceRenameProcedure, q, new(v1.RenameDiskGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/Rename", q, new(v1.RenameDiskGroupResponse))
 }
 
 func (s *diskGroupService) AddDisk(ctx context.Context, q *v1.AddDiskRequest) (*v1.AddDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceAddDiskProcedure, q, new(v1.AddDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/AddDisk", q, new(v1.AddDiskResponse))
 }
 
 func (s *diskGroupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (*v1.RemoveDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceRemoveDiskProcedure, q, new(v1.RemoveDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/RemoveDisk", q, new(v1.RemoveDiskResponse))
 }
 
 func (s *diskGroupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest) (*v1.ReplaceDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceReplaceDiskProcedure, q, new(v1.ReplaceDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/ReplaceDisk", q, new(v1.ReplaceDiskResponse))
 }
 
 func (s *diskGroupService) SetDisk(ctx context.Context, q *v1.SetDiskRequest) (*v1.SetDiskResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceSetDiskProcedure, q, new(v1.SetDiskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/SetDisk", q, new(v1.SetDiskResponse))
 }
 
 func (s *diskGroupService) Set(ctx context.Context, q *v1.SetDiskGroupRequest) (*v1.SetDiskGroupResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceSetProcedure, q, new(v1.SetDiskGroupResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/Set", q, new(v1.SetDiskGroupResponse))
 }
 
 func (s *diskGroupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v1.SetMasterResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceSetMasterProcedure, q, new(v1.SetMasterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/SetMaster", q, new(v1.SetMasterResponse))
 }
 
 func (s *diskGroupService) ShowCluster(ctx context.Context, q *v1.ShowVolumeClusterRequest) (*v1.ShowVolumeClusterResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceShowClusterProcedure, q, new(v1.ShowVolumeClusterResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/ShowCluster", q, new(v1.ShowVolumeClusterResponse))
 }
 
 func (s *diskGroupService) History(ctx context.Context, q *v1.DiskGroupHistoryRequest) (*v1.DiskGroupHistoryResponse, error) {
-	return call(ctx, s.conn, v1.DiskGroupServiceHistoryProcedure, q, new(v1.DiskGroupHistoryResponse))
+	return call(ctx, s.conn, "/holdfast.v1.DiskGroupService/History", q, new(v1.DiskGroupHistoryResponse))
 }
 
 // VolumeService is a client of holdfast.v1.VolumeService.
@@ -1640,87 +1640,87 @@ func NewVolumeService(client connect.HTTPClient, url string, options ...connect.
 type volumeService struct{ conn Conn }
 
 func (s *volumeService) List(ctx context.Context, q *v1.ListVolumesRequest) (*v1.ListVolumesResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceListProcedure, q, new(v1.ListVolumesResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/List", q, new(v1.ListVolumesResponse))
 }
 
 func (s *volumeService) Show(ctx context.Context, q *v1.ShowVolumeRequest) (*v1.ShowVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceShowProcedure, q, new(v1.ShowVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Show", q, new(v1.ShowVolumeResponse))
 }
 
 func (s *volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*v1.CreateVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceCreateProcedure, q, new(v1.CreateVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Create", q, new(v1.CreateVolumeResponse))
 }
 
 func (s *volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*v1.DeleteVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceDeleteProcedure, q, new(v1.DeleteVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Delete", q, new(v1.DeleteVolumeResponse))
 }
 
 func (s *volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1.StartVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceStartProcedure, q, new(v1.StartVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Start", q, new(v1.StartVolumeResponse))
 }
 
 func (s *volumeService) Stop(ctx context.Context, q *v1.StopVolumeRequest) (*v1.StopVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceStopProcedure, q, new(v1.StopVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Stop", q, new(v1.StopVolumeResponse))
 }
 
 func (s *volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*v1.ResizeVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceResizeProcedure, q, new(v1.ResizeVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Resize", q, new(v1.ResizeVolumeResponse))
 }
 
 func (s *volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.SetVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceSetProcedure, q, new(v1.SetVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Set", q, new(v1.SetVolumeResponse))
 }
 
 func (s *volumeService) AddMirror(ctx context.Context, q *v1.AddMirrorRequest) (*v1.AddMirrorResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceAddMirrorProcedure, q, new(v1.AddMirrorResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/AddMirror", q, new(v1.AddMirrorResponse))
 }
 
 func (s *volumeService) RemoveMirror(ctx context.Context, q *v1.RemoveMirrorRequest) (*v1.RemoveMirrorResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceRemoveMirrorProcedure, q, new(v1.RemoveMirrorResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/RemoveMirror", q, new(v1.RemoveMirrorResponse))
 }
 
 func (s *volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.SetPlexResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceSetPlexProcedure, q, new(v1.SetPlexResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/SetPlex", q, new(v1.SetPlexResponse))
 }
 
 func (s *volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*v1.AttachVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceAttachProcedure, q, new(v1.AttachVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Attach", q, new(v1.AttachVolumeResponse))
 }
 
 func (s *volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) (*v1.SetVolumeUserResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceSetUserProcedure, q, new(v1.SetVolumeUserResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/SetUser", q, new(v1.SetVolumeUserResponse))
 }
 
 func (s *volumeService) Detach(ctx context.Context, q *v1.DetachVolumeRequest) (*v1.DetachVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceDetachProcedure, q, new(v1.DetachVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Detach", q, new(v1.DetachVolumeResponse))
 }
 
 func (s *volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1.ScrubVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceScrubProcedure, q, new(v1.ScrubVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Scrub", q, new(v1.ScrubVolumeResponse))
 }
 
 func (s *volumeService) Largest(ctx context.Context, q *v1.LargestVolumeRequest) (*v1.LargestVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceLargestProcedure, q, new(v1.LargestVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Largest", q, new(v1.LargestVolumeResponse))
 }
 
 func (s *volumeService) Export(ctx context.Context, q *v1.ExportVolumeRequest) (*v1.ExportVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceExportProcedure, q, new(v1.ExportVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Export", q, new(v1.ExportVolumeResponse))
 }
 
 func (s *volumeService) Unexport(ctx context.Context, q *v1.UnexportVolumeRequest) (*v1.UnexportVolumeResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceUnexportProcedure, q, new(v1.UnexportVolumeResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Unexport", q, new(v1.UnexportVolumeResponse))
 }
 
 func (s *volumeService) ListSets(ctx context.Context, q *v1.ListVolumeSetsRequest) (*v1.ListVolumeSetsResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceListSetsProcedure, q, new(v1.ListVolumeSetsResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/ListSets", q, new(v1.ListVolumeSetsResponse))
 }
 
 func (s *volumeService) ChangeSet(ctx context.Context, q *v1.ChangeVolumeSetRequest) (*v1.ChangeVolumeSetResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceChangeSetProcedure, q, new(v1.ChangeVolumeSetResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/ChangeSet", q, new(v1.ChangeVolumeSetResponse))
 }
 
 func (s *volumeService) RunSet(ctx context.Context, q *v1.RunVolumeSetRequest) (*v1.RunVolumeSetResponse, error) {
-	return call(ctx, s.conn, v1.VolumeServiceRunSetProcedure, q, new(v1.RunVolumeSetResponse))
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/RunSet", q, new(v1.RunVolumeSetResponse))
 }
 
 // TaskService is a client of holdfast.v1.TaskService.
@@ -1738,13 +1738,13 @@ func NewTaskService(client connect.HTTPClient, url string, options ...connect.Cl
 type taskService struct{ conn Conn }
 
 func (s *taskService) List(ctx context.Context, q *v1.ListTasksRequest) (*v1.ListTasksResponse, error) {
-	return call(ctx, s.conn, v1.TaskServiceListProcedure, q, new(v1.ListTasksResponse))
+	return call(ctx, s.conn, "/holdfast.v1.TaskService/List", q, new(v1.ListTasksResponse))
 }
 
 func (s *taskService) Watch(ctx context.Context, q *v1.WatchTasksRequest) (*Stream[v1.ListTasksResponse], error) {
-	return open[v1.ListTasksResponse](ctx, s.conn, v1.TaskServiceWatchProcedure, q)
+	return open[v1.ListTasksResponse](ctx, s.conn, "/holdfast.v1.TaskService/Watch", q)
 }
 
 func (s *taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTaskResponse, error) {
-	return call(ctx, s.conn, v1.TaskServiceSetProcedure, q, new(v1.SetTaskResponse))
+	return call(ctx, s.conn, "/holdfast.v1.TaskService/Set", q, new(v1.SetTaskResponse))
 }

@@ -11,8 +11,9 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -34,7 +35,7 @@ func TestFollowEndsWithItsUser(t *testing.T) {
 		refusal.AddDetail(detail)
 		return refusal
 	}
-	daemon := httptest.NewServer(connect.NewServerStreamHandler(v1.EventServiceFollowProcedure, follow))
+	daemon := httptest.NewServer(connect.NewServerStreamHandler(apiserver.EventServiceFollowProcedure, follow))
 	defer daemon.Close()
 	a := &kit.App{Streams: kit.Streams{Out: io.Discard, Err: io.Discard}}
 	c := &kit.Client{Events: apiclient.NewEventService(daemon.Client(), daemon.URL)}

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // A cluster of any size fits one screen, as long as not much is wrong.

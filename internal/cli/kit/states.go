@@ -3,7 +3,7 @@ package kit
 import (
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // ByName is the object of a list with that name, or nil.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/api/inband"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -61,8 +61,7 @@ func onApplication(
 ) *cobra.Command {
 	return onReplica(a, verb+" REPLICA APPLICATION"+more, short, 1+least, 1+most,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, args []string) error {
-			messages := v1.NewMessageServiceClient(v.HTTP, v.URL)
-			err := do(ctx, inband.New(messages, r.Group, r.Name), args)
+			err := do(ctx, inband.OpenURL(v.HTTP, v.URL, r.Group, r.Name), args)
 			if err == nil || errors.As(err, new(*kit.Failure)) {
 				return err
 			}

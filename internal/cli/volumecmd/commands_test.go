@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 	"github.com/holdfast-ha/holdfast/internal/dev/clitest"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 func TestWaitEndsAtALastingObstacle(t *testing.T) {

@@ -1,7 +1,7 @@
 package state
 
 import (
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 

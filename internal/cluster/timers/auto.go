@@ -3,7 +3,7 @@ package timers
 import (
 	"time"
 
-	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // AutoHeartbeat is the interval between heartbeats of a small cluster whose peerinact is auto, whatever that is at the

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 func TestHeartbeatsOfLargeClusters(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"pgregory.net/rapid"
 
-	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	holdfastv1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )

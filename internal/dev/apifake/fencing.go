@@ -3,7 +3,7 @@ package apifake
 import (
 	"context"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // TestFence implements api.Backend: all machines are on, except where FenceFaults (by device) says otherwise.

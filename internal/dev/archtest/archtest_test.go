@@ -305,20 +305,16 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-var genericClient = regexp.MustCompile(`\bv1\.(New)?\w+ServiceClient\b`)
-
-// TestClients checks A8.
-func TestClients(t *testing.T) {
-	walk(t, func(name string, raw []byte) {
-		isProgram := strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") && !within(name, "api")
-		found := genericClient.Find(raw)
-		switch mayHave := genericClients[name] != ""; {
-		case isProgram && found != nil && !mayHave:
-			t.Errorf("%s names %s, which slows the build down: use internal/base/apiclient", name, found)
-		case mayHave && found == nil:
-			t.Errorf("%s names no such client any more: take it out of genericClients", name)
+// TestPublicAPI checks A8.
+func TestPublicAPI(t *testing.T) {
+	for _, s := range sources(t) {
+		for _, imported := range s.file.Imports {
+			if !s.test && imported.Path.Value == strconv.Quote(module+"api/holdfast/v1") {
+				t.Errorf("%s: this slows the build down: import api/holdfast/v1/messages, and apiclient or apiserver",
+					s.at(imported.Pos()))
+			}
 		}
-	})
+	}
 }
 
 func TestPackageComments(t *testing.T) {

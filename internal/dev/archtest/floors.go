@@ -8,7 +8,7 @@
 //	A5  no text names one machine's paths or is marked unfinished
 //	A6  links between documents resolve, and so do documents named in comments; the index lists every page
 //	A7  packages whose tests draw from rapid import internal/dev/fixedseed: they draw the same in every run
-//	A8  the program calls the API through internal/base/apiclient, whose comment says why (genericClients)
+//	A8  only tests import api/holdfast/v1; internal/base/apiclient and apiserver say why
 //
 // A new package in a folder with floors gets one of them: where it stands is a
 // decision, not an accident.
@@ -199,10 +199,3 @@ const (
 
 // allowedCalls make a source from a seed.
 var allowedCalls = []string{"New", "NewSource", "NewPCG", "NewChaCha8", "NewZipf"}
-
-// genericClients are the files that may name a client of api/holdfast/v1, besides tests and the API's own packages.
-var genericClients = map[string]string{
-	"internal/cli/replicacmd/messages.go": "api/inband takes one",
-	"internal/node/vold/audit.go":         "it shares the client of vold.go",
-	"internal/node/vold/vold.go":          "one function watches the streams of clusterd and of iod",
-}

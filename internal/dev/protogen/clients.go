@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"go/format"
 	"strings"
-
-	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // clientsFile has the clients with which the program itself calls the API. Its package says why.
@@ -21,7 +19,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "` + messagesPackage + `"
 )
 `
 
@@ -40,32 +38,21 @@ type %[2]s struct{ conn Conn }
 `
 
 // clients returns the text of clientsFile.
-func clients(files []protoreflect.FileDescriptor) ([]byte, error) {
+func clients(services []service) ([]byte, error) {
 	out := bytes.NewBufferString(clientsHead)
-	for _, file := range files {
-		if file.Package() != "holdfast.v1" {
-			continue
-		}
-		for i := range file.Services().Len() {
-			if err := writeClient(out, file.Services().Get(i)); err != nil {
-				return nil, err
-			}
-		}
+	for _, s := range services {
+		writeClient(out, s)
 	}
 	return format.Source(out.Bytes())
 }
 
-func writeClient(out *bytes.Buffer, service protoreflect.ServiceDescriptor) error {
+func writeClient(out *bytes.Buffer, service service) {
 	name := string(service.Name())
 	implementation := strings.ToLower(name[:1]) + name[1:]
 	var signatures, methods strings.Builder
-	for i := range service.Methods().Len() {
-		method := service.Methods().Get(i)
-		if method.IsStreamingClient() {
-			return fmt.Errorf("%s takes a stream of requests, which browsers can't send", method.FullName())
-		}
+	for _, method := range service.Calls {
 		request, response := "v1."+method.Input().Name(), "v1."+method.Output().Name()
-		procedure := fmt.Sprintf("v1.%s%sProcedure", name, method.Name())
+		procedure := fmt.Sprintf(`"/%s/%s"`, service.FullName(), method.Name())
 		result := fmt.Sprintf("*%s", response)
 		body := fmt.Sprintf("call(ctx, s.conn, %s, q, new(%s))", procedure, response)
 		if method.IsStreamingServer() {
@@ -78,5 +65,4 @@ func writeClient(out *bytes.Buffer, service protoreflect.ServiceDescriptor) erro
 	}
 	fmt.Fprintf(out, clientForm, name, implementation, signatures.String())
 	out.WriteString(methods.String())
-	return nil
 }

@@ -1,7 +1,7 @@
 // Command protogen compiles every .proto file of the repository and writes the
 // Go code beside it. It needs no protoc: the compiler is a Go library, and the
-// two generators are tools of this module. From the same files it writes the clients of
-// internal/base/apiclient, and has the reference page of the configuration written.
+// two generators are tools of this module. From the same files it writes internal/base/apiclient and
+// internal/base/apiserver, and has the reference page of the configuration written.
 //
 //	go run ./internal/dev/protogen          # from the module root: write
 //	go run ./internal/dev/protogen -check   # exit 1 when a committed file is stale
@@ -16,6 +16,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -88,26 +89,65 @@ func Generate(ctx context.Context, root string) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	req := &pluginpb.CodeGeneratorRequest{
-		FileToGenerate: protos,
-		Parameter:      proto.String("paths=source_relative"),
-	}
-	seen := map[string]bool{}
 	var files []protoreflect.FileDescriptor
 	for _, f := range compiled {
-		addWithImports(f, seen, &req.ProtoFile)
 		files = append(files, f)
 	}
 	out := map[string][]byte{}
-	if out[clientsFile], err = clients(files); err != nil {
+	if err := runPlugins(ctx, files, out); err != nil {
 		return nil, err
 	}
-	for _, plugin := range []string{"protoc-gen-go", "protoc-gen-connect-go"} {
-		if err := run(ctx, plugin, req, out); err != nil {
-			return nil, err
-		}
+	if out[aliasesFile], err = aliases(out); err != nil {
+		return nil, err
+	}
+	services, err := publicServices(files)
+	if err != nil {
+		return nil, err
+	}
+	if out[clientsFile], err = clients(services); err != nil {
+		return nil, err
+	}
+	if out[handlersFile], err = handlers(services); err != nil {
+		return nil, err
 	}
 	return out, nil
+}
+
+// runPlugins adds the files of protobuf's and Connect's generators to out.
+func runPlugins(ctx context.Context, files []protoreflect.FileDescriptor, out map[string][]byte) error {
+	var descriptors []*descriptorpb.FileDescriptorProto
+	var all, public, private []string
+	seen := map[string]bool{}
+	// toMessages tells a generator where the public messages are.
+	toMessages := ""
+	for _, f := range files {
+		addWithImports(f, seen, &descriptors)
+		all = append(all, f.Path())
+		if path.Dir(f.Path()) == publicDir {
+			public = append(public, f.Path())
+			toMessages += fmt.Sprintf(",M%s=%s;messages", f.Path(), messagesPackage)
+		} else {
+			private = append(private, f.Path())
+		}
+	}
+	// With package_suffix, Connect's generator makes no package of its own for the services of a file.
+	for _, job := range []struct {
+		plugin, options string
+		files           []string
+	}{
+		{"protoc-gen-go", toMessages, all},
+		{"protoc-gen-connect-go", ",package_suffix", public},
+		{"protoc-gen-connect-go", ",package_suffix" + toMessages, private},
+	} {
+		req := &pluginpb.CodeGeneratorRequest{
+			ProtoFile: descriptors, FileToGenerate: job.files,
+			Parameter: proto.String("paths=source_relative" + job.options),
+		}
+		if err := run(ctx, job.plugin, req, out); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func find(root string) ([]string, error) {
@@ -144,12 +184,6 @@ func addWithImports(f protoreflect.FileDescriptor, seen map[string]bool, out *[]
 }
 
 func run(ctx context.Context, plugin string, req *pluginpb.CodeGeneratorRequest, out map[string][]byte) error {
-	if plugin == "protoc-gen-connect-go" {
-		// This generator makes a package of its own for the services of a
-		// file; asked to, it puts them into the package of the messages.
-		req = proto.CloneOf(req)
-		req.Parameter = proto.String("paths=source_relative,package_suffix")
-	}
 	in, err := proto.Marshal(req)
 	if err != nil {
 		return err
@@ -169,7 +203,11 @@ func run(ctx context.Context, plugin string, req *pluginpb.CodeGeneratorRequest,
 		return fmt.Errorf("%s: %s", plugin, *resp.Error)
 	}
 	for _, f := range resp.File {
-		out[f.GetName()] = []byte(f.GetContent())
+		name := f.GetName()
+		if path.Dir(name) == publicDir && strings.HasSuffix(name, ".pb.go") {
+			name = path.Join(messagesDir, path.Base(name))
+		}
+		out[name] = []byte(f.GetContent())
 	}
 	return nil
 }

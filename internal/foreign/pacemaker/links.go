@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // A placement is what the configuration says of where and when a part runs, and what follows from that.

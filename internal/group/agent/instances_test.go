@@ -3,7 +3,7 @@ package agent
 import (
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // Each call says on how many nodes the group runs at once, and which of them this one is.

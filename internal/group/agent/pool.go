@@ -1,6 +1,6 @@
 package agent
 
-import v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+import v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 
 // How many calls of a type run at once where NumThreads does not say: what a bundled agent does is cheap, others run programs.
 const (

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // settle looks at every resource that something has happened to, and at those next to it, until nothing changes any more;

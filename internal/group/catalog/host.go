@@ -3,7 +3,7 @@ package catalog
 import (
 	"net"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/clusterstate"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/external"

@@ -3,7 +3,7 @@ package planner
 import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/schema"
 )
 

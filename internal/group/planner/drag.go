@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // Groups that are moved together: a parent may drag a child to where both can

@@ -5,7 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // TestRivalParentsComeToRest: parents that may drag one child, each to nodes of its own, do not pull it to and fro.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // fault is what is broken of a group on one node, and what that takes down.

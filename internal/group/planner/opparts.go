@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // An operation on a group with several instances is carried out by each of

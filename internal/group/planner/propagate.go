@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // What an operation does to the groups above and below its own. It is refused if it would break a dependency, unless

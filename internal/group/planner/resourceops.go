@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // resourceSpot returns where a resource operation acts: on its node, or where

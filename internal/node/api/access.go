@@ -11,7 +11,8 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -288,7 +289,7 @@ func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			}
 			return nil, err
 		}
-		if req.Spec().Procedure != v1.ConfigServiceExportProcedure { // which decides that itself
+		if req.Spec().Procedure != apiserver.ConfigServiceExportProcedure { // which decides that itself
 			hideSecrets(resp.Any().(proto.Message))
 		}
 		return resp, nil

@@ -6,12 +6,12 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// Cancel implements v1.OperationServiceHandler.
+// Cancel implements apiserver.OperationServiceHandler.
 func (s *operationServer) Cancel(
 	ctx context.Context, req *connect.Request[v1.CancelOperationRequest],
 ) (*connect.Response[v1.CancelOperationResponse], error) {

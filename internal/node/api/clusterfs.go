@@ -7,7 +7,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -16,7 +16,7 @@ import (
 
 type clusterFSServer struct{ *server }
 
-// List implements v1.ClusterFSServiceHandler.
+// List implements apiserver.ClusterFSServiceHandler.
 func (s *clusterFSServer) List(ctx context.Context, _ *connect.Request[v1.ListClusterFSRequest]) (
 	*connect.Response[v1.ListClusterFSResponse], error,
 ) {
@@ -137,7 +137,7 @@ func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume 
 	return volume, mount
 }
 
-// Watch implements v1.ClusterFSServiceHandler.
+// Watch implements apiserver.ClusterFSServiceHandler.
 func (s *clusterFSServer) Watch(ctx context.Context, req *connect.Request[v1.WatchMountedFSRequest],
 	out *connect.ServerStream[v1.WatchMountedFSResponse],
 ) error {
@@ -156,7 +156,7 @@ func (s *clusterFSServer) Watch(ctx context.Context, req *connect.Request[v1.Wat
 	})
 }
 
-// Change implements v1.ClusterFSServiceHandler.
+// Change implements apiserver.ClusterFSServiceHandler.
 func (s *clusterFSServer) Change(ctx context.Context, req *connect.Request[v1.ChangeMountedFSRequest]) (
 	*connect.Response[v1.ChangeMountedFSResponse], error,
 ) {

@@ -8,7 +8,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/service"
@@ -37,34 +38,34 @@ func (s *server) services(limit int) http.Handler {
 	opts := []connect.HandlerOption{
 		connect.WithReadMaxBytes(limit), connect.WithRecover(recovered), connect.WithInterceptors(&access{s: s}),
 	}
-	mux.Handle(v1.NewClusterServiceHandler(&clusterServer{s}, opts...))
-	mux.Handle(v1.NewUserServiceHandler(&userServer{s}, opts...))
-	mux.Handle(v1.NewNodeServiceHandler(&nodeServer{s}, opts...))
-	mux.Handle(v1.NewLinkServiceHandler(&linkServer{s}, opts...))
-	mux.Handle(v1.NewQuorumServiceHandler(&quorumServer{s}, opts...))
-	mux.Handle(v1.NewFenceServiceHandler(&fenceServer{s}, opts...))
-	mux.Handle(v1.NewGroupServiceHandler(&groupServer{s}, opts...))
-	mux.Handle(v1.NewResourceServiceHandler(&resourceServer{s}, opts...))
-	mux.Handle(v1.NewSignalServiceHandler(&signalServer{s}, opts...))
-	mux.Handle(v1.NewNodeAttributeServiceHandler(&nodeAttributeServer{s}, opts...))
-	mux.Handle(v1.NewTypeServiceHandler(&typeServer{s}, opts...))
-	mux.Handle(v1.NewConfigServiceHandler(&configServer{s}, opts...))
-	mux.Handle(v1.NewEventServiceHandler(&eventServer{s}, opts...))
-	mux.Handle(v1.NewNotifierServiceHandler(&notifierServer{s}, opts...))
-	mux.Handle(v1.NewExplainServiceHandler(&explainServer{s}, opts...))
-	mux.Handle(v1.NewMapServiceHandler(&mapServer{s}, opts...))
-	mux.Handle(v1.NewSimulateServiceHandler(&simulateServer{s}, opts...))
-	mux.Handle(v1.NewOperationServiceHandler(&operationServer{s}, opts...))
-	mux.Handle(v1.NewMonitorServiceHandler(&monitorServer{server: s, news: make(chan struct{})}, opts...))
-	mux.Handle(v1.NewClusterFSServiceHandler(&clusterFSServer{s}, opts...))
-	mux.Handle(v1.NewLockspaceServiceHandler(&lockspaceServer{s}, opts...))
-	mux.Handle(v1.NewStatusServiceHandler(s.watched, opts...))
-	mux.Handle(v1.NewHistoryServiceHandler(&historyServer{s}, opts...))
-	mux.Handle(v1.NewDocumentServiceHandler(documentServer{}, opts...))
-	mux.Handle(v1.NewSignInServiceHandler(&signInServer{s}, opts...))
-	mux.Handle(v1.NewGlobalServiceHandler(&globalServer{s}, opts...))
-	mux.Handle(v1.NewRecipeServiceHandler(&recipeServer{s}, opts...))
-	mux.Handle(v1.NewRecipeWorkServiceHandler(&recipeWorkServer{s}, opts...))
+	mux.Handle(apiserver.NewClusterServiceHandler(&clusterServer{s}, opts...))
+	mux.Handle(apiserver.NewUserServiceHandler(&userServer{s}, opts...))
+	mux.Handle(apiserver.NewNodeServiceHandler(&nodeServer{s}, opts...))
+	mux.Handle(apiserver.NewLinkServiceHandler(&linkServer{s}, opts...))
+	mux.Handle(apiserver.NewQuorumServiceHandler(&quorumServer{s}, opts...))
+	mux.Handle(apiserver.NewFenceServiceHandler(&fenceServer{s}, opts...))
+	mux.Handle(apiserver.NewGroupServiceHandler(&groupServer{s}, opts...))
+	mux.Handle(apiserver.NewResourceServiceHandler(&resourceServer{s}, opts...))
+	mux.Handle(apiserver.NewSignalServiceHandler(&signalServer{s}, opts...))
+	mux.Handle(apiserver.NewNodeAttributeServiceHandler(&nodeAttributeServer{s}, opts...))
+	mux.Handle(apiserver.NewTypeServiceHandler(&typeServer{s}, opts...))
+	mux.Handle(apiserver.NewConfigServiceHandler(&configServer{s}, opts...))
+	mux.Handle(apiserver.NewEventServiceHandler(&eventServer{s}, opts...))
+	mux.Handle(apiserver.NewNotifierServiceHandler(&notifierServer{s}, opts...))
+	mux.Handle(apiserver.NewExplainServiceHandler(&explainServer{s}, opts...))
+	mux.Handle(apiserver.NewMapServiceHandler(&mapServer{s}, opts...))
+	mux.Handle(apiserver.NewSimulateServiceHandler(&simulateServer{s}, opts...))
+	mux.Handle(apiserver.NewOperationServiceHandler(&operationServer{s}, opts...))
+	mux.Handle(apiserver.NewMonitorServiceHandler(&monitorServer{server: s, news: make(chan struct{})}, opts...))
+	mux.Handle(apiserver.NewClusterFSServiceHandler(&clusterFSServer{s}, opts...))
+	mux.Handle(apiserver.NewLockspaceServiceHandler(&lockspaceServer{s}, opts...))
+	mux.Handle(apiserver.NewStatusServiceHandler(s.watched, opts...))
+	mux.Handle(apiserver.NewHistoryServiceHandler(&historyServer{s}, opts...))
+	mux.Handle(apiserver.NewDocumentServiceHandler(documentServer{}, opts...))
+	mux.Handle(apiserver.NewSignInServiceHandler(&signInServer{s}, opts...))
+	mux.Handle(apiserver.NewGlobalServiceHandler(&globalServer{s}, opts...))
+	mux.Handle(apiserver.NewRecipeServiceHandler(&recipeServer{s}, opts...))
+	mux.Handle(apiserver.NewRecipeWorkServiceHandler(&recipeWorkServer{s}, opts...))
 	s.volumeQuestions(mux, opts)
 	s.machineCalls(mux, opts)
 	return mux

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 )
 
 const (
@@ -23,8 +23,8 @@ const (
 
 // costly procedures take documents, and work in proportion to them.
 var costly = []string{
-	v1.ConfigServiceApplyProcedure, v1.ConfigServiceDiffProcedure, v1.SimulateServiceSimulateProcedure,
-	v1.DocumentServiceParseProcedure, v1.DocumentServicePrintProcedure,
+	apiserver.ConfigServiceApplyProcedure, apiserver.ConfigServiceDiffProcedure, apiserver.SimulateServiceSimulateProcedure,
+	apiserver.DocumentServiceParseProcedure, apiserver.DocumentServicePrintProcedure,
 }
 
 // door finds out who calls, and bounds what the call may cost before its request is read.

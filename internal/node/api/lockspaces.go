@@ -6,7 +6,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
@@ -15,7 +15,7 @@ import (
 
 type lockspaceServer struct{ *server }
 
-// Watch implements v1.LockspaceServiceHandler.
+// Watch implements apiserver.LockspaceServiceHandler.
 func (s *lockspaceServer) Watch(ctx context.Context, _ *connect.Request[v1.WatchLockspacesRequest],
 	out *connect.ServerStream[v1.WatchLockspacesResponse],
 ) error {
@@ -29,7 +29,7 @@ func (s *lockspaceServer) Watch(ctx context.Context, _ *connect.Request[v1.Watch
 	})
 }
 
-// Change implements v1.LockspaceServiceHandler.
+// Change implements apiserver.LockspaceServiceHandler.
 func (s *lockspaceServer) Change(ctx context.Context, req *connect.Request[v1.ChangeLockspaceRequest]) (
 	*connect.Response[v1.ChangeLockspaceResponse], error,
 ) {

@@ -13,8 +13,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -30,7 +31,7 @@ const nodePatience = 40 * time.Second
 
 // MachineBackend is a Backend with a real machine.
 type MachineBackend interface {
-	Machine() v1.MachineServiceHandler
+	Machine() apiserver.MachineServiceHandler
 	// ClientOf returns a client that reaches the API of another node at any https address.
 	ClientOf(st *statepb.State, name string) (*http.Client, error)
 }
@@ -49,17 +50,17 @@ func (s *server) machineCalls(mux *http.ServeMux, opts []connect.HandlerOption) 
 		return
 	}
 	m, here := nodeMux{s, mux, opts}, b.Machine()
-	onNode(m, v1.MachineServicePreviewCommandProcedure, here.PreviewCommand)
-	onNode(m, v1.MachineServiceStartCommandProcedure, here.StartCommand)
-	onNode(m, v1.MachineServiceGetCommandProcedure, here.GetCommand)
-	onNode(m, v1.MachineServiceInterruptCommandProcedure, here.InterruptCommand)
-	onNode(m, v1.MachineServiceResourceLogProcedure, here.ResourceLog)
-	onNode(m, v1.MachineServiceDaemonLogProcedure, here.DaemonLog)
-	onNode(m, v1.MachineServiceUsageProcedure, here.Usage)
-	onNode(m, v1.MachineServiceCheckMountPointProcedure, here.CheckMountPoint)
-	onNode(m, v1.MachineServiceOpenGuestProcedure, here.OpenGuest)
-	onNode(m, v1.MachineServiceReadGuestProcedure, here.ReadGuest)
-	onNode(m, v1.MachineServiceWriteGuestProcedure, here.WriteGuest)
+	onNode(m, apiserver.MachineServicePreviewCommandProcedure, here.PreviewCommand)
+	onNode(m, apiserver.MachineServiceStartCommandProcedure, here.StartCommand)
+	onNode(m, apiserver.MachineServiceGetCommandProcedure, here.GetCommand)
+	onNode(m, apiserver.MachineServiceInterruptCommandProcedure, here.InterruptCommand)
+	onNode(m, apiserver.MachineServiceResourceLogProcedure, here.ResourceLog)
+	onNode(m, apiserver.MachineServiceDaemonLogProcedure, here.DaemonLog)
+	onNode(m, apiserver.MachineServiceUsageProcedure, here.Usage)
+	onNode(m, apiserver.MachineServiceCheckMountPointProcedure, here.CheckMountPoint)
+	onNode(m, apiserver.MachineServiceOpenGuestProcedure, here.OpenGuest)
+	onNode(m, apiserver.MachineServiceReadGuestProcedure, here.ReadGuest)
+	onNode(m, apiserver.MachineServiceWriteGuestProcedure, here.WriteGuest)
 }
 
 // onNode serves a procedure here, or on the node that the request names.

@@ -9,7 +9,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/notify/eventcode"
@@ -26,7 +26,7 @@ type monitorServer struct {
 	news     chan struct{}
 }
 
-// Answer implements v1.MonitorServiceHandler.
+// Answer implements apiserver.MonitorServiceHandler.
 func (s *monitorServer) Answer(_ context.Context, req *connect.Request[v1.AnswerViewRequest]) (*connect.Response[v1.AnswerViewResponse], error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -122,7 +122,7 @@ func (s *monitorServer) WriteRecord(ctx context.Context, req *connect.Request[v1
 	return connect.NewResponse(&v1.WriteRecordResponse{}), nil
 }
 
-// Audit implements v1.MonitorServiceHandler. Without a quorum it fails, and the volume manager repeats it.
+// Audit implements apiserver.MonitorServiceHandler. Without a quorum it fails, and the volume manager repeats it.
 func (s *monitorServer) Audit(ctx context.Context, req *connect.Request[v1.AuditRequest]) (
 	*connect.Response[v1.AuditResponse], error,
 ) {

@@ -5,7 +5,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -39,7 +40,7 @@ func (s *nodeAttributeServer) List(ctx context.Context, req *connect.Request[v1.
 
 // fromAgent: an agent of this node sets a node attribute. Agents do that with each monitor, so it is no event.
 func fromAgent(ctx context.Context, req connect.AnyRequest) bool {
-	return req.Spec().Procedure == v1.NodeAttributeServiceSetProcedure && req.Header().Get(audit.AgentHeader) != "" &&
+	return req.Spec().Procedure == apiserver.NodeAttributeServiceSetProcedure && req.Header().Get(audit.AgentHeader) != "" &&
 		callerOf(ctx).Trusted && !callerOf(ctx).Session
 }
 

@@ -5,11 +5,11 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
 )
 
-// Rehearse implements v1.OperationServiceHandler.
+// Rehearse implements apiserver.OperationServiceHandler.
 func (s *operationServer) Rehearse(ctx context.Context, req *connect.Request[v1.RehearseOperationsRequest]) (
 	*connect.Response[v1.RehearseOperationsResponse], error,
 ) {

@@ -3,7 +3,7 @@ package api
 import (
 	"google.golang.org/protobuf/proto"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // A node without a lease has the state of the moment at which it lost the others. This file keeps answers from telling

@@ -9,8 +9,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 )
 
 // VolumeBackend is a Backend whose node may have a volume manager.
@@ -33,15 +33,15 @@ func (s *server) volumeQuestions(mux *http.ServeMux, opts []connect.HandlerOptio
 	}
 	m, vold := nodeMux{s, mux, opts}, b.Vold()
 	groups := apiclient.NewDiskGroupService(vold, voldURL)
-	onNode(m, v1.DiskGroupServiceListProcedure, ofVold(groups.List))
-	onNode(m, v1.DiskGroupServiceShowProcedure, ofVold(groups.Show))
-	onNode(m, v1.DiskGroupServiceShowClusterProcedure, ofVold(groups.ShowCluster))
-	onNode(m, v1.DiskServiceListProcedure, ofVold(apiclient.NewDiskService(vold, voldURL).List))
-	onNode(m, v1.VolumeServiceLargestProcedure, ofVold(apiclient.NewVolumeService(vold, voldURL).Largest))
-	onNode(m, v1.SnapshotServiceListProcedure, ofVold(apiclient.NewSnapshotService(vold, voldURL).List))
-	onNode(m, v1.TaskServiceListProcedure, ofVold(apiclient.NewTaskService(vold, voldURL).List))
-	onNode(m, v1.ReplicaServiceListProcedure, ofVold(apiclient.NewReplicaService(vold, voldURL).List))
-	onNode(m, v1.SiteServiceListProcedure, ofVold(apiclient.NewSiteService(vold, voldURL).List))
+	onNode(m, apiserver.DiskGroupServiceListProcedure, ofVold(groups.List))
+	onNode(m, apiserver.DiskGroupServiceShowProcedure, ofVold(groups.Show))
+	onNode(m, apiserver.DiskGroupServiceShowClusterProcedure, ofVold(groups.ShowCluster))
+	onNode(m, apiserver.DiskServiceListProcedure, ofVold(apiclient.NewDiskService(vold, voldURL).List))
+	onNode(m, apiserver.VolumeServiceLargestProcedure, ofVold(apiclient.NewVolumeService(vold, voldURL).Largest))
+	onNode(m, apiserver.SnapshotServiceListProcedure, ofVold(apiclient.NewSnapshotService(vold, voldURL).List))
+	onNode(m, apiserver.TaskServiceListProcedure, ofVold(apiclient.NewTaskService(vold, voldURL).List))
+	onNode(m, apiserver.ReplicaServiceListProcedure, ofVold(apiclient.NewReplicaService(vold, voldURL).List))
+	onNode(m, apiserver.SiteServiceListProcedure, ofVold(apiclient.NewSiteService(vold, voldURL).List))
 }
 
 func ofVold[Q, R any](ask func(context.Context, *Q) (*R, error)) unary[Q, R] {

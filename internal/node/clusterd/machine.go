@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -34,7 +34,7 @@ func (n *node) newMachine(agents *host.Host) *machines {
 		Program: "/proc/self/exe", Socket: filepath.Join(n.o.RunDir, APISocket), Log: os.Stderr})}
 }
 
-func (b *backend) Machine() v1.MachineServiceHandler { return b.n.machine.own }
+func (b *backend) Machine() apiserver.MachineServiceHandler { return b.n.machine.own }
 
 func (b *backend) ClientOf(st *statepb.State, name string) (*http.Client, error) {
 	others := &b.n.machine.others

@@ -5,7 +5,7 @@ import (
 	"context"
 	"net"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/guest/virt"
 	"github.com/holdfast-ha/holdfast/internal/node/api"

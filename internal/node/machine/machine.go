@@ -13,7 +13,8 @@ import (
 	"os"
 	"sync"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -30,7 +31,7 @@ type Options struct {
 	Log *os.File
 }
 
-// A Machine implements [v1.MachineServiceHandler].
+// A Machine implements [apiserver.MachineServiceHandler].
 type Machine struct {
 	Options
 
@@ -39,7 +40,7 @@ type Machine struct {
 	guests map[string]*guestLine
 }
 
-var _ v1.MachineServiceHandler = (*Machine)(nil)
+var _ apiserver.MachineServiceHandler = (*Machine)(nil)
 
 // New makes a machine.
 func New(o Options) *Machine {

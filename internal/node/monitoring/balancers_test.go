@@ -9,12 +9,13 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 )
 
 // webOnN1 answers as one node of a cluster in which the group web is online on n1.
 type webOnN1 struct {
-	v1.UnimplementedGroupServiceHandler
+	apiserver.UnimplementedGroupServiceHandler
 	source *v1.Source
 }
 
@@ -44,7 +45,7 @@ func TestAnswersForBalancers(t *testing.T) {
 		{"n2", false, "/cluster/web", http.StatusServiceUnavailable},
 		{"n1", true, "/cluster/wbe", http.StatusNotFound},
 	} {
-		_, handler := v1.NewGroupServiceHandler(webOnN1{source: &v1.Source{Node: c.node, Quorum: c.quorum}})
+		_, handler := apiserver.NewGroupServiceHandler(webOnN1{source: &v1.Source{Node: c.node, Quorum: c.quorum}})
 		daemon := httptest.NewServer(handler)
 		w := httptest.NewRecorder()
 		machine := Machine{Clusterd: Endpoint{daemon.Client(), daemon.URL}}

@@ -3,7 +3,7 @@ package monitoring
 import (
 	"strings"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 var linkStates = []string{"replicating", "resynchronising", "disconnected", "paused", "stopped", "stale", "conflict"}

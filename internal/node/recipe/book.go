@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // Dir has the recipes that users have written.

@@ -3,7 +3,7 @@ package recipe
 import (
 	"fmt"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // Tags of a service's volume.

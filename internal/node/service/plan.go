@@ -19,15 +19,16 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 )
 
 // A Cluster is what plans ask and change.
 type Cluster interface {
-	v1.GroupServiceHandler
+	apiserver.GroupServiceHandler
 	// Configuration as it is now. The caller only reads it.
 	Configuration(context.Context) (*v1.Configuration, error)
 	// Running says whether a node is a member.

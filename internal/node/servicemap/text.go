@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 	"unicode"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // An edge leads to a part that is needed.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
 )

@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // keptOutput is how many bytes of a script's output the record keeps.

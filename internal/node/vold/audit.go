@@ -11,7 +11,9 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 )
@@ -25,7 +27,7 @@ const (
 
 // eventQueue returns a function that queues an event for the cluster, if the machine is a node of one. Nobody waits for
 // that, since volumes must be usable without a quorum.
-func eventQueue(life context.Context, stateDir string, to v1.MonitorServiceClient) func(*v1.AuditRequest) {
+func eventQueue(life context.Context, stateDir string, to apiclient.MonitorService) func(*v1.AuditRequest) {
 	queue := make(chan *v1.AuditRequest, maxAudits)
 	start := sync.OnceFunc(func() { go sendAudits(life, queue, to) })
 	return func(a *v1.AuditRequest) {
@@ -66,20 +68,20 @@ func audited(log *slog.Logger, event func(*v1.AuditRequest)) connect.Interceptor
 // isCommand: somebody on this machine asks for a change. Another node records what it passes on, and what an agent
 // does is the event of its resource. clusterd asks for pledges twice a second, and its ticket has the events.
 func isCommand(r connect.AnyRequest) bool {
-	if r.Spec().Procedure == v1.ReplicaServicePledgeProcedure {
+	if r.Spec().Procedure == apiserver.ReplicaServicePledgeProcedure {
 		return false
 	}
 	return audit.Changes(r) && !strings.Contains(r.Peer().Addr, ":") && r.Header().Get(audit.AgentHeader) == ""
 }
 
-func sendAudits(ctx context.Context, queue <-chan *v1.AuditRequest, to v1.MonitorServiceClient) {
+func sendAudits(ctx context.Context, queue <-chan *v1.AuditRequest, to apiclient.MonitorService) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case a := <-queue:
 			for ctx.Err() == nil {
-				_, err := to.Audit(ctx, connect.NewRequest(a))
+				_, err := to.Audit(ctx, a)
 				if err == nil || connect.CodeOf(err) == connect.CodeUnimplemented { // an older clusterd
 					break
 				}

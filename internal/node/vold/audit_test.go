@@ -8,7 +8,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 )
 
 type auditAnswer = *connect.Response[v1.AuditResponse]
@@ -19,17 +20,17 @@ func (ofNode) Audit(context.Context, *connect.Request[v1.AuditRequest]) (auditAn
 
 // lateMonitor has no quorum at first.
 type lateMonitor struct {
-	v1.MonitorServiceClient
+	apiclient.MonitorService
 	quorum bool
 	got    chan *v1.AuditRequest
 }
 
-func (m *lateMonitor) Audit(_ context.Context, q *connect.Request[v1.AuditRequest]) (auditAnswer, error) {
+func (m *lateMonitor) Audit(_ context.Context, q *v1.AuditRequest) (*v1.AuditResponse, error) {
 	if !m.quorum {
 		m.quorum = true
 		return nil, errors.New("no quorum")
 	}
-	m.got <- q.Msg
+	m.got <- q
 	return nil, nil
 }
 

@@ -73,13 +73,19 @@ const (
 	watchMost  = 250 * time.Millisecond
 )
 
-// watch a stream of another daemon for as long as ctx lasts. Each connection that has brought something is ended.
-func watch[Q, R any](
-	ctx context.Context, open func(context.Context, *connect.Request[Q]) (*connect.ServerStreamForClient[R], error),
-	q *Q, each func(message *R, first bool), ended func(error),
-) {
+// A stream has the messages of another daemon.
+type stream[R any] interface {
+	Receive() bool
+	Msg() *R
+	Err() error
+	Close() error
+}
+
+// watch a stream for as long as ctx lasts. each gets every message, and whether it is the first of its connection.
+// ended gets the end of each connection that has brought something.
+func watch[R any](ctx context.Context, open func() (stream[R], error), each func(*R, bool), ended func(error)) {
 	for pause := watchFirst; ctx.Err() == nil; pause = min(pause+watchFirst, watchMost) {
-		if stream, err := open(ctx, connect.NewRequest(q)); err == nil {
+		if stream, err := open(); err == nil {
 			first := true
 			for ; stream.Receive(); first = false {
 				pause = watchFirst

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // TestReconnect: a client that connects again by itself sees no error when the data path is killed under its requests.

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/volume/filesystem"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // BenchmarkImport of a group with many mirrored volumes, until all are served, and those that are attached are block

@@ -14,7 +14,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // TestLostOnTheWay: a group is handed over to a node that does not answer any more, and a third one takes it. Whoever had it before leaves it there.

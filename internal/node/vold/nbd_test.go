@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // nbdServer is QEMU's, with a disk that is a file.

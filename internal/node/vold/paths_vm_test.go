@@ -5,7 +5,7 @@ package vold
 import (
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/fence"
 	"github.com/holdfast-ha/holdfast/internal/dev/vmtest/scsi"
 	"github.com/holdfast-ha/holdfast/internal/volume/multipath"

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // TestReplaceWorkingDisk: the only copy is on a disk that works, and goes to another one while it is used. The disk

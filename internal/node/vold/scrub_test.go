@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // TestScrub rests and goes on when it is told to, and outlives both daemons.

@@ -17,8 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
@@ -59,21 +60,21 @@ func (v *vold) serve(l net.Listener) *http.Server {
 func (v *vold) newServices(first connect.Interceptor) http.Handler {
 	last := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc { return v.command })
 	mux, managed := http.NewServeMux(), connect.WithInterceptors(first, last)
-	mux.Handle(v1.NewDiskServiceHandler(v1.UnimplementedDiskServiceHandler{}, managed))
-	mux.Handle(v1.NewFileSystemServiceHandler(v1.UnimplementedFileSystemServiceHandler{}, managed))
-	mux.Handle(v1.NewSpaceServiceHandler(v1.UnimplementedSpaceServiceHandler{}, managed))
-	mux.Handle(v1.NewPathServiceHandler(v1.UnimplementedPathServiceHandler{}, managed))
-	mux.Handle(v1.NewDiskGroupServiceHandler(v1.UnimplementedDiskGroupServiceHandler{}, managed))
-	mux.Handle(v1.NewSnapshotServiceHandler(v1.UnimplementedSnapshotServiceHandler{}, managed))
-	mux.Handle(v1.NewVolumeServiceHandler(v1.UnimplementedVolumeServiceHandler{}, managed))
-	mux.Handle(v1.NewMoveServiceHandler(v1.UnimplementedMoveServiceHandler{}, managed))
-	mux.Handle(v1.NewTierServiceHandler(v1.UnimplementedTierServiceHandler{}, managed))
-	mux.Handle(v1.NewSiteServiceHandler(v1.UnimplementedSiteServiceHandler{}, managed))
-	mux.Handle(v1.NewReplicaServiceHandler(v1.UnimplementedReplicaServiceHandler{}, managed))
-	mux.Handle(v1.NewMessageServiceHandler(v1.UnimplementedMessageServiceHandler{}, managed))
-	mux.Handle(v1.NewLoadServiceHandler(v1.UnimplementedLoadServiceHandler{}, managed))
-	mux.Handle(v1.NewRehearsalServiceHandler(v1.UnimplementedRehearsalServiceHandler{}, managed))
-	mux.Handle(v1.NewTaskServiceHandler(taskService{vold: v}, managed))
+	mux.Handle(apiserver.NewDiskServiceHandler(apiserver.UnimplementedDiskServiceHandler{}, managed))
+	mux.Handle(apiserver.NewFileSystemServiceHandler(apiserver.UnimplementedFileSystemServiceHandler{}, managed))
+	mux.Handle(apiserver.NewSpaceServiceHandler(apiserver.UnimplementedSpaceServiceHandler{}, managed))
+	mux.Handle(apiserver.NewPathServiceHandler(apiserver.UnimplementedPathServiceHandler{}, managed))
+	mux.Handle(apiserver.NewDiskGroupServiceHandler(apiserver.UnimplementedDiskGroupServiceHandler{}, managed))
+	mux.Handle(apiserver.NewSnapshotServiceHandler(apiserver.UnimplementedSnapshotServiceHandler{}, managed))
+	mux.Handle(apiserver.NewVolumeServiceHandler(apiserver.UnimplementedVolumeServiceHandler{}, managed))
+	mux.Handle(apiserver.NewMoveServiceHandler(apiserver.UnimplementedMoveServiceHandler{}, managed))
+	mux.Handle(apiserver.NewTierServiceHandler(apiserver.UnimplementedTierServiceHandler{}, managed))
+	mux.Handle(apiserver.NewSiteServiceHandler(apiserver.UnimplementedSiteServiceHandler{}, managed))
+	mux.Handle(apiserver.NewReplicaServiceHandler(apiserver.UnimplementedReplicaServiceHandler{}, managed))
+	mux.Handle(apiserver.NewMessageServiceHandler(apiserver.UnimplementedMessageServiceHandler{}, managed))
+	mux.Handle(apiserver.NewLoadServiceHandler(apiserver.UnimplementedLoadServiceHandler{}, managed))
+	mux.Handle(apiserver.NewRehearsalServiceHandler(apiserver.UnimplementedRehearsalServiceHandler{}, managed))
+	mux.Handle(apiserver.NewTaskServiceHandler(taskService{vold: v}, managed))
 	return mux
 }
 
@@ -101,11 +102,11 @@ func (v *vold) do(ctx context.Context, r connect.AnyRequest, q proto.Message) (p
 }
 
 type taskService struct {
-	v1.UnimplementedTaskServiceHandler
+	apiserver.UnimplementedTaskServiceHandler
 	vold *vold
 }
 
-// Watch implements v1.TaskServiceHandler.
+// Watch implements apiserver.TaskServiceHandler.
 func (s taskService) Watch(
 	ctx context.Context, q *connect.Request[v1.WatchTasksRequest], out *connect.ServerStream[v1.ListTasksResponse],
 ) error {

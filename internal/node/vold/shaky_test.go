@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // shaky is a disk that can be away while it is used, as one whose cable is pulled: what was not flushed is lost. It is a file on a file system of

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // TestSharedDeviceIsFreed: iod holds a shared block device exclusively, which files do not show.

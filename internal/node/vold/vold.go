@@ -11,7 +11,9 @@ import (
 	"sync"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"connectrpc.com/connect"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
@@ -124,7 +126,7 @@ func (v *vold) connect(others *peers) error {
 	_, alone := identity.Papers(v.StateDir)
 	iod := dialIod(v.loop, filepath.Join(v.RunDir, iodSocket))
 	clusterd := localService(v.loop, filepath.Join(v.RunDir, monitorSocket))
-	monitor := v1.NewMonitorServiceClient(clusterd.client, clusterd.url, apiclient.Uncompressed)
+	monitor := apiclient.NewMonitorService(clusterd.client, clusterd.url, apiclient.Uncompressed)
 	event := eventQueue(v.life, v.StateDir, monitor)
 	v.manager = manager.New(v.life, manager.Config{
 		Env:  session.Env{Scheduler: v.loop.Scheduler, Date: time.Now, NewID: disks.NewID, Log: v.Log},
@@ -139,7 +141,8 @@ func (v *vold) connect(others *peers) error {
 	v.work.Go(func() { v.watchIod(iod) })
 	v.work.Go(func() {
 		q := &v1.WatchViewsRequest{AnswersWithin: uint32(viewPatience / time.Millisecond)}
-		watch(v.life, monitor.Watch, q, func(view *v1.ClusterView, first bool) {
+		open := func() (stream[v1.ClusterView], error) { return monitor.Watch(v.life, q) }
+		watch(v.life, open, func(view *v1.ClusterView, first bool) {
 			v.loop.Post(func() { v.manager.View(view, first) })
 		}, func(error) {})
 	})
@@ -147,7 +150,10 @@ func (v *vold) connect(others *peers) error {
 }
 
 func (v *vold) watchIod(iod dataPath) {
-	watch(v.life, iod.Watch, &iodpb.WatchRequest{}, func(e *iodpb.Event, first bool) {
+	open := func() (stream[iodpb.Event], error) {
+		return iod.Watch(v.life, connect.NewRequest(&iodpb.WatchRequest{}))
+	}
+	watch(v.life, open, func(e *iodpb.Event, first bool) {
 		if first {
 			v.loop.Post(v.manager.IodUp)
 		}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 func TestClusterHearsWhyARoleCannotCome(t *testing.T) {

@@ -9,7 +9,7 @@
 package sitepb
 
 import (
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	messages "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	replicapb "github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -463,11 +463,11 @@ type EnlistRequest struct {
 	// The volumes are there, and are overwritten.
 	Existing bool `protobuf:"varint,2,opt,name=existing,proto3" json:"existing,omitempty"`
 	// Unset: up to so many mirrors.
-	Rules   *v1.VolumeRules `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
-	Mirrors uint32          `protobuf:"varint,4,opt,name=mirrors,proto3" json:"mirrors,omitempty"`
-	DryRun  bool            `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	Rules   *messages.VolumeRules `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
+	Mirrors uint32                `protobuf:"varint,4,opt,name=mirrors,proto3" json:"mirrors,omitempty"`
+	DryRun  bool                  `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Unset: as the volumes.
-	LogRules      *v1.VolumeRules `protobuf:"bytes,60,opt,name=log_rules,json=logRules,proto3" json:"log_rules,omitempty"`
+	LogRules      *messages.VolumeRules `protobuf:"bytes,60,opt,name=log_rules,json=logRules,proto3" json:"log_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -516,7 +516,7 @@ func (x *EnlistRequest) GetExisting() bool {
 	return false
 }
 
-func (x *EnlistRequest) GetRules() *v1.VolumeRules {
+func (x *EnlistRequest) GetRules() *messages.VolumeRules {
 	if x != nil {
 		return x.Rules
 	}
@@ -537,7 +537,7 @@ func (x *EnlistRequest) GetDryRun() bool {
 	return false
 }
 
-func (x *EnlistRequest) GetLogRules() *v1.VolumeRules {
+func (x *EnlistRequest) GetLogRules() *messages.VolumeRules {
 	if x != nil {
 		return x.LogRules
 	}
@@ -1683,7 +1683,7 @@ var file_internal_volume_sitepb_site_proto_goTypes = []any{
 	(*PromotedRequest)(nil),        // 26: holdfast.site.v1.PromotedRequest
 	(*PromotedResponse)(nil),       // 27: holdfast.site.v1.PromotedResponse
 	(*replicapb.Config)(nil),       // 28: holdfast.replica.v1.Config
-	(*v1.VolumeRules)(nil),         // 29: holdfast.v1.VolumeRules
+	(*messages.VolumeRules)(nil),   // 29: holdfast.v1.VolumeRules
 	(*replicapb.Member)(nil),       // 30: holdfast.replica.v1.Member
 }
 var file_internal_volume_sitepb_site_proto_depIdxs = []int32{

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/groupcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )

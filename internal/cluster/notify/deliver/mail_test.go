@@ -17,7 +17,7 @@ import (
 	"strings"
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // smtpServer takes one mail after the other and tells what it was told.

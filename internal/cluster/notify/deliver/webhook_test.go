@@ -16,7 +16,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 func byWebhook(change func(*v1.WebhookNotifier)) *v1.Notifier {

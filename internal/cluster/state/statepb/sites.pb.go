@@ -9,7 +9,7 @@
 package statepb
 
 import (
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	messages "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
@@ -149,9 +149,9 @@ type Sites struct {
 	// What each node has said last, by its name. It changes without a new revision.
 	Nodes map[string]*NodeTickets `protobuf:"bytes,10,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The newest drills, oldest first. They change without a new revision.
-	Drills []*v1.SiteDrill `protobuf:"bytes,11,rep,name=drills,proto3" json:"drills,omitempty"`
+	Drills []*messages.SiteDrill `protobuf:"bytes,11,rep,name=drills,proto3" json:"drills,omitempty"`
 	// The newest runs of plans, oldest first. They change without a new revision.
-	Plans         []*v1.PlanRun `protobuf:"bytes,12,rep,name=plans,proto3" json:"plans,omitempty"`
+	Plans         []*messages.PlanRun `protobuf:"bytes,12,rep,name=plans,proto3" json:"plans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -256,14 +256,14 @@ func (x *Sites) GetNodes() map[string]*NodeTickets {
 	return nil
 }
 
-func (x *Sites) GetDrills() []*v1.SiteDrill {
+func (x *Sites) GetDrills() []*messages.SiteDrill {
 	if x != nil {
 		return x.Drills
 	}
 	return nil
 }
 
-func (x *Sites) GetPlans() []*v1.PlanRun {
+func (x *Sites) GetPlans() []*messages.PlanRun {
 	if x != nil {
 		return x.Plans
 	}
@@ -531,9 +531,9 @@ type GroupNews struct {
 	OfferedTo   string `protobuf:"bytes,6,opt,name=offered_to,json=offeredTo,proto3" json:"offered_to,omitempty"`
 	OfferedTerm uint64 `protobuf:"varint,7,opt,name=offered_term,json=offeredTerm,proto3" json:"offered_term,omitempty"`
 	// The term of the last offer that this site has taken up, and how far the start is.
-	AcceptedTerm uint64            `protobuf:"varint,8,opt,name=accepted_term,json=acceptedTerm,proto3" json:"accepted_term,omitempty"`
-	Start        v1.OperationState `protobuf:"varint,9,opt,name=start,proto3,enum=holdfast.v1.OperationState" json:"start,omitempty"`
-	StartMessage string            `protobuf:"bytes,10,opt,name=start_message,json=startMessage,proto3" json:"start_message,omitempty"`
+	AcceptedTerm uint64                  `protobuf:"varint,8,opt,name=accepted_term,json=acceptedTerm,proto3" json:"accepted_term,omitempty"`
+	Start        messages.OperationState `protobuf:"varint,9,opt,name=start,proto3,enum=holdfast.v1.OperationState" json:"start,omitempty"`
+	StartMessage string                  `protobuf:"bytes,10,opt,name=start_message,json=startMessage,proto3" json:"start_message,omitempty"`
 	// Why it could not be stopped for a move.
 	Stays string `protobuf:"bytes,11,opt,name=stays,proto3" json:"stays,omitempty"`
 	// The nodes that are ready to start it, while it runs on none.
@@ -648,11 +648,11 @@ func (x *GroupNews) GetAcceptedTerm() uint64 {
 	return 0
 }
 
-func (x *GroupNews) GetStart() v1.OperationState {
+func (x *GroupNews) GetStart() messages.OperationState {
 	if x != nil {
 		return x.Start
 	}
-	return v1.OperationState(0)
+	return messages.OperationState(0)
 }
 
 func (x *GroupNews) GetStartMessage() string {
@@ -1824,7 +1824,7 @@ func (x *ChangeSites) GetNode() *NodeTickets {
 	return nil
 }
 
-func (x *ChangeSites) GetBeginDrill() *v1.SiteDrill {
+func (x *ChangeSites) GetBeginDrill() *messages.SiteDrill {
 	if x != nil {
 		if x, ok := x.What.(*ChangeSites_BeginDrill); ok {
 			return x.BeginDrill
@@ -1833,7 +1833,7 @@ func (x *ChangeSites) GetBeginDrill() *v1.SiteDrill {
 	return nil
 }
 
-func (x *ChangeSites) GetEndDrill() *v1.SiteDrill {
+func (x *ChangeSites) GetEndDrill() *messages.SiteDrill {
 	if x != nil {
 		if x, ok := x.What.(*ChangeSites_EndDrill); ok {
 			return x.EndDrill
@@ -1860,7 +1860,7 @@ func (x *ChangeSites) GetEndProvisional() string {
 	return ""
 }
 
-func (x *ChangeSites) GetBeginPlan() *v1.PlanRun {
+func (x *ChangeSites) GetBeginPlan() *messages.PlanRun {
 	if x != nil {
 		if x, ok := x.What.(*ChangeSites_BeginPlan); ok {
 			return x.BeginPlan
@@ -1933,12 +1933,12 @@ type ChangeSites_Node struct {
 
 type ChangeSites_BeginDrill struct {
 	// Group, node, and whether it is scheduled.
-	BeginDrill *v1.SiteDrill `protobuf:"bytes,10,opt,name=begin_drill,json=beginDrill,proto3,oneof"`
+	BeginDrill *messages.SiteDrill `protobuf:"bytes,10,opt,name=begin_drill,json=beginDrill,proto3,oneof"`
 }
 
 type ChangeSites_EndDrill struct {
 	// The number of a running drill, and its result.
-	EndDrill *v1.SiteDrill `protobuf:"bytes,11,opt,name=end_drill,json=endDrill,proto3,oneof"`
+	EndDrill *messages.SiteDrill `protobuf:"bytes,11,opt,name=end_drill,json=endDrill,proto3,oneof"`
 }
 
 type ChangeSites_BeginProvisional struct {
@@ -1952,7 +1952,7 @@ type ChangeSites_EndProvisional struct {
 
 type ChangeSites_BeginPlan struct {
 	// Name, site, user and steps.
-	BeginPlan *v1.PlanRun `protobuf:"bytes,14,opt,name=begin_plan,json=beginPlan,proto3,oneof"`
+	BeginPlan *messages.PlanRun `protobuf:"bytes,14,opt,name=begin_plan,json=beginPlan,proto3,oneof"`
 }
 
 type ChangeSites_ChangePlan struct {
@@ -2260,9 +2260,9 @@ type SitesProgress struct {
 	Peers   map[string]*Site   `protobuf:"bytes,3,rep,name=peers,proto3" json:"peers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	Tickets map[string]*Ticket `protobuf:"bytes,4,rep,name=tickets,proto3" json:"tickets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// How far moves between sites are: id, state and message.
-	Moves []*v1.Operation `protobuf:"bytes,5,rep,name=moves,proto3" json:"moves,omitempty"`
+	Moves []*messages.Operation `protobuf:"bytes,5,rep,name=moves,proto3" json:"moves,omitempty"`
 	// Operations to begin.
-	Begin         []*v1.Operation `protobuf:"bytes,6,rep,name=begin,proto3" json:"begin,omitempty"`
+	Begin         []*messages.Operation `protobuf:"bytes,6,rep,name=begin,proto3" json:"begin,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2325,14 +2325,14 @@ func (x *SitesProgress) GetTickets() map[string]*Ticket {
 	return nil
 }
 
-func (x *SitesProgress) GetMoves() []*v1.Operation {
+func (x *SitesProgress) GetMoves() []*messages.Operation {
 	if x != nil {
 		return x.Moves
 	}
 	return nil
 }
 
-func (x *SitesProgress) GetBegin() []*v1.Operation {
+func (x *SitesProgress) GetBegin() []*messages.Operation {
 	if x != nil {
 		return x.Begin
 	}
@@ -2606,48 +2606,48 @@ func file_internal_cluster_state_statepb_sites_proto_rawDescGZIP() []byte {
 var file_internal_cluster_state_statepb_sites_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
 var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
-	(TicketValue_State)(0), // 0: holdfast.state.v1.TicketValue.State
-	(TicketGrant_Basis)(0), // 1: holdfast.state.v1.TicketGrant.Basis
-	(*Sites)(nil),          // 2: holdfast.state.v1.Sites
-	(*NodeTickets)(nil),    // 3: holdfast.state.v1.NodeTickets
-	(*Site)(nil),           // 4: holdfast.state.v1.Site
-	(*SiteNews)(nil),       // 5: holdfast.state.v1.SiteNews
-	(*GroupNews)(nil),      // 6: holdfast.state.v1.GroupNews
-	(*Ticket)(nil),         // 7: holdfast.state.v1.Ticket
-	(*TicketReplica)(nil),  // 8: holdfast.state.v1.TicketReplica
-	(*TicketRecord)(nil),   // 9: holdfast.state.v1.TicketRecord
-	(*TicketList)(nil),     // 10: holdfast.state.v1.TicketList
-	(*TicketBallot)(nil),   // 11: holdfast.state.v1.TicketBallot
-	(*TicketValue)(nil),    // 12: holdfast.state.v1.TicketValue
-	(*TicketSetup)(nil),    // 13: holdfast.state.v1.TicketSetup
-	(*TicketPoll)(nil),     // 14: holdfast.state.v1.TicketPoll
-	(*TicketVote)(nil),     // 15: holdfast.state.v1.TicketVote
-	(*TicketRenewal)(nil),  // 16: holdfast.state.v1.TicketRenewal
-	(*TicketGrant)(nil),    // 17: holdfast.state.v1.TicketGrant
-	(*ChangeSites)(nil),    // 18: holdfast.state.v1.ChangeSites
-	(*PlanChange)(nil),     // 19: holdfast.state.v1.PlanChange
-	(*SiteInvitation)(nil), // 20: holdfast.state.v1.SiteInvitation
-	(*JoinSite)(nil),       // 21: holdfast.state.v1.JoinSite
-	(*SiteAddresses)(nil),  // 22: holdfast.state.v1.SiteAddresses
-	(*SitesProgress)(nil),  // 23: holdfast.state.v1.SitesProgress
-	nil,                    // 24: holdfast.state.v1.Sites.InvitationsEntry
-	nil,                    // 25: holdfast.state.v1.Sites.PeersEntry
-	nil,                    // 26: holdfast.state.v1.Sites.TicketsEntry
-	nil,                    // 27: holdfast.state.v1.Sites.NodesEntry
-	nil,                    // 28: holdfast.state.v1.NodeTickets.ConfirmedEntry
-	nil,                    // 29: holdfast.state.v1.SiteNews.GroupsEntry
-	nil,                    // 30: holdfast.state.v1.GroupNews.BehindEntry
-	nil,                    // 31: holdfast.state.v1.Ticket.ReplicasEntry
-	nil,                    // 32: holdfast.state.v1.TicketReplica.BehindEntry
-	nil,                    // 33: holdfast.state.v1.TicketRecord.AskedEntry
-	nil,                    // 34: holdfast.state.v1.TicketRecord.ConfirmedEntry
-	nil,                    // 35: holdfast.state.v1.TicketValue.ListsEntry
-	nil,                    // 36: holdfast.state.v1.SitesProgress.PeersEntry
-	nil,                    // 37: holdfast.state.v1.SitesProgress.TicketsEntry
-	(*v1.SiteDrill)(nil),   // 38: holdfast.v1.SiteDrill
-	(*v1.PlanRun)(nil),     // 39: holdfast.v1.PlanRun
-	(v1.OperationState)(0), // 40: holdfast.v1.OperationState
-	(*v1.Operation)(nil),   // 41: holdfast.v1.Operation
+	(TicketValue_State)(0),       // 0: holdfast.state.v1.TicketValue.State
+	(TicketGrant_Basis)(0),       // 1: holdfast.state.v1.TicketGrant.Basis
+	(*Sites)(nil),                // 2: holdfast.state.v1.Sites
+	(*NodeTickets)(nil),          // 3: holdfast.state.v1.NodeTickets
+	(*Site)(nil),                 // 4: holdfast.state.v1.Site
+	(*SiteNews)(nil),             // 5: holdfast.state.v1.SiteNews
+	(*GroupNews)(nil),            // 6: holdfast.state.v1.GroupNews
+	(*Ticket)(nil),               // 7: holdfast.state.v1.Ticket
+	(*TicketReplica)(nil),        // 8: holdfast.state.v1.TicketReplica
+	(*TicketRecord)(nil),         // 9: holdfast.state.v1.TicketRecord
+	(*TicketList)(nil),           // 10: holdfast.state.v1.TicketList
+	(*TicketBallot)(nil),         // 11: holdfast.state.v1.TicketBallot
+	(*TicketValue)(nil),          // 12: holdfast.state.v1.TicketValue
+	(*TicketSetup)(nil),          // 13: holdfast.state.v1.TicketSetup
+	(*TicketPoll)(nil),           // 14: holdfast.state.v1.TicketPoll
+	(*TicketVote)(nil),           // 15: holdfast.state.v1.TicketVote
+	(*TicketRenewal)(nil),        // 16: holdfast.state.v1.TicketRenewal
+	(*TicketGrant)(nil),          // 17: holdfast.state.v1.TicketGrant
+	(*ChangeSites)(nil),          // 18: holdfast.state.v1.ChangeSites
+	(*PlanChange)(nil),           // 19: holdfast.state.v1.PlanChange
+	(*SiteInvitation)(nil),       // 20: holdfast.state.v1.SiteInvitation
+	(*JoinSite)(nil),             // 21: holdfast.state.v1.JoinSite
+	(*SiteAddresses)(nil),        // 22: holdfast.state.v1.SiteAddresses
+	(*SitesProgress)(nil),        // 23: holdfast.state.v1.SitesProgress
+	nil,                          // 24: holdfast.state.v1.Sites.InvitationsEntry
+	nil,                          // 25: holdfast.state.v1.Sites.PeersEntry
+	nil,                          // 26: holdfast.state.v1.Sites.TicketsEntry
+	nil,                          // 27: holdfast.state.v1.Sites.NodesEntry
+	nil,                          // 28: holdfast.state.v1.NodeTickets.ConfirmedEntry
+	nil,                          // 29: holdfast.state.v1.SiteNews.GroupsEntry
+	nil,                          // 30: holdfast.state.v1.GroupNews.BehindEntry
+	nil,                          // 31: holdfast.state.v1.Ticket.ReplicasEntry
+	nil,                          // 32: holdfast.state.v1.TicketReplica.BehindEntry
+	nil,                          // 33: holdfast.state.v1.TicketRecord.AskedEntry
+	nil,                          // 34: holdfast.state.v1.TicketRecord.ConfirmedEntry
+	nil,                          // 35: holdfast.state.v1.TicketValue.ListsEntry
+	nil,                          // 36: holdfast.state.v1.SitesProgress.PeersEntry
+	nil,                          // 37: holdfast.state.v1.SitesProgress.TicketsEntry
+	(*messages.SiteDrill)(nil),   // 38: holdfast.v1.SiteDrill
+	(*messages.PlanRun)(nil),     // 39: holdfast.v1.PlanRun
+	(messages.OperationState)(0), // 40: holdfast.v1.OperationState
+	(*messages.Operation)(nil),   // 41: holdfast.v1.Operation
 }
 var file_internal_cluster_state_statepb_sites_proto_depIdxs = []int32{
 	24, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry

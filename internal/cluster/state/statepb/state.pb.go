@@ -11,7 +11,7 @@
 package statepb
 
 import (
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	messages "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
@@ -429,12 +429,12 @@ func (Rotate_What) EnumDescriptor() ([]byte, []int) {
 
 // State is what every node agrees on at one index of the log.
 type State struct {
-	state   protoimpl.MessageState      `protogen:"open.v1"`
-	Format  uint32                      `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
-	Cluster *v1.Cluster                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Nodes   map[string]*v1.Node         `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Types   map[string]*v1.ResourceType `protobuf:"bytes,4,rep,name=types,proto3" json:"types,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Groups  map[string]*v1.Group        `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	state   protoimpl.MessageState            `protogen:"open.v1"`
+	Format  uint32                            `protobuf:"varint,1,opt,name=format,proto3" json:"format,omitempty"`
+	Cluster *messages.Cluster                 `protobuf:"bytes,2,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Nodes   map[string]*messages.Node         `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Types   map[string]*messages.ResourceType `protobuf:"bytes,4,rep,name=types,proto3" json:"types,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Groups  map[string]*messages.Group        `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Revision of the four above.
 	ConfigRevision uint64 `protobuf:"varint,6,opt,name=config_revision,json=configRevision,proto3" json:"config_revision,omitempty"`
 	View           *View  `protobuf:"bytes,7,opt,name=view,proto3" json:"view,omitempty"`
@@ -443,9 +443,9 @@ type State struct {
 	NextRaftId    uint64                  `protobuf:"varint,9,opt,name=next_raft_id,json=nextRaftId,proto3" json:"next_raft_id,omitempty"`
 	NodeStatus    map[string]*NodeStatus  `protobuf:"bytes,10,rep,name=node_status,json=nodeStatus,proto3" json:"node_status,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	GroupStatus   map[string]*GroupStatus `protobuf:"bytes,11,rep,name=group_status,json=groupStatus,proto3" json:"group_status,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Operations    []*v1.Operation         `protobuf:"bytes,12,rep,name=operations,proto3" json:"operations,omitempty"`
-	Events        []*v1.Event             `protobuf:"bytes,13,rep,name=events,proto3" json:"events,omitempty"`
-	Decisions     []*v1.Decision          `protobuf:"bytes,14,rep,name=decisions,proto3" json:"decisions,omitempty"`
+	Operations    []*messages.Operation   `protobuf:"bytes,12,rep,name=operations,proto3" json:"operations,omitempty"`
+	Events        []*messages.Event       `protobuf:"bytes,13,rep,name=events,proto3" json:"events,omitempty"`
+	Decisions     []*messages.Decision    `protobuf:"bytes,14,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	NextOperation uint64                  `protobuf:"varint,15,opt,name=next_operation,json=nextOperation,proto3" json:"next_operation,omitempty"`
 	NextEvent     uint64                  `protobuf:"varint,16,opt,name=next_event,json=nextEvent,proto3" json:"next_event,omitempty"`
 	NextDecision  uint64                  `protobuf:"varint,17,opt,name=next_decision,json=nextDecision,proto3" json:"next_decision,omitempty"`
@@ -466,8 +466,8 @@ type State struct {
 	// Lowest generation of certificates that is still accepted, by "node/NAME" or "client/NAME"; kept for ever. Missing: 0.
 	Certificates map[string]uint64 `protobuf:"bytes,40,rep,name=certificates,proto3" json:"certificates,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Who may join and has not yet, by id.
-	Invitations map[string]*Invitation `protobuf:"bytes,41,rep,name=invitations,proto3" json:"invitations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Users       map[string]*v1.User    `protobuf:"bytes,42,rep,name=users,proto3" json:"users,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Invitations map[string]*Invitation    `protobuf:"bytes,41,rep,name=invitations,proto3" json:"invitations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Users       map[string]*messages.User `protobuf:"bytes,42,rep,name=users,proto3" json:"users,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Unset: the key that cluster init made, generation 1, and nothing is under way.
 	HeartbeatKey *Rotation `protobuf:"bytes,43,opt,name=heartbeat_key,json=heartbeatKey,proto3" json:"heartbeat_key,omitempty"`
 	// Unset: the authority that cluster init made, generation 1, and nothing is under way.
@@ -483,8 +483,8 @@ type State struct {
 	// The cluster is being given up: nodes forget it once their groups are stopped.
 	Destroyed bool `protobuf:"varint,49,opt,name=destroyed,proto3" json:"destroyed,omitempty"`
 	// Attempts to switch nodes off, oldest first; the last 256.
-	FenceOperations    []*v1.FenceOperation `protobuf:"bytes,50,rep,name=fence_operations,json=fenceOperations,proto3" json:"fence_operations,omitempty"`
-	NextFenceOperation uint64               `protobuf:"varint,51,opt,name=next_fence_operation,json=nextFenceOperation,proto3" json:"next_fence_operation,omitempty"`
+	FenceOperations    []*messages.FenceOperation `protobuf:"bytes,50,rep,name=fence_operations,json=fenceOperations,proto3" json:"fence_operations,omitempty"`
+	NextFenceOperation uint64                     `protobuf:"varint,51,opt,name=next_fence_operation,json=nextFenceOperation,proto3" json:"next_fence_operation,omitempty"`
 	// The cluster's own clock, milliseconds. Each plan carries the leader's reading; it goes on while a leader does,
 	// never back, and jumps with nobody's time of day. Only the planner counts by it.
 	ClockMs int64 `protobuf:"varint,60,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`
@@ -506,11 +506,11 @@ type State struct {
 	// Of promotable OCF resources, by name.
 	Clones map[string]*Clone `protobuf:"bytes,93,rep,name=clones,proto3" json:"clones,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The cluster file systems that some node mounts, by their volumes: GROUP/VOLUME.
-	Mounted map[string]*v1.MountedFS `protobuf:"bytes,94,rep,name=mounted,proto3" json:"mounted,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Mounted map[string]*messages.MountedFS `protobuf:"bytes,94,rep,name=mounted,proto3" json:"mounted,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The last number that a session or a server of any of them has got.
 	LastFsNumber uint64 `protobuf:"varint,95,opt,name=last_fs_number,json=lastFsNumber,proto3" json:"last_fs_number,omitempty"`
 	// The lockspaces of GFS2. Unset: none was ever mounted.
-	Lockspaces *v1.Lockspaces `protobuf:"bytes,96,opt,name=lockspaces,proto3" json:"lockspaces,omitempty"`
+	Lockspaces *messages.Lockspaces `protobuf:"bytes,96,opt,name=lockspaces,proto3" json:"lockspaces,omitempty"`
 	// Unset: the cluster has never invited or joined another.
 	Sites         *Sites `protobuf:"bytes,97,opt,name=sites,proto3" json:"sites,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -554,28 +554,28 @@ func (x *State) GetFormat() uint32 {
 	return 0
 }
 
-func (x *State) GetCluster() *v1.Cluster {
+func (x *State) GetCluster() *messages.Cluster {
 	if x != nil {
 		return x.Cluster
 	}
 	return nil
 }
 
-func (x *State) GetNodes() map[string]*v1.Node {
+func (x *State) GetNodes() map[string]*messages.Node {
 	if x != nil {
 		return x.Nodes
 	}
 	return nil
 }
 
-func (x *State) GetTypes() map[string]*v1.ResourceType {
+func (x *State) GetTypes() map[string]*messages.ResourceType {
 	if x != nil {
 		return x.Types
 	}
 	return nil
 }
 
-func (x *State) GetGroups() map[string]*v1.Group {
+func (x *State) GetGroups() map[string]*messages.Group {
 	if x != nil {
 		return x.Groups
 	}
@@ -624,21 +624,21 @@ func (x *State) GetGroupStatus() map[string]*GroupStatus {
 	return nil
 }
 
-func (x *State) GetOperations() []*v1.Operation {
+func (x *State) GetOperations() []*messages.Operation {
 	if x != nil {
 		return x.Operations
 	}
 	return nil
 }
 
-func (x *State) GetEvents() []*v1.Event {
+func (x *State) GetEvents() []*messages.Event {
 	if x != nil {
 		return x.Events
 	}
 	return nil
 }
 
-func (x *State) GetDecisions() []*v1.Decision {
+func (x *State) GetDecisions() []*messages.Decision {
 	if x != nil {
 		return x.Decisions
 	}
@@ -736,7 +736,7 @@ func (x *State) GetInvitations() map[string]*Invitation {
 	return nil
 }
 
-func (x *State) GetUsers() map[string]*v1.User {
+func (x *State) GetUsers() map[string]*messages.User {
 	if x != nil {
 		return x.Users
 	}
@@ -792,7 +792,7 @@ func (x *State) GetDestroyed() bool {
 	return false
 }
 
-func (x *State) GetFenceOperations() []*v1.FenceOperation {
+func (x *State) GetFenceOperations() []*messages.FenceOperation {
 	if x != nil {
 		return x.FenceOperations
 	}
@@ -876,7 +876,7 @@ func (x *State) GetClones() map[string]*Clone {
 	return nil
 }
 
-func (x *State) GetMounted() map[string]*v1.MountedFS {
+func (x *State) GetMounted() map[string]*messages.MountedFS {
 	if x != nil {
 		return x.Mounted
 	}
@@ -890,7 +890,7 @@ func (x *State) GetLastFsNumber() uint64 {
 	return 0
 }
 
-func (x *State) GetLockspaces() *v1.Lockspaces {
+func (x *State) GetLockspaces() *messages.Lockspaces {
 	if x != nil {
 		return x.Lockspaces
 	}
@@ -1680,7 +1680,7 @@ func (x *Signal) GetNodes() map[string]*SignalValue {
 type SignalValue struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Of simple signals; unknown counts as neither.
-	State v1.SignalState `protobuf:"varint,1,opt,name=state,proto3,enum=holdfast.v1.SignalState" json:"state,omitempty"`
+	State messages.SignalState `protobuf:"varint,1,opt,name=state,proto3,enum=holdfast.v1.SignalState" json:"state,omitempty"`
 	// Of extended signals, 1 to 2147483647; 0: never set.
 	Value int64 `protobuf:"varint,2,opt,name=value,proto3" json:"value,omitempty"`
 	// Who set it.
@@ -1723,11 +1723,11 @@ func (*SignalValue) Descriptor() ([]byte, []int) {
 	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *SignalValue) GetState() v1.SignalState {
+func (x *SignalValue) GetState() messages.SignalState {
 	if x != nil {
 		return x.State
 	}
-	return v1.SignalState(0)
+	return messages.SignalState(0)
 }
 
 func (x *SignalValue) GetValue() int64 {
@@ -1992,7 +1992,7 @@ type Witness struct {
 	// Raft id and number of the register. New whenever the points change.
 	RaftId uint64 `protobuf:"varint,1,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
 	// One or three; none: there is no witness.
-	Points []*v1.CoordinationPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
+	Points []*messages.CoordinationPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
 	// It votes in the present view.
 	Votes bool `protobuf:"varint,3,opt,name=votes,proto3" json:"votes,omitempty"`
 	// What an administrator wants the points to be; unset: as they are.
@@ -2044,7 +2044,7 @@ func (x *Witness) GetRaftId() uint64 {
 	return 0
 }
 
-func (x *Witness) GetPoints() []*v1.CoordinationPoint {
+func (x *Witness) GetPoints() []*messages.CoordinationPoint {
 	if x != nil {
 		return x.Points
 	}
@@ -2088,9 +2088,9 @@ func (x *Witness) GetNoArbitration() bool {
 
 // FormerPoints and the raft id of their vote.
 type FormerPoints struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	RaftId        uint64                  `protobuf:"varint,1,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
-	Points        []*v1.CoordinationPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
+	state         protoimpl.MessageState        `protogen:"open.v1"`
+	RaftId        uint64                        `protobuf:"varint,1,opt,name=raft_id,json=raftId,proto3" json:"raft_id,omitempty"`
+	Points        []*messages.CoordinationPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2132,7 +2132,7 @@ func (x *FormerPoints) GetRaftId() uint64 {
 	return 0
 }
 
-func (x *FormerPoints) GetPoints() []*v1.CoordinationPoint {
+func (x *FormerPoints) GetPoints() []*messages.CoordinationPoint {
 	if x != nil {
 		return x.Points
 	}
@@ -2141,8 +2141,8 @@ func (x *FormerPoints) GetPoints() []*v1.CoordinationPoint {
 
 // Points is a set of coordination points.
 type Points struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	Points        []*v1.CoordinationPoint `protobuf:"bytes,1,rep,name=points,proto3" json:"points,omitempty"`
+	state         protoimpl.MessageState        `protogen:"open.v1"`
+	Points        []*messages.CoordinationPoint `protobuf:"bytes,1,rep,name=points,proto3" json:"points,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2177,7 +2177,7 @@ func (*Points) Descriptor() ([]byte, []int) {
 	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{17}
 }
 
-func (x *Points) GetPoints() []*v1.CoordinationPoint {
+func (x *Points) GetPoints() []*messages.CoordinationPoint {
 	if x != nil {
 		return x.Points
 	}
@@ -2189,7 +2189,7 @@ type Invitation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Name and links that the node gets.
-	Node *v1.Node `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Node *messages.Node `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
 	// SHA-256 of the secret in the token; the secret itself is nowhere but there.
 	SecretHash []byte `protobuf:"bytes,3,opt,name=secret_hash,json=secretHash,proto3" json:"secret_hash,omitempty"`
 	// By the clocks of the members, Unix milliseconds.
@@ -2239,7 +2239,7 @@ func (x *Invitation) GetId() string {
 	return ""
 }
 
-func (x *Invitation) GetNode() *v1.Node {
+func (x *Invitation) GetNode() *messages.Node {
 	if x != nil {
 		return x.Node
 	}
@@ -3734,8 +3734,8 @@ type Lead struct {
 	// It told that after it had stopped leading, so it has nothing beyond.
 	Ended bool `protobuf:"varint,4,opt,name=ended,proto3" json:"ended,omitempty"`
 	// The generation that the last promotion was ordered to begin. No later one may use it, reported or not.
-	IssuedGeneration uint64         `protobuf:"varint,5,opt,name=issued_generation,json=issuedGeneration,proto3" json:"issued_generation,omitempty"`
-	Replication      v1.Replication `protobuf:"varint,6,opt,name=replication,proto3,enum=holdfast.v1.Replication" json:"replication,omitempty"`
+	IssuedGeneration uint64               `protobuf:"varint,5,opt,name=issued_generation,json=issuedGeneration,proto3" json:"issued_generation,omitempty"`
+	Replication      messages.Replication `protobuf:"varint,6,opt,name=replication,proto3,enum=holdfast.v1.Replication" json:"replication,omitempty"`
 	// The configuration has chosen that, and not the database's own settings.
 	Chosen bool `protobuf:"varint,7,opt,name=chosen,proto3" json:"chosen,omitempty"`
 	// The nodes of which one must have a commit before the leader acknowledges it. Each change is a new step.
@@ -3746,7 +3746,7 @@ type Lead struct {
 	// Each acknowledged commit is on one of these nodes, beside the leader. Empty: that is not certain.
 	Holders []string `protobuf:"bytes,11,rep,name=holders,proto3" json:"holders,omitempty"`
 	// The other copies, as the leader saw them last.
-	Followers []*v1.Follower `protobuf:"bytes,12,rep,name=followers,proto3" json:"followers,omitempty"`
+	Followers []*messages.Follower `protobuf:"bytes,12,rep,name=followers,proto3" json:"followers,omitempty"`
 	// The reading of clock_ms since which the leader misses an acknowledger; 0: it misses none.
 	MissingMs int64 `protobuf:"varint,13,opt,name=missing_ms,json=missingMs,proto3" json:"missing_ms,omitempty"`
 	// What it may lack of the leader before it, for people; empty: nothing.
@@ -3822,11 +3822,11 @@ func (x *Lead) GetIssuedGeneration() uint64 {
 	return 0
 }
 
-func (x *Lead) GetReplication() v1.Replication {
+func (x *Lead) GetReplication() messages.Replication {
 	if x != nil {
 		return x.Replication
 	}
-	return v1.Replication(0)
+	return messages.Replication(0)
 }
 
 func (x *Lead) GetChosen() bool {
@@ -3864,7 +3864,7 @@ func (x *Lead) GetHolders() []string {
 	return nil
 }
 
-func (x *Lead) GetFollowers() []*v1.Follower {
+func (x *Lead) GetFollowers() []*messages.Follower {
 	if x != nil {
 		return x.Followers
 	}
@@ -3973,17 +3973,17 @@ func (x *CatchUp) GetProgressMs() int64 {
 // GroupOnNode is a group on one node.
 type GroupOnNode struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	Want  v1.Want                `protobuf:"varint,1,opt,name=want,proto3,enum=holdfast.v1.Want" json:"want,omitempty"`
+	Want  messages.Want          `protobuf:"varint,1,opt,name=want,proto3,enum=holdfast.v1.Want" json:"want,omitempty"`
 	// Number of the order that set want. Agents act on the newest and report it.
 	Intent uint64 `protobuf:"varint,2,opt,name=intent,proto3" json:"intent,omitempty"`
 	// The newest order whose outcome is in resources.
 	ReportedIntent uint64 `protobuf:"varint,3,opt,name=reported_intent,json=reportedIntent,proto3" json:"reported_intent,omitempty"`
 	// By resource name.
-	Resources map[string]*v1.ResourceStatus `protobuf:"bytes,4,rep,name=resources,proto3" json:"resources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Resources map[string]*messages.ResourceStatus `protobuf:"bytes,4,rep,name=resources,proto3" json:"resources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Faulted here: not a target until cleared.
 	Faulted bool `protobuf:"varint,5,opt,name=faulted,proto3" json:"faulted,omitempty"`
 	// Single resources whose want differs from the group's.
-	ResourceWants map[string]v1.Want `protobuf:"bytes,6,rep,name=resource_wants,json=resourceWants,proto3" json:"resource_wants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=holdfast.v1.Want"`
+	ResourceWants map[string]messages.Want `protobuf:"bytes,6,rep,name=resource_wants,json=resourceWants,proto3" json:"resource_wants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=holdfast.v1.Want"`
 	// All resources have been monitored by this incarnation at least once.
 	Probed bool `protobuf:"varint,7,opt,name=probed,proto3" json:"probed,omitempty"`
 	// Resources that stay offline here until an administrator brings them online: taken offline alone, or faulted without faulting the group.
@@ -4039,11 +4039,11 @@ func (*GroupOnNode) Descriptor() ([]byte, []int) {
 	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
 }
 
-func (x *GroupOnNode) GetWant() v1.Want {
+func (x *GroupOnNode) GetWant() messages.Want {
 	if x != nil {
 		return x.Want
 	}
-	return v1.Want(0)
+	return messages.Want(0)
 }
 
 func (x *GroupOnNode) GetIntent() uint64 {
@@ -4060,7 +4060,7 @@ func (x *GroupOnNode) GetReportedIntent() uint64 {
 	return 0
 }
 
-func (x *GroupOnNode) GetResources() map[string]*v1.ResourceStatus {
+func (x *GroupOnNode) GetResources() map[string]*messages.ResourceStatus {
 	if x != nil {
 		return x.Resources
 	}
@@ -4074,7 +4074,7 @@ func (x *GroupOnNode) GetFaulted() bool {
 	return false
 }
 
-func (x *GroupOnNode) GetResourceWants() map[string]v1.Want {
+func (x *GroupOnNode) GetResourceWants() map[string]messages.Want {
 	if x != nil {
 		return x.ResourceWants
 	}
@@ -4779,7 +4779,7 @@ func (x *Command) GetTellClone() *TellClone {
 	return nil
 }
 
-func (x *Command) GetChangeMounted() *v1.ChangeMountedFSRequest {
+func (x *Command) GetChangeMounted() *messages.ChangeMountedFSRequest {
 	if x != nil {
 		if x, ok := x.Change.(*Command_ChangeMounted); ok {
 			return x.ChangeMounted
@@ -4788,7 +4788,7 @@ func (x *Command) GetChangeMounted() *v1.ChangeMountedFSRequest {
 	return nil
 }
 
-func (x *Command) GetChangeLockspace() *v1.ChangeLockspaceRequest {
+func (x *Command) GetChangeLockspace() *messages.ChangeLockspaceRequest {
 	if x != nil {
 		if x, ok := x.Change.(*Command_ChangeLockspace); ok {
 			return x.ChangeLockspace
@@ -5043,11 +5043,11 @@ type Command_TellClone struct {
 }
 
 type Command_ChangeMounted struct {
-	ChangeMounted *v1.ChangeMountedFSRequest `protobuf:"bytes,94,opt,name=change_mounted,json=changeMounted,proto3,oneof"`
+	ChangeMounted *messages.ChangeMountedFSRequest `protobuf:"bytes,94,opt,name=change_mounted,json=changeMounted,proto3,oneof"`
 }
 
 type Command_ChangeLockspace struct {
-	ChangeLockspace *v1.ChangeLockspaceRequest `protobuf:"bytes,95,opt,name=change_lockspace,json=changeLockspace,proto3,oneof"`
+	ChangeLockspace *messages.ChangeLockspaceRequest `protobuf:"bytes,95,opt,name=change_lockspace,json=changeLockspace,proto3,oneof"`
 }
 
 type Command_ChangeSites struct {
@@ -5332,7 +5332,7 @@ type WantPoints struct {
 	// Witness.raft_id that the points were chosen against, 0: there was none.
 	BaseRaftId uint64 `protobuf:"varint,1,opt,name=base_raft_id,json=baseRaftId,proto3" json:"base_raft_id,omitempty"`
 	// One, three, or none.
-	Points        []*v1.CoordinationPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
+	Points        []*messages.CoordinationPoint `protobuf:"bytes,2,rep,name=points,proto3" json:"points,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5374,7 +5374,7 @@ func (x *WantPoints) GetBaseRaftId() uint64 {
 	return 0
 }
 
-func (x *WantPoints) GetPoints() []*v1.CoordinationPoint {
+func (x *WantPoints) GetPoints() []*messages.CoordinationPoint {
 	if x != nil {
 		return x.Points
 	}
@@ -5509,9 +5509,9 @@ func (x *SetPoints) GetRaftId() uint64 {
 
 // Configure replaces the configuration (the cluster's name and uuid stay).
 type Configure struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	BaseRevision  uint64                 `protobuf:"varint,1,opt,name=base_revision,json=baseRevision,proto3" json:"base_revision,omitempty"`
-	Configuration *v1.Configuration      `protobuf:"bytes,2,opt,name=configuration,proto3" json:"configuration,omitempty"`
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	BaseRevision  uint64                  `protobuf:"varint,1,opt,name=base_revision,json=baseRevision,proto3" json:"base_revision,omitempty"`
+	Configuration *messages.Configuration `protobuf:"bytes,2,opt,name=configuration,proto3" json:"configuration,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5553,7 +5553,7 @@ func (x *Configure) GetBaseRevision() uint64 {
 	return 0
 }
 
-func (x *Configure) GetConfiguration() *v1.Configuration {
+func (x *Configure) GetConfiguration() *messages.Configuration {
 	if x != nil {
 		return x.Configuration
 	}
@@ -6298,7 +6298,7 @@ type GroupReport struct {
 	// The newest order that the agents had seen.
 	Intent uint64 `protobuf:"varint,2,opt,name=intent,proto3" json:"intent,omitempty"`
 	// Resources whose status changed.
-	Resources     map[string]*v1.ResourceStatus `protobuf:"bytes,3,rep,name=resources,proto3" json:"resources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Resources     map[string]*messages.ResourceStatus `protobuf:"bytes,3,rep,name=resources,proto3" json:"resources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6347,7 +6347,7 @@ func (x *GroupReport) GetIntent() uint64 {
 	return 0
 }
 
-func (x *GroupReport) GetResources() map[string]*v1.ResourceStatus {
+func (x *GroupReport) GetResources() map[string]*messages.ResourceStatus {
 	if x != nil {
 		return x.Resources
 	}
@@ -6360,10 +6360,10 @@ type Plan struct {
 	BasePlanRevision uint64                 `protobuf:"varint,1,opt,name=base_plan_revision,json=basePlanRevision,proto3" json:"base_plan_revision,omitempty"`
 	Orders           []*Order               `protobuf:"bytes,2,rep,name=orders,proto3" json:"orders,omitempty"`
 	GroupChanges     []*GroupChange         `protobuf:"bytes,3,rep,name=group_changes,json=groupChanges,proto3" json:"group_changes,omitempty"`
-	Decisions        []*v1.Decision         `protobuf:"bytes,4,rep,name=decisions,proto3" json:"decisions,omitempty"`
+	Decisions        []*messages.Decision   `protobuf:"bytes,4,rep,name=decisions,proto3" json:"decisions,omitempty"`
 	Operations       []*OperationChange     `protobuf:"bytes,5,rep,name=operations,proto3" json:"operations,omitempty"`
 	// Event.decision counts from 1 within decisions; apply numbers both.
-	Events []*v1.Event `protobuf:"bytes,6,rep,name=events,proto3" json:"events,omitempty"`
+	Events []*messages.Event `protobuf:"bytes,6,rep,name=events,proto3" json:"events,omitempty"`
 	// The leader's reading of the cluster's clock.
 	ClockMs int64 `protobuf:"varint,7,opt,name=clock_ms,json=clockMs,proto3" json:"clock_ms,omitempty"`
 	// Runs to be added; apply numbers them. A GroupChange names its own by new_trigger.
@@ -6434,7 +6434,7 @@ func (x *Plan) GetGroupChanges() []*GroupChange {
 	return nil
 }
 
-func (x *Plan) GetDecisions() []*v1.Decision {
+func (x *Plan) GetDecisions() []*messages.Decision {
 	if x != nil {
 		return x.Decisions
 	}
@@ -6448,7 +6448,7 @@ func (x *Plan) GetOperations() []*OperationChange {
 	return nil
 }
 
-func (x *Plan) GetEvents() []*v1.Event {
+func (x *Plan) GetEvents() []*messages.Event {
 	if x != nil {
 		return x.Events
 	}
@@ -6584,9 +6584,9 @@ type Order struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
 	Node  string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	Want  v1.Want                `protobuf:"varint,3,opt,name=want,proto3,enum=holdfast.v1.Want" json:"want,omitempty"`
+	Want  messages.Want          `protobuf:"varint,3,opt,name=want,proto3,enum=holdfast.v1.Want" json:"want,omitempty"`
 	// The wants of single resources afterwards.
-	ResourceWants map[string]v1.Want `protobuf:"bytes,4,rep,name=resource_wants,json=resourceWants,proto3" json:"resource_wants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=holdfast.v1.Want"`
+	ResourceWants map[string]messages.Want `protobuf:"bytes,4,rep,name=resource_wants,json=resourceWants,proto3" json:"resource_wants,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value,enum=holdfast.v1.Want"`
 	// GroupOnNode.held_resources afterwards.
 	HeldResources []string   `protobuf:"bytes,5,rep,name=held_resources,json=heldResources,proto3" json:"held_resources,omitempty"`
 	Migration     *Migration `protobuf:"bytes,6,opt,name=migration,proto3" json:"migration,omitempty"`
@@ -6638,14 +6638,14 @@ func (x *Order) GetNode() string {
 	return ""
 }
 
-func (x *Order) GetWant() v1.Want {
+func (x *Order) GetWant() messages.Want {
 	if x != nil {
 		return x.Want
 	}
-	return v1.Want(0)
+	return messages.Want(0)
 }
 
-func (x *Order) GetResourceWants() map[string]v1.Want {
+func (x *Order) GetResourceWants() map[string]messages.Want {
 	if x != nil {
 		return x.ResourceWants
 	}
@@ -6982,10 +6982,10 @@ func (x *GroupFlags) GetUnfreeze() bool {
 
 // OperationChange moves an operation on.
 type OperationChange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	State         v1.OperationState      `protobuf:"varint,2,opt,name=state,proto3,enum=holdfast.v1.OperationState" json:"state,omitempty"`
-	Message       string                 `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Id            uint64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	State         messages.OperationState `protobuf:"varint,2,opt,name=state,proto3,enum=holdfast.v1.OperationState" json:"state,omitempty"`
+	Message       string                  `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7027,11 +7027,11 @@ func (x *OperationChange) GetId() uint64 {
 	return 0
 }
 
-func (x *OperationChange) GetState() v1.OperationState {
+func (x *OperationChange) GetState() messages.OperationState {
 	if x != nil {
 		return x.State
 	}
-	return v1.OperationState(0)
+	return messages.OperationState(0)
 }
 
 func (x *OperationChange) GetMessage() string {
@@ -7044,7 +7044,7 @@ func (x *OperationChange) GetMessage() string {
 // Operate starts an operation. Apply numbers it.
 type Operate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Operation     *v1.Operation          `protobuf:"bytes,1,opt,name=operation,proto3" json:"operation,omitempty"`
+	Operation     *messages.Operation    `protobuf:"bytes,1,opt,name=operation,proto3" json:"operation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7079,7 +7079,7 @@ func (*Operate) Descriptor() ([]byte, []int) {
 	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
 }
 
-func (x *Operate) GetOperation() *v1.Operation {
+func (x *Operate) GetOperation() *messages.Operation {
 	if x != nil {
 		return x.Operation
 	}
@@ -8370,7 +8370,7 @@ func (x *ClusterStarted) GetGuardIncarnation() uint64 {
 // Note puts events into the log.
 type Note struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Events        []*v1.Event            `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
+	Events        []*messages.Event      `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8405,7 +8405,7 @@ func (*Note) Descriptor() ([]byte, []int) {
 	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
 }
 
-func (x *Note) GetEvents() []*v1.Event {
+func (x *Note) GetEvents() []*messages.Event {
 	if x != nil {
 		return x.Events
 	}
@@ -8687,7 +8687,7 @@ func (x *RemoveNode) GetFromGroups() bool {
 // SetUser makes a user or replaces what it may do.
 type SetUser struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	User          *v1.User               `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	User          *messages.User         `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8722,7 +8722,7 @@ func (*SetUser) Descriptor() ([]byte, []int) {
 	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
 }
 
-func (x *SetUser) GetUser() *v1.User {
+func (x *SetUser) GetUser() *messages.User {
 	if x != nil {
 		return x.User
 	}
@@ -9010,9 +9010,9 @@ type FenceDone struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Number uint64                 `protobuf:"varint,1,opt,name=number,proto3" json:"number,omitempty"`
 	// OFF, FAILED or LIED.
-	Result  v1.FenceResult `protobuf:"varint,2,opt,name=result,proto3,enum=holdfast.v1.FenceResult" json:"result,omitempty"`
-	Level   uint32         `protobuf:"varint,3,opt,name=level,proto3" json:"level,omitempty"`
-	Message string         `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	Result  messages.FenceResult `protobuf:"varint,2,opt,name=result,proto3,enum=holdfast.v1.FenceResult" json:"result,omitempty"`
+	Level   uint32               `protobuf:"varint,3,opt,name=level,proto3" json:"level,omitempty"`
+	Message string               `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
 	// Beside a result that is not OFF: the node was cut off from its storage.
 	Storage       bool `protobuf:"varint,5,opt,name=storage,proto3" json:"storage,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -9056,11 +9056,11 @@ func (x *FenceDone) GetNumber() uint64 {
 	return 0
 }
 
-func (x *FenceDone) GetResult() v1.FenceResult {
+func (x *FenceDone) GetResult() messages.FenceResult {
 	if x != nil {
 		return x.Result
 	}
-	return v1.FenceResult(0)
+	return messages.FenceResult(0)
 }
 
 func (x *FenceDone) GetLevel() uint32 {
@@ -10256,177 +10256,177 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
 var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 139)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
-	(RotationPhase)(0),                // 0: holdfast.state.v1.RotationPhase
-	(NodePhase)(0),                    // 1: holdfast.state.v1.NodePhase
-	(Proof)(0),                        // 2: holdfast.state.v1.Proof
-	(MigrationStep)(0),                // 3: holdfast.state.v1.MigrationStep
-	(Copy_Role)(0),                    // 4: holdfast.state.v1.Copy.Role
-	(PointTrouble_Kind)(0),            // 5: holdfast.state.v1.PointTrouble.Kind
-	(Rotate_What)(0),                  // 6: holdfast.state.v1.Rotate.What
-	(*State)(nil),                     // 7: holdfast.state.v1.State
-	(*NodeAttributes)(nil),            // 8: holdfast.state.v1.NodeAttributes
-	(*SetNodeAttribute)(nil),          // 9: holdfast.state.v1.SetNodeAttribute
-	(*Clone)(nil),                     // 10: holdfast.state.v1.Clone
-	(*Copy)(nil),                      // 11: holdfast.state.v1.Copy
-	(*CloneNotification)(nil),         // 12: holdfast.state.v1.CloneNotification
-	(*TellClone)(nil),                 // 13: holdfast.state.v1.TellClone
-	(*Password)(nil),                  // 14: holdfast.state.v1.Password
-	(*SetPassword)(nil),               // 15: holdfast.state.v1.SetPassword
-	(*EndSession)(nil),                // 16: holdfast.state.v1.EndSession
-	(*DiskGroupRecord)(nil),           // 17: holdfast.state.v1.DiskGroupRecord
-	(*Signal)(nil),                    // 18: holdfast.state.v1.Signal
-	(*SignalValue)(nil),               // 19: holdfast.state.v1.SignalValue
-	(*TriggerRun)(nil),                // 20: holdfast.state.v1.TriggerRun
-	(*Freeze)(nil),                    // 21: holdfast.state.v1.Freeze
-	(*Witness)(nil),                   // 22: holdfast.state.v1.Witness
-	(*FormerPoints)(nil),              // 23: holdfast.state.v1.FormerPoints
-	(*Points)(nil),                    // 24: holdfast.state.v1.Points
-	(*Invitation)(nil),                // 25: holdfast.state.v1.Invitation
-	(*Secret)(nil),                    // 26: holdfast.state.v1.Secret
-	(*Rotation)(nil),                  // 27: holdfast.state.v1.Rotation
-	(*Standing)(nil),                  // 28: holdfast.state.v1.Standing
-	(*PointTrouble)(nil),              // 29: holdfast.state.v1.PointTrouble
-	(*Requests)(nil),                  // 30: holdfast.state.v1.Requests
-	(*View)(nil),                      // 31: holdfast.state.v1.View
-	(*Member)(nil),                    // 32: holdfast.state.v1.Member
-	(*NodeStatus)(nil),                // 33: holdfast.state.v1.NodeStatus
-	(*Pace)(nil),                      // 34: holdfast.state.v1.Pace
-	(*Fence)(nil),                     // 35: holdfast.state.v1.Fence
-	(*Silence)(nil),                   // 36: holdfast.state.v1.Silence
-	(*GroupStatus)(nil),               // 37: holdfast.state.v1.GroupStatus
-	(*Instance)(nil),                  // 38: holdfast.state.v1.Instance
-	(*Lead)(nil),                      // 39: holdfast.state.v1.Lead
-	(*CatchUp)(nil),                   // 40: holdfast.state.v1.CatchUp
-	(*GroupOnNode)(nil),               // 41: holdfast.state.v1.GroupOnNode
-	(*Command)(nil),                   // 42: holdfast.state.v1.Command
-	(*CancelOperation)(nil),           // 43: holdfast.state.v1.CancelOperation
-	(*Steady)(nil),                    // 44: holdfast.state.v1.Steady
-	(*EndJoin)(nil),                   // 45: holdfast.state.v1.EndJoin
-	(*WantPoints)(nil),                // 46: holdfast.state.v1.WantPoints
-	(*SetPointPaths)(nil),             // 47: holdfast.state.v1.SetPointPaths
-	(*SetPoints)(nil),                 // 48: holdfast.state.v1.SetPoints
-	(*Configure)(nil),                 // 49: holdfast.state.v1.Configure
-	(*GuardStarted)(nil),              // 50: holdfast.state.v1.GuardStarted
-	(*Statement)(nil),                 // 51: holdfast.state.v1.Statement
-	(*Evict)(nil),                     // 52: holdfast.state.v1.Evict
-	(*Evictee)(nil),                   // 53: holdfast.state.v1.Evictee
-	(*Stays)(nil),                     // 54: holdfast.state.v1.Stays
-	(*Leave)(nil),                     // 55: holdfast.state.v1.Leave
-	(*Join)(nil),                      // 56: holdfast.state.v1.Join
-	(*Promote)(nil),                   // 57: holdfast.state.v1.Promote
-	(*Proven)(nil),                    // 58: holdfast.state.v1.Proven
-	(*Report)(nil),                    // 59: holdfast.state.v1.Report
-	(*GroupReport)(nil),               // 60: holdfast.state.v1.GroupReport
-	(*Plan)(nil),                      // 61: holdfast.state.v1.Plan
-	(*LoadChange)(nil),                // 62: holdfast.state.v1.LoadChange
-	(*Order)(nil),                     // 63: holdfast.state.v1.Order
-	(*Migration)(nil),                 // 64: holdfast.state.v1.Migration
-	(*GroupChange)(nil),               // 65: holdfast.state.v1.GroupChange
-	(*PlaceChange)(nil),               // 66: holdfast.state.v1.PlaceChange
-	(*GroupFlags)(nil),                // 67: holdfast.state.v1.GroupFlags
-	(*OperationChange)(nil),           // 68: holdfast.state.v1.OperationChange
-	(*Operate)(nil),                   // 69: holdfast.state.v1.Operate
-	(*SetFrozen)(nil),                 // 70: holdfast.state.v1.SetFrozen
-	(*TriggerDone)(nil),               // 71: holdfast.state.v1.TriggerDone
-	(*Notified)(nil),                  // 72: holdfast.state.v1.Notified
-	(*SetSignal)(nil),                 // 73: holdfast.state.v1.SetSignal
-	(*WriteDiskGroup)(nil),            // 74: holdfast.state.v1.WriteDiskGroup
-	(*SetLoad)(nil),                   // 75: holdfast.state.v1.SetLoad
-	(*Enable)(nil),                    // 76: holdfast.state.v1.Enable
-	(*SetSwitching)(nil),              // 77: holdfast.state.v1.SetSwitching
-	(*ClearAdminWait)(nil),            // 78: holdfast.state.v1.ClearAdminWait
-	(*SetMaintenance)(nil),            // 79: holdfast.state.v1.SetMaintenance
-	(*OperationDone)(nil),             // 80: holdfast.state.v1.OperationDone
-	(*Clear)(nil),                     // 81: holdfast.state.v1.Clear
-	(*Flush)(nil),                     // 82: holdfast.state.v1.Flush
-	(*Probe)(nil),                     // 83: holdfast.state.v1.Probe
-	(*AnnounceSilence)(nil),           // 84: holdfast.state.v1.AnnounceSilence
-	(*SilenceOver)(nil),               // 85: holdfast.state.v1.SilenceOver
-	(*TimersSettled)(nil),             // 86: holdfast.state.v1.TimersSettled
-	(*SetPace)(nil),                   // 87: holdfast.state.v1.SetPace
-	(*Shorten)(nil),                   // 88: holdfast.state.v1.Shorten
-	(*ClusterStarted)(nil),            // 89: holdfast.state.v1.ClusterStarted
-	(*Note)(nil),                      // 90: holdfast.state.v1.Note
-	(*Audit)(nil),                     // 91: holdfast.state.v1.Audit
-	(*Invite)(nil),                    // 92: holdfast.state.v1.Invite
-	(*Enroll)(nil),                    // 93: holdfast.state.v1.Enroll
-	(*Withdraw)(nil),                  // 94: holdfast.state.v1.Withdraw
-	(*RemoveNode)(nil),                // 95: holdfast.state.v1.RemoveNode
-	(*SetUser)(nil),                   // 96: holdfast.state.v1.SetUser
-	(*DeleteUser)(nil),                // 97: holdfast.state.v1.DeleteUser
-	(*Stand)(nil),                     // 98: holdfast.state.v1.Stand
-	(*Rotate)(nil),                    // 99: holdfast.state.v1.Rotate
-	(*Destroy)(nil),                   // 100: holdfast.state.v1.Destroy
-	(*FenceStarted)(nil),              // 101: holdfast.state.v1.FenceStarted
-	(*FenceDone)(nil),                 // 102: holdfast.state.v1.FenceDone
-	(*Unfence)(nil),                   // 103: holdfast.state.v1.Unfence
-	(*ConfirmDown)(nil),               // 104: holdfast.state.v1.ConfirmDown
-	(*Backup)(nil),                    // 105: holdfast.state.v1.Backup
-	(*SealedAuthority)(nil),           // 106: holdfast.state.v1.SealedAuthority
-	nil,                               // 107: holdfast.state.v1.State.NodesEntry
-	nil,                               // 108: holdfast.state.v1.State.TypesEntry
-	nil,                               // 109: holdfast.state.v1.State.GroupsEntry
-	nil,                               // 110: holdfast.state.v1.State.LearnersEntry
-	nil,                               // 111: holdfast.state.v1.State.NodeStatusEntry
-	nil,                               // 112: holdfast.state.v1.State.GroupStatusEntry
-	nil,                               // 113: holdfast.state.v1.State.RequestsEntry
-	nil,                               // 114: holdfast.state.v1.State.CertificatesEntry
-	nil,                               // 115: holdfast.state.v1.State.InvitationsEntry
-	nil,                               // 116: holdfast.state.v1.State.UsersEntry
-	nil,                               // 117: holdfast.state.v1.State.StandingsEntry
-	nil,                               // 118: holdfast.state.v1.State.NotifiedEntry
-	nil,                               // 119: holdfast.state.v1.State.SignalsEntry
-	nil,                               // 120: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                               // 121: holdfast.state.v1.State.PasswordsEntry
-	nil,                               // 122: holdfast.state.v1.State.EndedSessionsEntry
-	nil,                               // 123: holdfast.state.v1.State.NodeAttributesEntry
-	nil,                               // 124: holdfast.state.v1.State.ClonesEntry
-	nil,                               // 125: holdfast.state.v1.State.MountedEntry
-	nil,                               // 126: holdfast.state.v1.NodeAttributes.ForeverEntry
-	nil,                               // 127: holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	nil,                               // 128: holdfast.state.v1.Clone.CopiesEntry
-	nil,                               // 129: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                               // 130: holdfast.state.v1.Signal.NodesEntry
-	nil,                               // 131: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                               // 132: holdfast.state.v1.Witness.TroublesEntry
-	nil,                               // 133: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                               // 134: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                               // 135: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                               // 136: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                               // 137: holdfast.state.v1.Instance.VetoesEntry
-	nil,                               // 138: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                               // 139: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                               // 140: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                               // 141: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                               // 142: holdfast.state.v1.Plan.ResetsEntry
-	nil,                               // 143: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                               // 144: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                               // 145: holdfast.state.v1.SetLoad.LoadEntry
-	(*v1.Cluster)(nil),                // 146: holdfast.v1.Cluster
-	(*v1.Operation)(nil),              // 147: holdfast.v1.Operation
-	(*v1.Event)(nil),                  // 148: holdfast.v1.Event
-	(*v1.Decision)(nil),               // 149: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),       // 150: google.protobuf.Duration
-	(*v1.FenceOperation)(nil),         // 151: holdfast.v1.FenceOperation
-	(*v1.Lockspaces)(nil),             // 152: holdfast.v1.Lockspaces
-	(*Sites)(nil),                     // 153: holdfast.state.v1.Sites
-	(v1.SignalState)(0),               // 154: holdfast.v1.SignalState
-	(*v1.CoordinationPoint)(nil),      // 155: holdfast.v1.CoordinationPoint
-	(*v1.Node)(nil),                   // 156: holdfast.v1.Node
-	(v1.Replication)(0),               // 157: holdfast.v1.Replication
-	(*v1.Follower)(nil),               // 158: holdfast.v1.Follower
-	(v1.Want)(0),                      // 159: holdfast.v1.Want
-	(*v1.ChangeMountedFSRequest)(nil), // 160: holdfast.v1.ChangeMountedFSRequest
-	(*v1.ChangeLockspaceRequest)(nil), // 161: holdfast.v1.ChangeLockspaceRequest
-	(*ChangeSites)(nil),               // 162: holdfast.state.v1.ChangeSites
-	(*v1.Configuration)(nil),          // 163: holdfast.v1.Configuration
-	(v1.OperationState)(0),            // 164: holdfast.v1.OperationState
-	(*v1.User)(nil),                   // 165: holdfast.v1.User
-	(v1.FenceResult)(0),               // 166: holdfast.v1.FenceResult
-	(*v1.ResourceType)(nil),           // 167: holdfast.v1.ResourceType
-	(*v1.Group)(nil),                  // 168: holdfast.v1.Group
-	(*v1.MountedFS)(nil),              // 169: holdfast.v1.MountedFS
-	(*v1.ResourceStatus)(nil),         // 170: holdfast.v1.ResourceStatus
+	(RotationPhase)(0),                      // 0: holdfast.state.v1.RotationPhase
+	(NodePhase)(0),                          // 1: holdfast.state.v1.NodePhase
+	(Proof)(0),                              // 2: holdfast.state.v1.Proof
+	(MigrationStep)(0),                      // 3: holdfast.state.v1.MigrationStep
+	(Copy_Role)(0),                          // 4: holdfast.state.v1.Copy.Role
+	(PointTrouble_Kind)(0),                  // 5: holdfast.state.v1.PointTrouble.Kind
+	(Rotate_What)(0),                        // 6: holdfast.state.v1.Rotate.What
+	(*State)(nil),                           // 7: holdfast.state.v1.State
+	(*NodeAttributes)(nil),                  // 8: holdfast.state.v1.NodeAttributes
+	(*SetNodeAttribute)(nil),                // 9: holdfast.state.v1.SetNodeAttribute
+	(*Clone)(nil),                           // 10: holdfast.state.v1.Clone
+	(*Copy)(nil),                            // 11: holdfast.state.v1.Copy
+	(*CloneNotification)(nil),               // 12: holdfast.state.v1.CloneNotification
+	(*TellClone)(nil),                       // 13: holdfast.state.v1.TellClone
+	(*Password)(nil),                        // 14: holdfast.state.v1.Password
+	(*SetPassword)(nil),                     // 15: holdfast.state.v1.SetPassword
+	(*EndSession)(nil),                      // 16: holdfast.state.v1.EndSession
+	(*DiskGroupRecord)(nil),                 // 17: holdfast.state.v1.DiskGroupRecord
+	(*Signal)(nil),                          // 18: holdfast.state.v1.Signal
+	(*SignalValue)(nil),                     // 19: holdfast.state.v1.SignalValue
+	(*TriggerRun)(nil),                      // 20: holdfast.state.v1.TriggerRun
+	(*Freeze)(nil),                          // 21: holdfast.state.v1.Freeze
+	(*Witness)(nil),                         // 22: holdfast.state.v1.Witness
+	(*FormerPoints)(nil),                    // 23: holdfast.state.v1.FormerPoints
+	(*Points)(nil),                          // 24: holdfast.state.v1.Points
+	(*Invitation)(nil),                      // 25: holdfast.state.v1.Invitation
+	(*Secret)(nil),                          // 26: holdfast.state.v1.Secret
+	(*Rotation)(nil),                        // 27: holdfast.state.v1.Rotation
+	(*Standing)(nil),                        // 28: holdfast.state.v1.Standing
+	(*PointTrouble)(nil),                    // 29: holdfast.state.v1.PointTrouble
+	(*Requests)(nil),                        // 30: holdfast.state.v1.Requests
+	(*View)(nil),                            // 31: holdfast.state.v1.View
+	(*Member)(nil),                          // 32: holdfast.state.v1.Member
+	(*NodeStatus)(nil),                      // 33: holdfast.state.v1.NodeStatus
+	(*Pace)(nil),                            // 34: holdfast.state.v1.Pace
+	(*Fence)(nil),                           // 35: holdfast.state.v1.Fence
+	(*Silence)(nil),                         // 36: holdfast.state.v1.Silence
+	(*GroupStatus)(nil),                     // 37: holdfast.state.v1.GroupStatus
+	(*Instance)(nil),                        // 38: holdfast.state.v1.Instance
+	(*Lead)(nil),                            // 39: holdfast.state.v1.Lead
+	(*CatchUp)(nil),                         // 40: holdfast.state.v1.CatchUp
+	(*GroupOnNode)(nil),                     // 41: holdfast.state.v1.GroupOnNode
+	(*Command)(nil),                         // 42: holdfast.state.v1.Command
+	(*CancelOperation)(nil),                 // 43: holdfast.state.v1.CancelOperation
+	(*Steady)(nil),                          // 44: holdfast.state.v1.Steady
+	(*EndJoin)(nil),                         // 45: holdfast.state.v1.EndJoin
+	(*WantPoints)(nil),                      // 46: holdfast.state.v1.WantPoints
+	(*SetPointPaths)(nil),                   // 47: holdfast.state.v1.SetPointPaths
+	(*SetPoints)(nil),                       // 48: holdfast.state.v1.SetPoints
+	(*Configure)(nil),                       // 49: holdfast.state.v1.Configure
+	(*GuardStarted)(nil),                    // 50: holdfast.state.v1.GuardStarted
+	(*Statement)(nil),                       // 51: holdfast.state.v1.Statement
+	(*Evict)(nil),                           // 52: holdfast.state.v1.Evict
+	(*Evictee)(nil),                         // 53: holdfast.state.v1.Evictee
+	(*Stays)(nil),                           // 54: holdfast.state.v1.Stays
+	(*Leave)(nil),                           // 55: holdfast.state.v1.Leave
+	(*Join)(nil),                            // 56: holdfast.state.v1.Join
+	(*Promote)(nil),                         // 57: holdfast.state.v1.Promote
+	(*Proven)(nil),                          // 58: holdfast.state.v1.Proven
+	(*Report)(nil),                          // 59: holdfast.state.v1.Report
+	(*GroupReport)(nil),                     // 60: holdfast.state.v1.GroupReport
+	(*Plan)(nil),                            // 61: holdfast.state.v1.Plan
+	(*LoadChange)(nil),                      // 62: holdfast.state.v1.LoadChange
+	(*Order)(nil),                           // 63: holdfast.state.v1.Order
+	(*Migration)(nil),                       // 64: holdfast.state.v1.Migration
+	(*GroupChange)(nil),                     // 65: holdfast.state.v1.GroupChange
+	(*PlaceChange)(nil),                     // 66: holdfast.state.v1.PlaceChange
+	(*GroupFlags)(nil),                      // 67: holdfast.state.v1.GroupFlags
+	(*OperationChange)(nil),                 // 68: holdfast.state.v1.OperationChange
+	(*Operate)(nil),                         // 69: holdfast.state.v1.Operate
+	(*SetFrozen)(nil),                       // 70: holdfast.state.v1.SetFrozen
+	(*TriggerDone)(nil),                     // 71: holdfast.state.v1.TriggerDone
+	(*Notified)(nil),                        // 72: holdfast.state.v1.Notified
+	(*SetSignal)(nil),                       // 73: holdfast.state.v1.SetSignal
+	(*WriteDiskGroup)(nil),                  // 74: holdfast.state.v1.WriteDiskGroup
+	(*SetLoad)(nil),                         // 75: holdfast.state.v1.SetLoad
+	(*Enable)(nil),                          // 76: holdfast.state.v1.Enable
+	(*SetSwitching)(nil),                    // 77: holdfast.state.v1.SetSwitching
+	(*ClearAdminWait)(nil),                  // 78: holdfast.state.v1.ClearAdminWait
+	(*SetMaintenance)(nil),                  // 79: holdfast.state.v1.SetMaintenance
+	(*OperationDone)(nil),                   // 80: holdfast.state.v1.OperationDone
+	(*Clear)(nil),                           // 81: holdfast.state.v1.Clear
+	(*Flush)(nil),                           // 82: holdfast.state.v1.Flush
+	(*Probe)(nil),                           // 83: holdfast.state.v1.Probe
+	(*AnnounceSilence)(nil),                 // 84: holdfast.state.v1.AnnounceSilence
+	(*SilenceOver)(nil),                     // 85: holdfast.state.v1.SilenceOver
+	(*TimersSettled)(nil),                   // 86: holdfast.state.v1.TimersSettled
+	(*SetPace)(nil),                         // 87: holdfast.state.v1.SetPace
+	(*Shorten)(nil),                         // 88: holdfast.state.v1.Shorten
+	(*ClusterStarted)(nil),                  // 89: holdfast.state.v1.ClusterStarted
+	(*Note)(nil),                            // 90: holdfast.state.v1.Note
+	(*Audit)(nil),                           // 91: holdfast.state.v1.Audit
+	(*Invite)(nil),                          // 92: holdfast.state.v1.Invite
+	(*Enroll)(nil),                          // 93: holdfast.state.v1.Enroll
+	(*Withdraw)(nil),                        // 94: holdfast.state.v1.Withdraw
+	(*RemoveNode)(nil),                      // 95: holdfast.state.v1.RemoveNode
+	(*SetUser)(nil),                         // 96: holdfast.state.v1.SetUser
+	(*DeleteUser)(nil),                      // 97: holdfast.state.v1.DeleteUser
+	(*Stand)(nil),                           // 98: holdfast.state.v1.Stand
+	(*Rotate)(nil),                          // 99: holdfast.state.v1.Rotate
+	(*Destroy)(nil),                         // 100: holdfast.state.v1.Destroy
+	(*FenceStarted)(nil),                    // 101: holdfast.state.v1.FenceStarted
+	(*FenceDone)(nil),                       // 102: holdfast.state.v1.FenceDone
+	(*Unfence)(nil),                         // 103: holdfast.state.v1.Unfence
+	(*ConfirmDown)(nil),                     // 104: holdfast.state.v1.ConfirmDown
+	(*Backup)(nil),                          // 105: holdfast.state.v1.Backup
+	(*SealedAuthority)(nil),                 // 106: holdfast.state.v1.SealedAuthority
+	nil,                                     // 107: holdfast.state.v1.State.NodesEntry
+	nil,                                     // 108: holdfast.state.v1.State.TypesEntry
+	nil,                                     // 109: holdfast.state.v1.State.GroupsEntry
+	nil,                                     // 110: holdfast.state.v1.State.LearnersEntry
+	nil,                                     // 111: holdfast.state.v1.State.NodeStatusEntry
+	nil,                                     // 112: holdfast.state.v1.State.GroupStatusEntry
+	nil,                                     // 113: holdfast.state.v1.State.RequestsEntry
+	nil,                                     // 114: holdfast.state.v1.State.CertificatesEntry
+	nil,                                     // 115: holdfast.state.v1.State.InvitationsEntry
+	nil,                                     // 116: holdfast.state.v1.State.UsersEntry
+	nil,                                     // 117: holdfast.state.v1.State.StandingsEntry
+	nil,                                     // 118: holdfast.state.v1.State.NotifiedEntry
+	nil,                                     // 119: holdfast.state.v1.State.SignalsEntry
+	nil,                                     // 120: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                                     // 121: holdfast.state.v1.State.PasswordsEntry
+	nil,                                     // 122: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                                     // 123: holdfast.state.v1.State.NodeAttributesEntry
+	nil,                                     // 124: holdfast.state.v1.State.ClonesEntry
+	nil,                                     // 125: holdfast.state.v1.State.MountedEntry
+	nil,                                     // 126: holdfast.state.v1.NodeAttributes.ForeverEntry
+	nil,                                     // 127: holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	nil,                                     // 128: holdfast.state.v1.Clone.CopiesEntry
+	nil,                                     // 129: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                                     // 130: holdfast.state.v1.Signal.NodesEntry
+	nil,                                     // 131: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                                     // 132: holdfast.state.v1.Witness.TroublesEntry
+	nil,                                     // 133: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                                     // 134: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                                     // 135: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                                     // 136: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                                     // 137: holdfast.state.v1.Instance.VetoesEntry
+	nil,                                     // 138: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                                     // 139: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                                     // 140: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                                     // 141: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                                     // 142: holdfast.state.v1.Plan.ResetsEntry
+	nil,                                     // 143: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                                     // 144: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                                     // 145: holdfast.state.v1.SetLoad.LoadEntry
+	(*messages.Cluster)(nil),                // 146: holdfast.v1.Cluster
+	(*messages.Operation)(nil),              // 147: holdfast.v1.Operation
+	(*messages.Event)(nil),                  // 148: holdfast.v1.Event
+	(*messages.Decision)(nil),               // 149: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),             // 150: google.protobuf.Duration
+	(*messages.FenceOperation)(nil),         // 151: holdfast.v1.FenceOperation
+	(*messages.Lockspaces)(nil),             // 152: holdfast.v1.Lockspaces
+	(*Sites)(nil),                           // 153: holdfast.state.v1.Sites
+	(messages.SignalState)(0),               // 154: holdfast.v1.SignalState
+	(*messages.CoordinationPoint)(nil),      // 155: holdfast.v1.CoordinationPoint
+	(*messages.Node)(nil),                   // 156: holdfast.v1.Node
+	(messages.Replication)(0),               // 157: holdfast.v1.Replication
+	(*messages.Follower)(nil),               // 158: holdfast.v1.Follower
+	(messages.Want)(0),                      // 159: holdfast.v1.Want
+	(*messages.ChangeMountedFSRequest)(nil), // 160: holdfast.v1.ChangeMountedFSRequest
+	(*messages.ChangeLockspaceRequest)(nil), // 161: holdfast.v1.ChangeLockspaceRequest
+	(*ChangeSites)(nil),                     // 162: holdfast.state.v1.ChangeSites
+	(*messages.Configuration)(nil),          // 163: holdfast.v1.Configuration
+	(messages.OperationState)(0),            // 164: holdfast.v1.OperationState
+	(*messages.User)(nil),                   // 165: holdfast.v1.User
+	(messages.FenceResult)(0),               // 166: holdfast.v1.FenceResult
+	(*messages.ResourceType)(nil),           // 167: holdfast.v1.ResourceType
+	(*messages.Group)(nil),                  // 168: holdfast.v1.Group
+	(*messages.MountedFS)(nil),              // 169: holdfast.v1.MountedFS
+	(*messages.ResourceStatus)(nil),         // 170: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
 	146, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster

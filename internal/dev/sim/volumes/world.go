@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/sim"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"

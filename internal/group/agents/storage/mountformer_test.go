@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )

@@ -14,7 +14,8 @@ import (
 
 	"connectrpc.com/connect"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/dev/agenttest"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -122,7 +123,7 @@ func TestVolumeDaemon(t *testing.T) {
 
 // starting is a vold that does not know its cluster at first.
 type starting struct {
-	v1.UnimplementedDiskGroupServiceHandler
+	apiserver.UnimplementedDiskGroupServiceHandler
 	asked    int
 	problems []string
 }
@@ -154,9 +155,9 @@ func TestVoldStarts(t *testing.T) {
 	}
 	mux := http.NewServeMux()
 	vold := &starting{}
-	mux.Handle(v1.NewDiskGroupServiceHandler(vold))
+	mux.Handle(apiserver.NewDiskGroupServiceHandler(vold))
 	// Without any answer about volumes, each monitor would ask until its time is up.
-	mux.Handle(v1.NewVolumeServiceHandler(v1.UnimplementedVolumeServiceHandler{}))
+	mux.Handle(apiserver.NewVolumeServiceHandler(apiserver.UnimplementedVolumeServiceHandler{}))
 	srv := &http.Server{Handler: mux}
 	defer srv.Close()
 	go func() { _ = srv.Serve(l) }()

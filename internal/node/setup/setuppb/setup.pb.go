@@ -10,7 +10,7 @@
 package setuppb
 
 import (
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	messages "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	durationpb "google.golang.org/protobuf/types/known/durationpb"
@@ -30,8 +30,8 @@ type Response struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Cluster string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// Of this machine; empty: its host name.
-	Node  string     `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	Nodes []*v1.Node `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Node  string           `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Nodes []*messages.Node `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// This machine makes the cluster.
 	Init bool  `protobuf:"varint,4,opt,name=init,proto3" json:"init,omitempty"`
 	Join *Join `protobuf:"bytes,5,opt,name=join,proto3" json:"join,omitempty"`
@@ -97,7 +97,7 @@ func (x *Response) GetNode() string {
 	return ""
 }
 
-func (x *Response) GetNodes() []*v1.Node {
+func (x *Response) GetNodes() []*messages.Node {
 	if x != nil {
 		return x.Nodes
 	}
@@ -298,7 +298,7 @@ func (x *Point) GetPaths() map[string]string {
 type User struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Role  v1.Role                `protobuf:"varint,2,opt,name=role,proto3,enum=holdfast.v1.Role" json:"role,omitempty"`
+	Role  messages.Role          `protobuf:"varint,2,opt,name=role,proto3,enum=holdfast.v1.Role" json:"role,omitempty"`
 	// Empty: in the whole cluster.
 	Groups        []string `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -342,11 +342,11 @@ func (x *User) GetName() string {
 	return ""
 }
 
-func (x *User) GetRole() v1.Role {
+func (x *User) GetRole() messages.Role {
 	if x != nil {
 		return x.Role
 	}
-	return v1.Role(0)
+	return messages.Role(0)
 }
 
 func (x *User) GetGroups() []string {
@@ -415,9 +415,9 @@ var file_internal_node_setup_setuppb_setup_proto_goTypes = []any{
 	(*Point)(nil),               // 2: holdfast.setup.v1.Point
 	(*User)(nil),                // 3: holdfast.setup.v1.User
 	nil,                         // 4: holdfast.setup.v1.Point.PathsEntry
-	(*v1.Node)(nil),             // 5: holdfast.v1.Node
+	(*messages.Node)(nil),       // 5: holdfast.v1.Node
 	(*durationpb.Duration)(nil), // 6: google.protobuf.Duration
-	(v1.Role)(0),                // 7: holdfast.v1.Role
+	(messages.Role)(0),          // 7: holdfast.v1.Role
 }
 var file_internal_node_setup_setuppb_setup_proto_depIdxs = []int32{
 	5, // 0: holdfast.setup.v1.Response.nodes:type_name -> holdfast.v1.Node
