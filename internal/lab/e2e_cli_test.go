@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -13,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 )
 
 // labCommand prepares the real binary's `holdfast lab …` for a lab of its own.
@@ -262,6 +263,22 @@ func TestDemoWithoutRoot(t *testing.T) {
 	}
 }
 
+// Two users have a registry each, and one loopback. With the same addresses, one lab's nodes could not start.
+func TestLabsOfTwoUsers(t *testing.T) {
+	var addresses []string
+	for _, run := range []func(...string) (string, error){asNobody(t), asNobody(t)} {
+		defer run("down")
+		if out, err := run("up", "--nodes", "1"); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+		out, _ := run("status")
+		addresses = append(addresses, regexp.MustCompile(`127\.77\.\d+\.1\b`).FindString(out))
+	}
+	if addresses[0] == addresses[1] {
+		t.Errorf("both labs have the address %q", addresses[0])
+	}
+}
+
 func TestPointsWithoutRoot(t *testing.T) {
 	run := asNobody(t)
 	for _, c := range [][]string{{"up", "--nodes", "2", "--arbiters", "2", "--lock-disks", "1"}, {"kill", "a2"}, {"status"}, {"down"}} {
@@ -269,7 +286,7 @@ func TestPointsWithoutRoot(t *testing.T) {
 		if err != nil {
 			t.Errorf("lab %v: %v\n%s", c, err, out)
 		}
-		if c[0] == "status" && (!strings.Contains(out, "127.77.1.201") || strings.Count(out, "in use") < 2) {
+		if c[0] == "status" && (!regexp.MustCompile(`127\.77\.\d*1\.201`).MatchString(out) || strings.Count(out, "in use") < 2) {
 			t.Errorf("status: %s", out)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -70,6 +71,9 @@ type Options struct {
 // A Lab that exists. Not safe for concurrent use within one process; several
 // processes may use one lab.
 type Lab struct {
+	// numberClaim keeps other labs off the addresses of a loopback lab that this process has made.
+	numberClaim io.Closer
+
 	reg   registry
 	rec   *record
 	owner *os.File
@@ -181,11 +185,12 @@ func Make(ctx context.Context, o Options) (*Lab, error) {
 	if dir, ok := reg.dirOf(o.Name); ok {
 		return nil, refused("lab %s exists in %s: remove it with holdfast lab down --name %s, or choose another --name", o.Name, dir, o.Name)
 	}
-	rec, cluster, err := newRecord(o, reg)
+	l := &Lab{reg: reg}
+	cluster, err := l.design(o)
 	if err != nil {
+		l.releaseNumber()
 		return nil, errors.Join(err, reg.forget(o.Name))
 	}
-	l := &Lab{reg: reg, rec: rec}
 	if err := l.make(ctx, o, cluster); err != nil {
 		if left := l.remove(); left != nil {
 			err = fmt.Errorf("%w\nand what was made could not be removed (holdfast lab down tries again): %w", err, left)
@@ -195,8 +200,28 @@ func Make(ctx context.Context, o Options) (*Lab, error) {
 	return l, nil
 }
 
+// design gives a new lab its record.
+func (l *Lab) design(o Options) (cluster *clusterSpec, err error) {
+	mode, number := Namespaces, 0
+	if os.Getuid() != 0 || o.Loopback {
+		mode = Loopback
+		if number, l.numberClaim, err = claimNumber(l.reg); err != nil {
+			return nil, err
+		}
+	}
+	l.rec, cluster, err = newRecord(o, mode, number)
+	return cluster, err
+}
+
+func (l *Lab) releaseNumber() {
+	if l.numberClaim != nil {
+		l.numberClaim.Close()
+		l.numberClaim = nil
+	}
+}
+
 // newRecord plans a lab and makes its directory.
-func newRecord(o Options, reg registry) (*record, *clusterSpec, error) {
+func newRecord(o Options, mode Mode, number int) (*record, *clusterSpec, error) {
 	rec := &record{Schema: recordSchema, Phase: Making, Boot: bootID(), Attached: o.Attached, Command: o.Command}
 	var err error
 	if rec.Binary = o.Binary; rec.Binary == "" {
@@ -204,9 +229,8 @@ func newRecord(o Options, reg registry) (*record, *clusterSpec, error) {
 			return nil, nil, err
 		}
 	}
-	mode, root := Loopback, ""
-	if os.Getuid() == 0 && !o.Loopback {
-		mode = Namespaces
+	root := ""
+	if mode == Namespaces {
 		if root, err = cgroupMount(); err != nil {
 			return nil, nil, err
 		}
@@ -215,7 +239,7 @@ func newRecord(o Options, reg registry) (*record, *clusterSpec, error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, nil, err
 	}
-	cluster, err := newClusterSpec(o, mode, reg.freeNumber(), dir)
+	cluster, err := newClusterSpec(o, mode, number, dir)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -248,23 +272,6 @@ func newRecord(o Options, reg registry) (*record, *clusterSpec, error) {
 		return nil, nil, err
 	}
 	return rec, cluster, nil
-}
-
-// freeNumber is the lowest number that no registered lab has.
-func (r registry) freeNumber() int {
-	used := map[int]bool{}
-	for _, name := range r.names() {
-		if dir, ok := r.dirOf(name); ok {
-			if rec, err := loadRecord(dir); err == nil {
-				used[rec.Plan.Number] = true
-			}
-		}
-	}
-	n := 0
-	for used[n] {
-		n++
-	}
-	return n
 }
 
 func (l *Lab) make(ctx context.Context, o Options, cluster *clusterSpec) error {
@@ -362,6 +369,7 @@ func (l *Lab) remove() error {
 		l.owner.Close()
 		l.owner = nil
 	}
+	l.releaseNumber()
 	return l.reg.leave(p.Name)
 }
 
