@@ -5,9 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -34,8 +32,11 @@ type DiskOptions struct {
 	Log      *slog.Logger
 	// MayGrow: the server may come back with a larger disk. Its name must prove that it is the same.
 	MayGrow bool
-	// network of a server that is no node of the cluster: it has no TLS.
-	network string
+	// Keep, if set, gets the socket of each connection to a server that is no node, before anything is written there.
+	// The next process passes those that were not dropped to [GiveUp].
+	Keep func(uri string, socket int) (drop func())
+	// network and uri of a server that is no node of the cluster: it has no TLS.
+	network, uri string
 }
 
 // lookEvery is how often requests are looked for whose time has come, at most.
@@ -54,8 +55,10 @@ type Disk struct {
 	// Of the loop.
 	stream             serve.Stream
 	receiving, sending bool
-	ending             bool     // the stream: what is on its way is still answered, and nothing else begins
-	left               *os.File // the last connection, until its server has ended it
+	ending             bool   // the stream: what is on its way is still answered, and nothing else begins
+	left               *stray // the stream's connection, while the stream ends
+	drop               func() // what Keep has returned for it
+	outwaiting         bool   // for the server to close the last connection
 	flush, patience    block.Timer
 	silence            block.Timer   // fires testLink
 	testing            bool          // the link
@@ -90,6 +93,9 @@ func Open(ctx context.Context, loop *ring.Loop, o DiskOptions) (*Disk, error) {
 	case err = <-opened:
 	case <-ctx.Done():
 		err = fmt.Errorf("%v: %w", o.Addresses, context.Cause(ctx))
+		if strayOf(o.uri) != nil {
+			err = errStray
+		}
 	}
 	if err != nil {
 		d.Shut()
@@ -135,7 +141,7 @@ func (d *Disk) look() {
 	if !d.awaited() {
 		return
 	}
-	if d.o.network != "" && (d.stream != nil || d.left != nil) {
+	if d.o.network != "" && (d.stream != nil || d.outwaiting) {
 		d.heard = d.loop.Now() // it is slow, as disks may be: of a dead one the socket tells
 	}
 	if d.client.Overdue() {
@@ -158,20 +164,7 @@ func (d *Disk) giveBack() {
 		d.client.GiveBack(fmt.Errorf("%w: %v does not answer", block.ErrGone, d.addresses()))
 		return
 	}
-	d.reconnect()
-}
-
-// reconnect ends the connection so that no write of it can follow one of the next. Closed goes on.
-func (d *Disk) reconnect() {
-	if d.o.network == "" {
-		d.hangUp()
-		return
-	}
-	d.ending = true
-	d.stream.(*ring.Stream).Leave(func(socket int) {
-		_ = unix.SetNonblock(socket, true) // so that Close ends a read
-		d.left = os.NewFile(uintptr(socket), d.o.Name)
-	})
+	d.hangUp()
 }
 
 // AskSize of the server again, and call done when Info has it. NBD states a size only when a connection begins, so
@@ -184,7 +177,7 @@ func (d *Disk) AskSize(done func(error)) {
 	d.measured = append(d.measured, done)
 	d.client.MayGrow = true
 	if d.stream != nil && !d.ending {
-		d.reconnect()
+		d.hangUp()
 	}
 }
 
@@ -197,15 +190,14 @@ func (d *Disk) answerMeasured(err error) {
 	}
 }
 
-// outwait the last connection, and connect again. A node orders its connections itself (N6). Another server may still
-// carry out an old write, on top of a newer one, until it has closed the connection that brought it.
-func (d *Disk) outwait(left *os.File) {
-	stop := context.AfterFunc(d.ctx, func() { _ = left.Close() })
-	_, _ = io.Copy(io.Discard, left) // an error is an end, too
-	stop()
-	_ = left.Close()
-	if d.loop.Do(func() { d.left, d.heard = nil, d.loop.Now() }) == nil && d.ctx.Err() == nil {
-		d.connect(0)
+// outwait earlier connections. A node orders its connections itself (N6); of another server F10 holds.
+func (d *Disk) outwait() {
+	if d.o.network != "" && outwaitStrays(d.ctx, d.o.uri) == nil {
+		_ = d.loop.Do(func() {
+			if d.outwaiting {
+				d.outwaiting, d.heard = false, d.loop.Now()
+			}
+		})
 	}
 }
 
@@ -265,6 +257,7 @@ const (
 
 // connect after a pause, until a server answers.
 func (d *Disk) connect(pause time.Duration) {
+	d.outwait()
 	for ; ; pause = min(max(2*pause, pauseFirst), pauseMost) {
 		select {
 		case <-d.ctx.Done():
@@ -284,10 +277,17 @@ func (d *Disk) dial() error {
 	defer cancel()
 	if d.o.network != "" {
 		socket, err := dialPlain(ctx, d.o.network, d.o.Addresses[0])
-		if err == nil && d.loop.Do(func() { d.attach(d.loop.Stream(socket, d)) }) != nil {
+		if err != nil {
+			return err
+		}
+		drop := func() {}
+		if d.o.Keep != nil {
+			drop = d.o.Keep(d.o.uri, socket)
+		}
+		if d.loop.Do(func() { d.attachPlain(socket, drop) }) != nil {
 			_ = unix.Close(socket) // everything has ended
 		}
-		return err
+		return nil
 	}
 	addresses := d.addresses()
 	t, link, err := dialNode(ctx, addresses, d.linkIn(addresses), d.o.TLS())
@@ -302,10 +302,15 @@ func (d *Disk) dial() error {
 	return err
 }
 
+func (d *Disk) attachPlain(socket int, drop func()) {
+	d.drop = drop
+	d.attach(d.loop.Stream(socket, d))
+}
+
 func (d *Disk) attach(stream serve.Stream) {
 	d.stream, d.begun = stream, d.loop.Now()
 	d.client.Begin(d.o.network == "")
-	if d.closed != nil {
+	if d.closed != nil || d.o.network != "" && d.Gone() {
 		d.hangUp()
 		return
 	}
@@ -338,7 +343,11 @@ func (d *Disk) negotiated(err error) {
 // hangUp the connection; Closed goes on.
 func (d *Disk) hangUp() {
 	d.ending = true
-	d.stream.Close()
+	if d.o.network == "" {
+		d.stream.Close()
+		return
+	}
+	d.stream.(*ring.Stream).Leave(func(socket int) { d.left = addStray(d.o.uri, socket) })
 }
 
 func (d *Disk) soon() { d.loop.Set(&d.flush, d.loop.Now()) }
@@ -403,7 +412,8 @@ func (d *Disk) Closed() {
 		d.heard = d.loop.Now()
 	}
 	if d.left != nil {
-		go d.outwait(d.left)
+		go d.left.drain(d.drop)
+		d.left, d.outwaiting = nil, true
 	}
 	switch {
 	case d.closed != nil:
@@ -416,7 +426,7 @@ func (d *Disk) Closed() {
 	if d.pause = min(max(2*d.pause, pauseFirst), pauseMost); d.loop.Now()-d.begun > pauseMost {
 		d.pause = 0 // it was of use
 	}
-	if d.ctx.Err() == nil && d.left == nil {
+	if d.ctx.Err() == nil {
 		go d.connect(d.pause)
 	}
 }

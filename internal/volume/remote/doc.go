@@ -28,4 +28,7 @@
 //	    last one.
 //
 // [OpenURI] is for disks that some other NBD server has for this machine alone: nobody there knows of imports.
+//
+//	F10 However a connection to such a server was given up, nothing more is written there until the server has
+//	    closed it.
 package remote

@@ -57,7 +57,7 @@ func OpenURI(ctx context.Context, loop *ring.Loop, uri string, o DiskOptions) (*
 	if err != nil {
 		return nil, err
 	}
-	o.Addresses, o.Name, o.network = []string{address}, name, network
+	o.Addresses, o.Name, o.network, o.uri = []string{address}, name, network, uri
 	return Open(ctx, loop, o)
 }
 
@@ -72,14 +72,23 @@ func dialPlain(ctx context.Context, network, address string) (socket int, err er
 		return -1, err
 	}
 	defer c.Close()
+	fd, err := socketOf(c)
+	if err == nil && network == "tcp" {
+		err = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, deadAfter*1000)
+	}
+	return fd, err
+}
+
+// socketOf returns another descriptor of a connection, one that blocks.
+func socketOf(c net.Conn) (int, error) {
 	f, err := c.(interface{ File() (*os.File, error) }).File()
 	if err != nil {
 		return -1, err
 	}
 	defer f.Close()
-	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0) // Fd has made it block
-	if err == nil && network == "tcp" {
-		err = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, deadAfter*1000)
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err == nil {
+		err = unix.SetNonblock(fd, false)
 	}
 	return fd, err
 }
@@ -87,6 +96,7 @@ func dialPlain(ctx context.Context, network, address string) (socket int, err er
 // A Conn reads and writes a disk of an NBD server, one request after the other, without a loop. After an error it is of no use.
 type Conn struct {
 	mu       sync.Mutex
+	uri      string
 	conn     net.Conn
 	client   nbd.Client
 	patience time.Duration
@@ -104,7 +114,7 @@ func DialURI(ctx context.Context, uri string, patience time.Duration) (*Conn, er
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{conn: conn, patience: patience}
+	c := &Conn{uri: uri, conn: conn, patience: patience}
 	opened := false
 	c.client = nbd.Client{Loop: inline{}, Name: name, AsksHoles: true, Opened: func(e error) { opened, err = true, e }}
 	c.client.Begin(false)
@@ -235,10 +245,30 @@ func (c *Conn) perform(r *direct) error {
 	if err := c.client.Info().Check(&r.Request); err != nil {
 		return err
 	}
+	changes := r.Op == block.Write || r.Op == block.Zero
+	if changes {
+		ctx, cancel := context.WithTimeout(context.Background(), c.patience)
+		defer cancel()
+		if err := outwaitStrays(ctx, c.uri); err != nil {
+			return err
+		}
+	}
 	c.client.Submit(&r.Request)
 	if err := c.move(&r.done); err != nil {
-		_ = c.conn.Close()
+		c.giveUp(changes)
 		return err
 	}
 	return r.Err
+}
+
+// giveUp the connection. One that has brought a write becomes a stray.
+func (c *Conn) giveUp(wrote bool) {
+	socket := -1
+	if wrote {
+		socket, _ = socketOf(c.conn) // it may be closed already
+	}
+	_ = c.conn.Close()
+	if socket >= 0 {
+		GiveUp(c.uri, socket, func() {})
+	}
 }

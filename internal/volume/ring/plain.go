@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"encoding/binary"
 	"sync"
 	"time"
 	"unsafe"
@@ -13,6 +14,9 @@ import (
 type plain struct {
 	memory *arena
 	ops    map[*op]struct{} // on their way
+	// bells are the eventfds that cancel the receives on their way; spare ones have never rung.
+	bells map[*op]bell
+	spare []int
 
 	sync.Mutex
 	first, last *op // ended
@@ -20,8 +24,14 @@ type plain struct {
 	timer       *time.Timer
 }
 
+type bell struct {
+	fd   int
+	rung bool
+}
+
 func newPlain(memory *arena) *plain {
 	p := &plain{memory: memory, ops: map[*op]struct{}{}, woken: make(chan struct{}, 1), timer: time.NewTimer(time.Hour)}
+	p.bells = map[*op]bell{}
 	p.timer.Stop()
 	return p
 }
@@ -37,7 +47,33 @@ func (p *plain) start(o *op) {
 			does.data, o.own, o.pinned = own, own, true
 		}
 	}
-	go p.carry(o, &does)
+	cancelled := -1
+	if o.kind == opReceive {
+		cancelled = p.addBell(o)
+	}
+	go p.carry(o, &does, cancelled)
+}
+
+// addBell returns a descriptor that becomes readable when a call is cancelled; -1: the machine has none left.
+func (p *plain) addBell(o *op) (fd int) {
+	var err error
+	if n := len(p.spare); n > 0 {
+		fd, p.spare = p.spare[n-1], p.spare[:n-1]
+	} else if fd, err = unix.Eventfd(0, unix.EFD_CLOEXEC); err != nil {
+		return -1
+	}
+	p.bells[o] = bell{fd: fd}
+	return fd
+}
+
+func (p *plain) removeBell(o *op) {
+	b, has := p.bells[o]
+	delete(p.bells, o)
+	if has && b.rung {
+		_ = unix.Close(b.fd)
+	} else if has {
+		p.spare = append(p.spare, b.fd)
+	}
 }
 
 func (p *plain) appendPending(to []*op) []*op {
@@ -55,13 +91,35 @@ func (p *plain) giveUp(o *op) bool {
 	return true
 }
 
-func (p *plain) cancel(*op) bool { return false }
+func (p *plain) cancel(o *op) bool {
+	b, has := p.bells[o]
+	if !has {
+		_, onItsWay := p.ops[o]
+		return !onItsWay
+	}
+	p.bells[o] = bell{fd: b.fd, rung: true}
+	_, err := unix.Write(b.fd, binary.NativeEndian.AppendUint64(nil, 1))
+	return err == nil
+}
+
+// awaitInput returns false if the call is cancelled before there is any.
+func awaitInput(fd, cancelled int) bool {
+	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}, {Fd: int32(cancelled), Events: unix.POLLIN}}
+	for {
+		if _, err := unix.Poll(fds, -1); err != unix.EINTR {
+			return err != nil || fds[0].Revents != 0
+		}
+	}
+}
 
 func (p *plain) relieve(bool) {} // each call has a thread
 
 // carry out what a call does, and say so.
-func (p *plain) carry(o, does *op) {
-	res := call(does)
+func (p *plain) carry(o, does *op, cancelled int) {
+	res := -int(unix.ECANCELED)
+	if cancelled < 0 || awaitInput(does.fd, cancelled) {
+		res = call(does)
+	}
 	p.Lock()
 	o.res, o.next = res, nil
 	if p.last == nil {
@@ -101,6 +159,7 @@ func (p *plain) wait(limit time.Duration) {
 		next := o.next
 		o.next = nil
 		delete(p.ops, o)
+		p.removeBell(o)
 		if own := o.own; own != nil {
 			if o.own = nil; o.kind == opRead && o.res > 0 {
 				copy(o.data, own[:o.res])
@@ -112,7 +171,11 @@ func (p *plain) wait(limit time.Duration) {
 	}
 }
 
-func (p *plain) close() {}
+func (p *plain) close() {
+	for _, fd := range p.spare {
+		_ = unix.Close(fd)
+	}
+}
 
 // call does what io_uring would, and returns what it would.
 func call(o *op) int {

@@ -193,10 +193,11 @@ func (s *Stream) Shutdown() { _ = unix.Shutdown(s.fd, unix.SHUT_RDWR) }
 // Leave is Close, but ends only this side of the connection: keep gets a socket that shows when the other side has
 // ended, too. Where the machine can't do that, keep is not called.
 func (s *Stream) Leave(keep func(socket int)) {
-	if s.closing || !s.loop.machine.cancel(&s.in) || !s.loop.machine.cancel(&s.out.op) {
+	if s.closing || !s.loop.machine.cancel(&s.in) {
 		s.Close()
 		return
 	}
+	s.loop.machine.cancel(&s.out.op) // else the shutdown ends it
 	if socket, err := unix.FcntlInt(uintptr(s.fd), unix.F_DUPFD_CLOEXEC, 0); err == nil {
 		keep(socket)
 	}
