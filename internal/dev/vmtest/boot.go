@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -81,7 +82,7 @@ func (m *machine) boot(ctx context.Context, k *bootimage.Kernel, image, work str
 	}, m.qemu...)
 	if m.disk != "" {
 		path := filepath.Join(work, m.name+".disk")
-		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, 16<<20)); err != nil {
+		if err := errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, cmp.Or(m.diskMiB, 16)<<20)); err != nil {
 			return &console{}, err
 		}
 		args = append(args, "-drive", "if=virtio,format=raw,cache=unsafe,file="+path+","+m.disk)

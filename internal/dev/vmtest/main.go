@@ -48,6 +48,10 @@ type machine struct {
 	qemu []string
 	// Not empty: it has a disk of 16 MiB, /dev/vda, with these options of qemu.
 	disk string
+	// Another size of that disk.
+	diskMiB int64
+	// Not empty: it has the program of this commit, as /bin/release.
+	release string
 	// The machine must end by a reset that the test has announced.
 	reset bool
 	// Not empty: tests for a second machine on the same wire, where the rest of the cluster in cluster.yaml runs. They
@@ -66,6 +70,8 @@ var machines = []machine{
 	gfs2Machine,
 	nfsMachine,
 	drbdMachine,
+	devicesMachine("devices", "^TestVMDevices$", "", "nbd"),
+	devicesMachine("devices-upgrade", "^TestVMUpgradeUnderLoad$", "d610eb83"),
 	{
 		name: "reservations", pkg: "./internal/cluster/fence", run: "^TestVM",
 		modules: []string{"iscsi_target_mod", "target_core_iblock", "iscsi_tcp", "crc32c_generic", "sd_mod",
@@ -266,6 +272,13 @@ func (m *machine) image(ctx context.Context, k *bootimage.Kernel, work string) (
 	a, err := m.archive(ctx, k, work, path, test)
 	if err != nil {
 		return "", err
+	}
+	if m.release != "" {
+		program, err := buildRelease(ctx, m.release, work)
+		if err != nil {
+			return "", err
+		}
+		a.Program(ctx, "bin/release", program)
 	}
 	if m.survivors != "" {
 		state := filepath.Join(work, m.name+".state")

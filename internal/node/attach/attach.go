@@ -12,6 +12,7 @@
 //	    R/volumes-HOST/GROUP/VOLUME in the run directory R. [Sweep] finds what a crash has left, and [SweepDomain]
 //	    what hosts have left that are no more.
 //	A5  Unwritten pages of a loop device never fill the control group of the process that has to write them.
+//	A6  A device that has lost its server gets a new one, or says why it does not work.
 package attach
 
 import (
@@ -26,20 +27,17 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpb"
-	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
-	"github.com/holdfast-ha/holdfast/internal/volume/serve"
 )
 
 // Directory of the volumes' names in the run directory, before the name of the host: several of them can share a kernel and its loop
@@ -56,19 +54,15 @@ var directory = func() string {
 	return name
 }()
 
-// withoutServer is how long I/O of an nbd device waits for a new iod before it fails.
-const withoutServer = time.Hour
-
-// disconnecting is how long the kernel may take to give up an nbd device that somebody has disconnected.
-const disconnecting = time.Second
-
 // Options of a [Manager].
 type Options struct {
 	RunDir string
 	Loop   *ring.Loop
 	Keeper *keeper.Client
-	// Driver to use. Unspecified: nbd where the kernel has it.
+	// Driver to use. Unspecified: what [KindFile] says.
 	Driver keeperpb.Driver
+	// Journal makes FUSE devices do without the kernel's repetition of requests, as they must before Linux 6.9.
+	Journal bool
 	// Memory that the requests of all FUSE devices share, in bytes. It is at least what one device needs.
 	Memory int
 	// Helper is the command line of [Helper]. Empty: this program's own.
@@ -137,8 +131,11 @@ type Device struct {
 	kept    *keeperpb.BlockDevice
 	mounted fuse.Mounted // of FUSE; the session closes its descriptor
 	session *fuse.Session
-	export  *nbd.Export // of nbd
+	journal *fuse.Journal // nil: the kernel repeats requests
+	export  *nbd.Export   // of nbd
 	gone    bool
+	// fault says why it does not work; nil: it does. It is read without mu.
+	fault atomic.Pointer[string]
 	// dropped: nothing is left of it, so another device may get its name. It is read without mu.
 	dropped atomic.Bool
 }
@@ -152,38 +149,33 @@ func (d *Device) Link() string { return d.kept.Link }
 // Gone says that the device does not exist any more, as after losetup -d. It never waits.
 func (d *Device) Gone() bool { return d.dropped.Load() }
 
+// Fault says why the device does not work; empty: it does. It never waits.
+func (d *Device) Fault() string {
+	if fault := d.fault.Load(); fault != nil {
+		return *fault
+	}
+	return ""
+}
+
 // Volume is the identity of the volume.
 func (d *Device) Volume() []byte { return d.kept.Volume }
 
 // Kind is "fuse+loop" or "kernel-nbd".
-func (d *Device) Kind() string {
-	if d.kept.Driver == keeperpb.Driver_DRIVER_NBD {
-		return "kernel-nbd"
-	}
-	return "fuse+loop"
-}
-
-// driver to use, and why.
-func (m *Manager) driver() (keeperpb.Driver, string) {
-	if m.o.Driver != keeperpb.Driver_DRIVER_UNSPECIFIED {
-		return m.o.Driver, "it was asked for"
-	}
-	if err := blockdev.HasNBD(); err != nil {
-		return keeperpb.Driver_DRIVER_FUSE, err.Error()
-	}
-	return keeperpb.Driver_DRIVER_NBD, "this kernel has the nbd driver"
-}
+func (d *Device) Kind() string { return kinds[d.kept.Driver] }
 
 // Attach a volume that device serves, and link to its block device.
 func (m *Manager) Attach(ctx context.Context, v Volume, device block.Device) (*Device, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	driver, why := m.driver()
+	driver, why, err := m.driver(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("attach %s/%s: %w", v.Group, v.Name, err)
+	}
 	d := &Device{manager: m, Why: why, kept: &keeperpb.BlockDevice{
 		Volume: v.ID, Link: v.Link, Driver: driver, ReadOnly: v.ReadOnly, Shared: v.Shared,
 		File: filepath.Join(m.o.RunDir, directory, v.Group, v.Name),
 	}}
-	err := m.checkLink(v)
+	err = m.checkLink(v)
 	if err == nil {
 		err = markSnapshot(d.kept.File, v.Snapshot)
 	}
@@ -234,7 +226,7 @@ func (d *Device) keep() error {
 	}
 	i := keeper.Item{Name: d.kept.File, Data: data}
 	if d.kept.Driver == keeperpb.Driver_DRIVER_FUSE {
-		i.Files = []int{int(d.mounted.Device), d.mounted.Root}
+		i.Files = d.files()
 	}
 	err = d.manager.o.Keeper.Keep(i)
 	if errors.Is(err, keeper.ErrAlone) {
@@ -243,100 +235,6 @@ func (d *Device) keep() error {
 		return nil
 	}
 	return err
-}
-
-func (d *Device) addNBD(ctx context.Context, device block.Device) error {
-	d.export = &nbd.Export{Name: d.kept.File, Device: device, ReadOnly: d.kept.ReadOnly}
-	info := device.Info()
-	if path := blockdev.FindNBD(d.kept.File); path != "" {
-		// Its I/O waits since iod and its keeper have died together.
-		return d.adoptNBD(ctx, path, info.Size)
-	}
-	path, socket, err := blockdev.AddNBD(blockdev.NBDOptions{
-		Size: info.Size, BlockSize: info.BlockSize, Flags: d.export.Flags(), Patience: withoutServer, Backend: d.kept.File,
-	})
-	if path == "" {
-		return err
-	}
-	if err != nil {
-		d.manager.o.Log.Warn("pauses are longer after the death of iod", "error", err)
-	}
-	d.kept.Device = path
-	if err := d.serveNBD(socket); err != nil {
-		return errors.Join(err, blockdev.RemoveNBD(path, true))
-	}
-	return d.keep()
-}
-
-func (d *Device) adoptNBD(ctx context.Context, path string, size int64) error {
-	d.kept.Device = path
-	socket, err := blockdev.ReconnectNBD(ctx, path, d.kept.File)
-	if err == nil {
-		err = d.serveNBD(socket)
-	}
-	if err == nil {
-		_, err = d.manager.help(ctx, -1, "resize-nbd", path, d.kept.File, fmt.Sprint(size))
-	}
-	if err != nil {
-		return err
-	}
-	return d.keep()
-}
-
-func (d *Device) serveNBD(socket int) error {
-	loop := d.manager.o.Loop
-	// The kernel closes the connection a moment before it gives the device up.
-	d.export.Ended = func() { time.AfterFunc(disconnecting, d.released) }
-	return loop.Call(func() { serve.Kernel(loop, socket, d.export, d.manager.o.Log) })
-}
-
-func (d *Device) addLoop(ctx context.Context, device block.Device) (err error) {
-	if d.mounted, err = fuse.Mount(); err != nil {
-		return err
-	}
-	if err := d.serveFUSE(func(loop block.Loop) (*fuse.Session, error) {
-		s := fuse.New(loop, d.manager.pool, d.mounted.Device, device, state(d.kept.File))
-		// The kernel flushes the file as it makes the loop device. If a copy has just failed, the volume's flush waits
-		// for vold, which waits for this device.
-		s.Unused = true
-		return s, nil
-	}); err != nil {
-		return errors.Join(err, d.mounted.Close())
-	}
-	if err = d.keep(); err == nil {
-		err = d.configureLoop(ctx, device)
-	}
-	if err == nil {
-		err = d.keep()
-	}
-	if err != nil {
-		return errors.Join(err, d.drop())
-	}
-	resendable := false
-	err = d.manager.o.Loop.Call(func() { resendable, d.session.Unused = d.session.Resendable(), false })
-	if !resendable {
-		d.manager.o.Log.Warn("a block device fails if iod is killed", "device", d.kept.Device, "error", fuse.ErrNoResend)
-	}
-	return err
-}
-
-// serveFUSE with a session that begin makes within the loop. From then on the session's end closes its descriptor.
-func (d *Device) serveFUSE(begin func(block.Loop) (*fuse.Session, error)) error {
-	loop := d.manager.o.Loop
-	var err error
-	cerr := loop.Call(func() {
-		if d.manager.pool == nil {
-			d.manager.pool = &fuse.Pool{Limit: max(d.manager.o.Memory, 4*fuse.MaxWrite)}
-			loop.Reserve(d.manager.pool.Limit + fuse.MaxWrite)
-		}
-		if d.session, err = begin(loop); err != nil {
-			return
-		}
-		d.session.Ended = func() { _ = unix.Close(int(d.mounted.Device)) }
-		d.session.Released = func() { go d.released() }
-		serve.File(loop, d.mounted.Device, d.session)
-	})
-	return errors.Join(cerr, err)
 }
 
 // released: if the device was taken away behind our back, its name may soon be somebody else's.
@@ -363,28 +261,6 @@ func (d *Device) exists() bool {
 		return blockdev.FindNBD(d.kept.File) == d.kept.Device
 	}
 	return blockdev.Loop{Device: d.kept.Device, Backing: d.kept.File}.Exists()
-}
-
-// dirtyLimit is the most bytes that may wait in the page cache for a loop device (A5); 0: the machine's own limit.
-//
-// That one ignores control groups of version 1. When such a group is full of pages that are being written, each of its
-// processes that needs a page waits for them. Go needs one now and then, for a thread or a stack, whatever is locked.
-func dirtyLimit() int {
-	available := supervise.AvailableMemory()
-	if available >= supervise.InstalledMemory() {
-		return 0
-	}
-	return available / 16
-}
-
-func (d *Device) configureLoop(ctx context.Context, device block.Device) (err error) {
-	mode := "rw"
-	if d.kept.ReadOnly || device.Info().ReadOnly {
-		mode = "ro"
-	}
-	d.kept.Device, err = d.manager.addLoop(ctx, d.mounted.Root, d.kept.File, fmt.Sprint(device.Info().BlockSize),
-		mode, fmt.Sprint(dirtyLimit()))
-	return err
 }
 
 // drop what is kept: the file system goes with its last user.
@@ -433,21 +309,10 @@ func (m *Manager) Resume(ctx context.Context, i keeper.Item, device block.Device
 		return nil, fmt.Errorf("attach: %q is not a block device", i.Name)
 	}
 	if d.kept.Driver == keeperpb.Driver_DRIVER_NBD {
-		d.export = &nbd.Export{Name: d.kept.File, Device: device, ReadOnly: d.kept.ReadOnly}
-		socket, err := blockdev.ReconnectNBD(ctx, d.kept.Device, d.kept.File)
-		if err == nil {
-			err = d.serveNBD(socket)
-		}
 		m.note(d, true)
-		return d, err
+		return d, d.resumeNBD(ctx, device)
 	}
-	if len(i.Files) != 2 {
-		return nil, fmt.Errorf("attach: %s has %d descriptors", i.Name, len(i.Files))
-	}
-	d.mounted = fuse.Mounted{Device: fuse.Descriptor(i.Files[0]), Root: i.Files[1]}
-	if err := d.serveFUSE(func(loop block.Loop) (*fuse.Session, error) {
-		return fuse.Resume(loop, d.manager.pool, d.mounted.Device, device, state(d.kept.File))
-	}); err != nil {
+	if err := d.resumeFUSE(i.Files, device); err != nil {
 		return nil, err
 	}
 	m.note(d, true)
@@ -475,8 +340,8 @@ func (m *Manager) Abandon(ctx context.Context, i keeper.Item) error {
 		_, err = m.help(ctx, -1, "remove-nbd", kept.Device, "force")
 	} else {
 		var connection uint64
-		if len(i.Files) == 2 {
-			connection, err = fuse.DeviceOf(i.Files[1])
+		if len(i.Files) > rootFile {
+			connection, err = fuse.DeviceOf(i.Files[rootFile])
 		}
 		if err == nil && connection != 0 {
 			err = fuse.Abort(connection)

@@ -33,8 +33,9 @@ import (
 
 // The test binary plays these roles in other processes, below the directory in the variable.
 const (
-	roleVariable = "HOLDFAST_TEST_ATTACH"
-	dirVariable  = "HOLDFAST_TEST_ATTACH_DIR"
+	roleVariable    = "HOLDFAST_TEST_ATTACH"
+	dirVariable     = "HOLDFAST_TEST_ATTACH_DIR"
+	journalVariable = "HOLDFAST_TEST_ATTACH_JOURNAL"
 )
 
 func TestMain(m *testing.M) {
@@ -113,7 +114,8 @@ func iod(dir string) error {
 	if err != nil {
 		return err
 	}
-	m, err := New(Options{RunDir: dir, Loop: loop, Keeper: k, Driver: keeperpb.Driver_DRIVER_FUSE, Helper: []string{"/proc/self/exe", HelperCommand}})
+	m, err := New(Options{RunDir: dir, Loop: loop, Keeper: k, Driver: keeperpb.Driver_DRIVER_FUSE, Helper: []string{"/proc/self/exe", HelperCommand},
+		Journal: os.Getenv(journalVariable) != ""})
 	if err != nil {
 		return err
 	}
@@ -378,6 +380,12 @@ func TestKills(t *testing.T) {
 	t.Logf("%d kills, the longest write took %v", kills, time.Duration(report.Jobs[0].Write.Latency.Max).Round(time.Millisecond))
 	run(t, "umount", dir)
 	run(t, "fsck.ext4", "-fn", device)
+}
+
+// The same as a kernel before 6.9 needs it.
+func TestKillsWithJournal(t *testing.T) {
+	t.Setenv(journalVariable, "1")
+	TestKills(t)
 }
 
 // TestDatabase: what SQLite has committed is there, whatever dies below it; then the volume grows under it.

@@ -42,6 +42,8 @@ const rootFD = 3
 //
 //	add FILE BLOCKSIZE ro|rw [DIRTY]   a loop device on the file, unless there is one
 //	add-all FILE BLOCKSIZE ... ...     the same for several, with roots from descriptor 3 on; it writes JSON lines
+//	drain FILE ...                     see [DrainPredecessor]; roots as for add-all
+//	touch FILE                         open and close it
 //	resize DEVICE FILE                 after the volume has grown
 //	remove DEVICE FILE check|force     the loop device, if it is still there
 //	resize-nbd DEVICE BACKEND SIZE
@@ -53,6 +55,10 @@ func Helper(args []string, out, errOut io.Writer) int {
 	if len(args) > 0 && args[0] == "add-all" {
 		signal.Ignore(unix.SIGPIPE) // iod's death must not end it between two steps of a device
 		addAll(args[1:], out)
+		return 0
+	}
+	if len(args) > 0 && args[0] == "drain" {
+		drainAll(args[1:], out)
 		return 0
 	}
 	device, err := help(args, out)
@@ -88,6 +94,12 @@ func help(args []string, out io.Writer) (string, error) {
 		return name, blockdev.Unprotect(name)
 	case "add":
 		return add(rootFD, args[1:])
+	case "touch":
+		f, err := fuse.OpenFile(rootFD, state(name), unix.O_RDONLY)
+		if err != nil {
+			return "", err
+		}
+		return "", f.Close()
 	case "resize":
 		// Older kernels take the size that they last heard of.
 		if f, err := fuse.OpenFile(rootFD, state(l.Backing), unix.O_RDONLY); err == nil {

@@ -37,6 +37,8 @@ type daemon struct {
 	devices *attach.Manager
 	// keeping what the next iod needs. Not of the loop.
 	keeping *keeper.Client
+	// stamps of disks with several paths. Not of the loop.
+	stamps *stamps
 	// lease of this node. Not of the loop.
 	lease guardclient.Lease
 	// deadlines of the tickets of global groups. Only the loop reads them.

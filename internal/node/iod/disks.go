@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
 // OpenDisks implements iodpb.IodServiceHandler.
@@ -78,6 +79,9 @@ func (d *daemon) CloseDisks(
 	}
 	if err := <-closed; err != nil {
 		return nil, coded(err)
+	}
+	for _, id := range q.Msg.Ids {
+		d.stamps.forget(target.ID(ondisk.IDOf(id)))
 	}
 	return connect.NewResponse(&iodpb.CloseDisksResponse{}), nil
 }

@@ -57,7 +57,13 @@ func (e *export) clients() int {
 func (e *export) lost() bool { return e.device != nil && e.device.Gone() }
 
 func (e *export) state() *iodpb.ExportState {
-	return &iodpb.ExportState{Name: e.address, Kind: e.kind, Address: e.address, Clients: int32(e.clients()), ReadOnly: e.readOnly}
+	state := &iodpb.ExportState{
+		Name: e.address, Kind: e.kind, Address: e.address, Clients: int32(e.clients()), ReadOnly: e.readOnly,
+	}
+	if e.device != nil {
+		state.Fault = e.device.Fault()
+	}
+	return state
 }
 
 // Export implements iodpb.IodServiceHandler.

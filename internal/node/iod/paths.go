@@ -59,9 +59,8 @@ func (d *daemon) openLocal(ctx context.Context, asked *iodpb.Disk) (device, erro
 	ready := make(chan error, 1)
 	err = d.in(func() error {
 		c := multipath.Config{Loop: d.loop, ID: ondisk.IDOf(asked.Id), Name: asked.Path, Open: d.reopenPath}
-		if old := d.routedDisk(target.ID(c.ID)); old != nil {
-			c.Stamp = old.Stamp()
-		}
+		c.Stamp = d.stamps.of(target.ID(c.ID))
+		c.Stamped = func(stamp uint64) { d.stamps.raise(target.ID(c.ID), stamp) }
 		disk = multipath.New(c, s, open, func(err error) { ready <- err })
 		return nil
 	})

@@ -74,7 +74,7 @@ func Run(ctx context.Context, o Options) error {
 	for _, c := range loop.Conditions() {
 		o.Log.Warn(c)
 	}
-	lock, err := predecessor()
+	lock, err := predecessor(ctx, o)
 	if lock == nil && err == nil {
 		lock, err = supervise.Lock(filepath.Join(o.RunDir, keeper.IodLockName))
 	}
@@ -96,7 +96,9 @@ func Run(ctx context.Context, o Options) error {
 		return fmt.Errorf("iod: %w", err)
 	}
 	d := newDaemon(loop, devices, memory, o.Log)
-	d.keeping, d.left, d.lease.RunDir = keeping, left, o.RunDir
+	d.keeping, d.lease.RunDir = keeping, o.RunDir
+	d.stamps = newStamps(keeping, o.Log)
+	d.left = d.stamps.inherit(d.inheritConnections(left))
 	d.deadlines.RunDir = o.RunDir
 	defer time.AfterFunc(movedPatience, d.forgo).Stop()
 	server, err := listen(context.WithoutCancel(ctx), filepath.Join(o.RunDir, Socket), d)
@@ -119,6 +121,7 @@ func Run(ctx context.Context, o Options) error {
 	if successor {
 		last = append(last, lock)
 	} else {
+		d.stamps.forgetAll()
 		_ = lock.Close()
 	}
 	o.Log.Info("iod stopped")
@@ -168,13 +171,18 @@ func startSuccessor(lock *os.File) error {
 }
 
 // predecessor is waited for if it has started this process; its lock is ours then.
-func predecessor() (lock *os.File, err error) {
+func predecessor(ctx context.Context, o Options) (lock *os.File, err error) {
 	if os.Getenv(successorVariable) == "" {
 		return nil, nil
 	}
 	_ = os.Unsetenv(successorVariable)
 	for fd := 3; fd <= 5; fd++ {
 		unix.CloseOnExec(fd)
+	}
+	ctx, cancel := context.WithTimeout(ctx, stopPatience) // the predecessor waits no longer
+	defer cancel()
+	if err := attach.DrainPredecessor(ctx, o.RunDir); err != nil {
+		o.Log.Warn("requests that the former iod leaves unanswered will fail", "error", err)
 	}
 	_ = unix.Close(3)
 	ended := os.NewFile(4, "predecessor")

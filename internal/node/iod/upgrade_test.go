@@ -57,14 +57,21 @@ func (b *bench) serve(generation uint64) {
 // replace iod: SIGTERM is an upgrade, SIGKILL an accident.
 func (b *bench) replace(how unix.Signal) {
 	b.t.Helper()
+	b.signal(how)
+	b.serve(1)
+	b.export()
+}
+
+// signal iod, and wait for the next one.
+func (b *bench) signal(how unix.Signal) {
+	b.t.Helper()
 	holder := func() int { return supervise.Holder(filepath.Join(b.dir, keeper.IodLockName)) }
 	iod := holder()
 	if err := unix.Kill(iod, how); err != nil {
 		b.t.Fatal(err)
 	}
 	b.until(func() bool { now := holder(); return now != 0 && now != iod })
-	b.serve(1)
-	b.export()
+	b.wait()
 }
 
 // writer writes blocks all the time, one after the other.

@@ -56,6 +56,16 @@ func Connect(runDir string, log *slog.Logger) (*Client, []Item, error) {
 	return c, items, nil
 }
 
+// List returns what the keeper has, for a process that is not the daemon yet. The caller closes the items.
+func List(runDir string) ([]Item, error) {
+	l, err := dial(runDir)
+	if err != nil {
+		return nil, err
+	}
+	defer l.Close()
+	return l.ask(&keeperpb.Request{Kind: &keeperpb.Request_Take{Take: &keeperpb.Take{}}}, nil)
+}
+
 // run looks for a keeper whenever there is none.
 func (c *Client) run() {
 	defer close(c.done)

@@ -66,7 +66,8 @@ func (j *job) format(ctx context.Context, device, stage string) error {
 		if err := j.tag(ctx, map[string]string{recipe.TagFill: recipe.FillBegun}); err != nil {
 			return err
 		}
-		if err := j.run(ctx, `mkfs.ext4 -q "$device"`, recipe.Values{"device": device}); err != nil {
+		// A new volume has nothing to discard.
+		if err := j.run(ctx, `mkfs.ext4 -q -E nodiscard "$device"`, recipe.Values{"device": device}); err != nil {
 			return err
 		}
 	}

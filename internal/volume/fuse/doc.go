@@ -8,15 +8,15 @@
 // loop of the volume. Its state is the descriptor of the kernel's connection
 // and a [State] that never changes, so whoever holds both can go on: all nodes and
 // handles have fixed numbers, the answer to INIT follows from this package alone, and
-// the kernel repeats what a killed server had taken and not answered.
+// what a killed server had taken and not answered comes again: from the kernel since Linux 6.9, else from a [Journal].
 //
-// The protocol is the kernel's, version 7.40 and older ones; sessions that
-// survive their server need 7.40 (Linux 6.9).
+// The protocol is the kernel's, version 7.40 and older ones.
 //
 //	F1  Each request is answered once by each session that has read it, after the device has completed it.
 //	F2  FSYNC is answered after a Flush of the device; closing the file flushes nothing.
 //	F3  A resumed session asks for the unanswered requests before it reads anything, so it never
 //	    gets a request twice.
+//	F4  A request that can't come again fails: nobody waits for a server that has ended.
 //
 // What the caller owes: when a session is resumed, the process that had it has
 // ended, and so has every write that it had given to a disk. The kernel repeats

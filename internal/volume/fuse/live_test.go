@@ -54,7 +54,7 @@ func server(resumed bool) error {
 	m := &memory{loop: l, data: data, info: block.Info{Size: liveSize, BlockSize: 4096}, quiet: true}
 	s := New(l, NewPool(), Descriptor(3), m, liveState)
 	if resumed {
-		if s, err = Resume(l, NewPool(), Descriptor(3), m, liveState); err != nil {
+		if err := Resend(Descriptor(3)); err != nil {
 			return err
 		}
 	}

@@ -70,11 +70,15 @@ var ErrNoResend = errors.New("fuse: this kernel (before Linux 6.9) cannot repeat
 
 // Session serves the file. All methods are called from within the loop.
 type Session struct {
-	loop   block.Loop
-	conn   Conn
-	device block.Device
-	info   block.Info
-	state  State
+	loop block.Loop
+	conn Conn
+	// journal is conn, if that is one.
+	journal *Journal
+	// orphans: a predecessor may have left requests that do not come again.
+	orphans bool
+	device  block.Device
+	info    block.Info
+	state   State
 
 	in     [writeHeader]byte // the next request is read to it,
 	rx     []byte            // and what does not fit in, to here; nil: nothing is being read
@@ -119,16 +123,43 @@ func New(loop block.Loop, pool *Pool, conn Conn, device block.Device, state Stat
 	return s
 }
 
-// Resume serves a file system whose server has ended, with the duties of the package comment.
-func Resume(loop block.Loop, pool *Pool, conn Conn, device block.Device, state State) (*Session, error) {
-	s := New(loop, pool, conn, device, state)
-	switch _, err := conn.Write(s.notice(notifyResend, 0), nil); {
+// Resend makes the kernel repeat what a server that has ended has left unanswered. Its successor calls it before it
+// reads anything, with the duties of the package comment. It may fail with [ErrNoResend].
+func Resend(conn Conn) error {
+	var note [outHeaderSize]byte
+	order.PutUint32(note[:], outHeaderSize)
+	order.PutUint32(note[4:], notifyResend)
+	switch _, err := conn.Write(note[:], nil); {
 	case errors.Is(err, syscall.EINVAL):
-		return nil, ErrNoResend
+		return ErrNoResend
 	case err != nil:
-		return nil, fmt.Errorf("fuse: ask for unanswered requests: %w", err)
+		return fmt.Errorf("fuse: ask for unanswered requests: %w", err)
 	}
-	return s, nil
+	return nil
+}
+
+// Record all further requests in a journal, and carry out those that it has. No request may be in service.
+func (s *Session) Record(j *Journal) {
+	s.conn, s.journal = j, j
+	s.loop.Set(&s.again, s.loop.Now())
+}
+
+// FailOrphans is for a session whose predecessor had no journal, after [ErrNoResend]: F4. It takes effect with the next
+// request, which tells the numbers of the earlier ones.
+func (s *Session) FailOrphans() { s.orphans = true }
+
+// orphanRange is how many requests before the first new one may be unanswered.
+const orphanRange = 1 << 14
+
+// failBefore answers earlier requests with an error. The kernel ignores the answers that it does not wait for.
+func (s *Session) failBefore(unique uint64) {
+	for range orphanRange {
+		if unique <= uniqueStep {
+			return
+		}
+		unique -= uniqueStep
+		s.refuse(unique, syscall.EIO)
+	}
 }
 
 // Serve reads requests and gives them to the device until there are none. The loop
@@ -145,7 +176,7 @@ func (s *Session) Serve() error {
 			return s.ended
 		}
 		s.full = s.calls >= maxBackground || s.memory >= maxMemory || !s.pool.affords(s.memory) ||
-			s.calls > 0 && s.rx == nil && !s.has(MaxWrite)
+			s.calls > 0 && s.rx == nil && !s.has(MaxWrite) || s.journal != nil && !s.journal.hasRoom()
 		if s.full {
 			return nil // served again when one of them is done
 		}
@@ -192,7 +223,7 @@ func (s *Session) settle() {
 	}
 }
 
-// Resendable says whether the kernel would repeat requests to another server. It is known once the file is open.
+// Resendable says whether the kernel would repeat requests to another server. The first request tells.
 func (s *Session) Resendable() bool { return s.resend }
 
 // SetDevice puts another device in the place of the one before; requests in service
@@ -239,6 +270,10 @@ func (s *Session) take(n int) {
 		return
 	}
 	h, body := parseHeader(s.in[:]), s.in[inHeaderSize:min(n, writeHeader)]
+	if s.orphans && h.unique&interruptBit == 0 {
+		s.orphans = false
+		s.failBefore(h.unique)
+	}
 	if int(h.length) != n {
 		s.refuse(h.unique, syscall.EIO)
 		return
@@ -320,6 +355,11 @@ func (s *Session) data(h header, body []byte, payload int) {
 		switch order.Uint32(body[24:]) {
 		case fallocPunchHole | fallocKeepSize:
 			r.Flags = block.Unmap
+			// This is a discard, or zeroes that the kernel writes itself if it is refused. A loop device that was
+			// refused once may stop asking, so a device that is slow only for now is not asked to be fast.
+			if !s.device.Info().FastZero {
+				r.Flags |= block.Fast
+			}
 			refused = s.info.Check(r)
 		case fallocZeroRange | fallocKeepSize:
 			refused = s.info.Check(r)
@@ -399,7 +439,7 @@ func errno(err error) syscall.Errno {
 		return syscall.EROFS
 	case errors.Is(err, block.ErrInvalid):
 		return syscall.EINVAL
-	case errors.Is(err, errors.ErrUnsupported):
+	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, block.ErrNotFast):
 		return syscall.EOPNOTSUPP
 	}
 	return syscall.EIO

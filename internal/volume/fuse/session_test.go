@@ -168,6 +168,18 @@ func TestDataGoesThrough(t *testing.T) {
 	}
 }
 
+// A discard must not become a write of zeroes.
+func TestDiscardIsFastOrRefused(t *testing.T) {
+	_, m, k, s := testSession(t)
+	m.held, k.asks = true, [][]byte{fallocate(2, 0, 4096, fallocPunchHole|fallocKeepSize)}
+	if err := s.Serve(); err != nil || m.queue[0].Flags&block.Fast == 0 {
+		t.Fatalf("flags %b, %v", m.queue[0].Flags, err)
+	}
+	if got := errno(block.ErrNotFast); got != syscall.EOPNOTSUPP {
+		t.Errorf("the kernel is told %v", got)
+	}
+}
+
 // flushCounter counts the flushes that reach a device.
 type flushCounter struct {
 	block.Device
@@ -227,16 +239,13 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-func TestResume(t *testing.T) {
-	l, m, k, s := testSession(t)
-	if _, err := Resume(l, NewPool(), k, m, s.state); err != nil {
-		t.Fatal(err)
-	}
-	if len(k.answers) != 1 || order.Uint32(k.answers[0][4:]) != notifyResend {
-		t.Errorf("a resumed session has said %x", k.answers)
+func TestResend(t *testing.T) {
+	k := &kernel{}
+	if err := Resend(k); err != nil || len(k.answers) != 1 || order.Uint32(k.answers[0][4:]) != notifyResend {
+		t.Errorf("%v, after saying %x", err, k.answers)
 	}
 	k.old = true
-	if _, err := Resume(l, NewPool(), k, m, s.state); !errors.Is(err, ErrNoResend) {
+	if err := Resend(k); !errors.Is(err, ErrNoResend) {
 		t.Errorf("on an old kernel: %v", err)
 	}
 }
@@ -280,15 +289,12 @@ func TestBounds(t *testing.T) {
 // TestPool: sessions whose devices hang never take all of the memory that they share, and whoever has nothing in
 // service can always begin.
 func TestPool(t *testing.T) {
-	pool := NewPool()
+	pool, longest := NewPool(), write(2, 0, strings.Repeat("x", MaxWrite), 0)
 	fill := func() *Session {
 		l, m, k, _ := testSession(t)
 		m.held = true
 		s := New(l, pool, k, m, State{Path: []string{"data", "vol"}})
-		k.asks = nil
-		for i := range 40 {
-			k.asks = append(k.asks, write(uint64(2*i+2), 0, strings.Repeat("x", MaxWrite), 0))
-		}
+		k.asks = slices.Repeat([][]byte{longest}, 40)
 		if err := s.Serve(); err != nil {
 			t.Fatal(err)
 		}

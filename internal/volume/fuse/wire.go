@@ -54,6 +54,12 @@ const (
 	notifyResend     = 7
 )
 
+// The kernel numbers its requests in steps of two. An interrupt has the number of its request, and this bit.
+const (
+	uniqueStep   = 2
+	interruptBit = 1
+)
+
 // Modes of fallocate(2).
 const (
 	fallocKeepSize  = 1

@@ -4621,9 +4621,11 @@ type ExportState struct {
 	// "nbd", "nbd+tls", "kernel-nbd", "fuse+loop".
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Path of the socket or device, or the address.
-	Address       string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
-	Clients       int32  `protobuf:"varint,4,opt,name=clients,proto3" json:"clients,omitempty"`
-	ReadOnly      bool   `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	Address  string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	Clients  int32  `protobuf:"varint,4,opt,name=clients,proto3" json:"clients,omitempty"`
+	ReadOnly bool   `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// Of a block device: why it does not work. Empty: it does.
+	Fault         string `protobuf:"bytes,6,opt,name=fault,proto3" json:"fault,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4691,6 +4693,13 @@ func (x *ExportState) GetReadOnly() bool {
 		return x.ReadOnly
 	}
 	return false
+}
+
+func (x *ExportState) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
 }
 
 type UnexportRequest struct {
@@ -5399,13 +5408,14 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x04link\x18\x01 \x01(\tR\x04link\x12\x1a\n" +
 	"\bsnapshot\x18\x02 \x01(\bR\bsnapshot\"F\n" +
 	"\x0eExportResponse\x124\n" +
-	"\x06export\x18\x01 \x01(\v2\x1c.holdfast.iod.v1.ExportStateR\x06export\"\x86\x01\n" +
+	"\x06export\x18\x01 \x01(\v2\x1c.holdfast.iod.v1.ExportStateR\x06export\"\x9c\x01\n" +
 	"\vExportState\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x18\n" +
 	"\aaddress\x18\x03 \x01(\tR\aaddress\x12\x18\n" +
 	"\aclients\x18\x04 \x01(\x05R\aclients\x12\x1b\n" +
-	"\tread_only\x18\x05 \x01(\bR\breadOnly\"S\n" +
+	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x14\n" +
+	"\x05fault\x18\x06 \x01(\tR\x05fault\"S\n" +
 	"\x0fUnexportRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +

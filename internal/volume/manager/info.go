@@ -98,6 +98,16 @@ func progressOf(mirror *iodpb.MirrorState, p *recordpb.Plex) *iodpb.PlexProgress
 	return nil
 }
 
+// deviceFault says why the block device of a volume does not work; empty: it does, or there is none.
+func deviceFault(live *iodpb.VolumeState) string {
+	for _, e := range live.GetExports() {
+		if e.Fault != "" {
+			return e.Fault
+		}
+	}
+	return ""
+}
+
 // A verdict collects what is wrong with a volume.
 type verdict struct {
 	syncing, degraded bool
@@ -167,6 +177,9 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 	case g.missingSoleDisk(c, v) != "":
 		j.say("%s, and no complete copy is elsewhere: the volume goes on when it is back",
 			g.whyMissing(g.missingSoleDisk(c, v)))
+	case deviceFault(live) != "":
+		j.say("its block device does not work (%s): unmount it, then run holdfast volume detach and attach",
+			deviceFault(live))
 	case failure != "":
 		j.say("%s", failure)
 	case j.degraded:

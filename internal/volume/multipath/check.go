@@ -154,7 +154,7 @@ func (d *Disk) elect() {
 	}
 	switch {
 	case best != nil && (!pending || d.c.Loop.Now()-d.lastUp >= hangAfter):
-		d.stamps.newest = best.seen.Stamp
+		d.learn(best.seen.Stamp)
 		d.admit(best)
 	case best == nil && !pending && d.ready != nil:
 		d.end(d.noPath())
@@ -172,6 +172,14 @@ type stamps struct {
 	failed, refused bool
 	// strays are failed paths that may still write an earlier one.
 	strays []*path
+}
+
+// learn that the disk has a stamp.
+func (d *Disk) learn(stamp uint64) {
+	d.stamps.newest = stamp
+	if d.c.Stamped != nil {
+		d.c.Stamped(stamp)
+	}
 }
 
 // stamp the disk, if there is a reason.
@@ -218,7 +226,7 @@ func (d *Disk) writeStamp(p *path, stamp uint64, done func(error)) {
 			d.stamps.strays = append(d.stamps.strays, p)
 		}
 		if err == nil {
-			d.stamps.newest = stamp
+			d.learn(stamp)
 			for _, o := range d.paths {
 				if o.candidate() {
 					o.suspect = true

@@ -49,6 +49,8 @@ type Config struct {
 	Name string
 	// Stamp that the disk is known to have had.
 	Stamp uint64
+	// Stamped, unless nil, is told each newer stamp that the disk has for certain.
+	Stamped func(uint64)
 	// Open and lock a device. done is called within the loop, after Open has returned.
 	Open func(device string, done func(Device, error))
 }

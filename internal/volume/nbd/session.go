@@ -32,6 +32,8 @@ type Export struct {
 	Bitmaps Bitmaps
 	// Ended is called when a client no longer uses it; nil: nobody wants to know.
 	Ended func()
+	// Disconnected is called before that if the client has said that it leaves; nil: nobody wants to know.
+	Disconnected func()
 }
 
 // Config of a session.

@@ -77,6 +77,9 @@ func (s *Session) request(b []byte) int {
 		return 0
 	}
 	if command == cmdDisconnect {
+		if told := s.Export().Disconnected; told != nil {
+			told()
+		}
 		s.Close()
 		return 0
 	}
