@@ -149,7 +149,7 @@ test-apparmor: ## Debian 13 on its own kernel in QEMU, with a confined domain of
 test-arm64: ## the arm64 package, under emulation
 	$(TESTRUN) -only arm64
 
-test-vm: ## reservations, watchdogs and quotas in QEMU, and then GFS2
+test-vm: ## reservations, block devices, watchdogs and quotas in QEMU, and then GFS2
 	$(TESTRUN) -only vm,vm-gfs2
 
 test-vm-agents: ## the agents for NFS, LVM, md and iSCSI in QEMU

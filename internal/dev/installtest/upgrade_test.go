@@ -15,6 +15,7 @@ import (
 const (
 	firstRelease  = "d5e8bfb"
 	secondRelease = "a475cdc"
+	thirdRelease  = "d610eb83"
 )
 
 var from = flag.String("from", firstRelease,
@@ -24,7 +25,7 @@ func TestUpgrade(t *testing.T) {
 	t.Parallel()
 	commits := *from
 	if commits == "releases" || commits == "all" {
-		commits = firstRelease + " " + secondRelease
+		commits = firstRelease + " " + secondRelease + " " + thirdRelease
 	}
 	if *from == "all" {
 		// Every format has a page, which changes with it.

@@ -109,12 +109,14 @@ func checkModel(ctx context.Context, file, variant string) (string, error) {
 	defer os.RemoveAll(dir)
 	ctx, cancel := context.WithTimeout(ctx, modelTime)
 	defer cancel()
-	spin := []string{"spin", "-a", file}
+	spin, optimise := []string{"spin", "-a", file}, "-O2"
 	if variant != "" {
 		spin = []string{"spin", "-D" + variant, "-a", file}
+		optimise = "-O0" // a broken variant fails in less time than optimising takes
 	}
+	compile := []string{"gcc", "-w", optimise, "-DSAFETY", "-DCOLLAPSE", "-DMEMLIM=2048", "-o", "pan", "pan.c"}
 	var out bytes.Buffer
-	for _, args := range [][]string{spin, {"gcc", "-w", "-O2", "-DSAFETY", "-DCOLLAPSE", "-DMEMLIM=2048", "-o", "pan", "pan.c"}, {"./pan", "-m1000000", "-w22"}} {
+	for _, args := range [][]string{spin, compile, {"./pan", "-m1000000", "-w22"}} {
 		out.Reset()
 		cmd := program(ctx, args[0], args[1:]...)
 		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out

@@ -197,6 +197,10 @@ func machineSuites() []suite {
 			needs: forSystem, machines: []string{"agents"},
 		},
 		{
+			name: "vm-upgrade", area: "kernels", about: "an upgrade under a mounted volume on Debian 12's kernel",
+			needs: forSystem, machines: []string{"devices-upgrade"},
+		},
+		{
 			name: "vm-nfs", area: "services", about: "the recipe nfs in QEMU",
 			needs: forSystem, machines: []string{"nfs"},
 		},

@@ -95,8 +95,15 @@ var later = []string{
 	"internal/node/monitoring.TestNodeWithoutQuorumReportsNoGroups",
 }
 
-// slowWithDetector are packages with goroutines to which only make test-release applies the race detector.
-var slowWithDetector = []string{"internal/cli", "internal/dev/testrun", "internal/volume/diskgroup/disks"}
+// slowWithDetector are packages with goroutines, and single tests of such packages, to which only make test-release
+// applies the race detector.
+var slowWithDetector = []string{
+	"internal/cli",
+	"internal/cluster/arbiter/arbiterd.TestSlowNode",
+	"internal/cluster/identity.TestRestoreWithAuthority",
+	"internal/dev/testrun",
+	"internal/volume/diskgroup/disks",
+}
 
 // daemons are packages whose tests start daemons and other programs, and mostly wait for them. Each test gets a process
 // of its own, so that several wait at once. They run in make test-system, with the race detector.
@@ -201,7 +208,8 @@ func runsApart(dir string) bool { return slices.Contains(daemons, dir) || labs[d
 
 // isRaced: make test-system runs the test with the race detector.
 func isRaced(t test) bool {
-	return isDaemon(t) || hasUnitTests(t.dir) && hasGoroutines(t.dir) && !slices.Contains(slowWithDetector, t.dir)
+	isSlow := slices.Contains(slowWithDetector, t.dir) || slices.Contains(slowWithDetector, t.String())
+	return isDaemon(t) || hasUnitTests(t.dir) && hasGoroutines(t.dir) && !isSlow
 }
 
 // isLaterPlain: make test-system runs the test without the race detector.

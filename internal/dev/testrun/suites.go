@@ -108,10 +108,11 @@ func systemSuites() []suite {
 			tests: &goTests{build: build{tags: "machines"}, picks: isInstall, flags: []string{"-test.parallel=4"}},
 		},
 		{
-			name: "vm", size: system, area: "kernels", about: "reservations, watchdogs and quotas in QEMU",
+			name: "vm", size: system, area: "kernels", about: "reservations, block devices, watchdogs and quotas in QEMU",
 			needs: forSystem,
 			machines: []string{
-				"reservations", "nvme", "shared-disk", "nbd", "quotas", "softdog", "hardware", "no-guard", "no-stop",
+				"reservations", "nvme", "shared-disk", "nbd", "devices", "quotas",
+				"softdog", "hardware", "no-guard", "no-stop",
 			},
 		},
 	}
