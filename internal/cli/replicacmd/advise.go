@@ -27,8 +27,8 @@ import (
 type adviceFlags struct {
 	advisor.Question
 	collect, forget, export bool
-	files                   []string
-	counters                string
+	files, devices          []string
+	counters, dates         string
 	last                    time.Duration
 	svg                     string
 }
@@ -52,12 +52,17 @@ Several replicas, volumes or files are added up, as if they shared a link.`,
 		Example: `  holdfast replica advise data/db data/log --collect
   holdfast replica advise data/db data/log --outage 1d --lag 10s
   holdfast replica advise data/db --bandwidth 100Mbit --growth 1.5 --svg report.svg
-  holdfast replica advise --file samples.csv`,
+  holdfast replica advise --file samples.csv
+  sadf -d -- -d | holdfast replica advise --file - --device sdb`,
 	})
 	f := c.Flags()
 	f.BoolVar(&o.collect, "collect", false, "begin a record of volumes that are not replicated")
 	f.BoolVar(&o.forget, "forget", false, "end that record, and delete it")
-	f.StringArrayVar(&o.files, "file", nil, "read samples from this table, - for standard input; may be repeated")
+	f.StringArrayVar(&o.files, "file", nil,
+		"read this table, or output of iostat, sar or sadf; - for standard input; may be repeated")
+	f.StringSliceVar(&o.devices, "device", nil, "devices in that output whose writes count")
+	choiceFlag(c, into(&o.dates), "dates", "how the files mean a date such as 03/04/31",
+		string(advisor.DayFirst), string(advisor.MonthFirst))
 	choiceFlag(c, into(&o.counters), "counters", "whether the files count for each interval, or have running totals",
 		string(advisor.Interval), string(advisor.Total))
 	f.Var(parsed("duration", parseSpan, into(&o.last)), "last", "use only the record of this time before now")
@@ -82,6 +87,9 @@ Several replicas, volumes or files are added up, as if they shared a link.`,
 		}
 		if len(args)+len(o.files) == 0 {
 			return kit.Usage("name a replica, volumes, or a table of samples with --file").Hint(c)
+		}
+		if len(o.devices) > 0 && len(o.files) == 0 {
+			return kit.Usage("--device chooses among the devices of a --file").Hint(c)
 		}
 		if o.Loss > 0 && !f.Changed("lag") {
 			o.Lag = 0
@@ -137,7 +145,8 @@ func gatherLoad(ctx context.Context, a *kit.App, o *adviceFlags, args []string) 
 		}
 		var r advisor.Record
 		if err == nil {
-			r, err = advisor.Parse(text, advisor.Counters(o.counters), time.Local)
+			r, err = advisor.Parse(text, advisor.Options{Counters: advisor.Counters(o.counters),
+				Dates: advisor.DateOrder(o.dates), Devices: o.devices, Zone: time.Local})
 		}
 		if err != nil {
 			return nil, kit.Usage("%s: %v", name, err)

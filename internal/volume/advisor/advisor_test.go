@@ -212,14 +212,14 @@ var files = []struct {
 
 func TestParse(t *testing.T) {
 	for _, f := range files {
-		r, err := Parse([]byte(f.text), f.counters, time.UTC)
+		r, err := Parse([]byte(f.text), Options{Counters: f.counters, Zone: time.UTC})
 		if err != nil && !strings.Contains(err.Error(), f.want) || err == nil && describe(r) != f.want {
 			t.Errorf("%q: %s, %v; want %s", f.text, describe(r), err, f.want)
 		}
 	}
 	r := Record{}.Add(Sample{noon, 1500 * time.Millisecond, 1, 2, 3, 4})
 	r = r.Add(Sample{noon.Add(time.Hour), time.Minute, 5, 6, 7, 8})
-	if back, err := Parse(r.CSV(), "", time.UTC); err != nil || string(back.Encode()) != string(r.Encode()) {
+	if back, err := Parse(r.CSV(), Options{Zone: time.UTC}); err != nil || string(back.Encode()) != string(r.Encode()) {
 		t.Errorf("%s comes back as %v, %v", r.CSV(), back, err)
 	}
 }
@@ -229,8 +229,14 @@ func FuzzParse(f *testing.F) {
 		f.Add([]byte(file.text), file.counters == Total)
 	}
 	f.Add(steady(time.Minute, 1, 5).CSV(), false)
+	for _, file := range sysstatFiles {
+		f.Add([]byte(file.text), false)
+	}
+	berlin := zone(f, "Europe/Berlin")
+	f.Add([]byte("time,bytes\n"+strings.Join(night(autumn.In(berlin), 30*time.Minute, totalRow), "\n")), true)
 	f.Fuzz(func(t *testing.T, file []byte, totals bool) {
-		r, err := Parse(file, map[bool]Counters{true: Total, false: Interval}[totals], time.UTC)
+		counters := map[bool]Counters{true: Total, false: Interval}[totals]
+		r, err := Parse(file, Options{Counters: counters, Zone: berlin})
 		if err != nil {
 			return
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,6 +22,24 @@ const (
 	Interval Counters = "interval"
 	Total    Counters = "total"
 )
+
+// DateOrder says how to read a date such as 03/04/31.
+type DateOrder string
+
+const (
+	DayFirst   DateOrder = "day-first"
+	MonthFirst DateOrder = "month-first"
+)
+
+// Options say what a file may leave open. Without one that it needs, it is refused.
+type Options struct {
+	Counters Counters
+	Dates    DateOrder
+	// Devices of sysstat's output that are added up.
+	Devices []string
+	// Zone of times that name none. It must be set.
+	Zone *time.Location
+}
 
 // columns of a file by the words that may head them. units has the bytes of those that say how much was written.
 var (
@@ -38,6 +57,8 @@ type header struct {
 	width int
 	// thousands is what the file separates them with; empty: it does not show that.
 	thousands string
+	// utc says that the header names the zone of the times.
+	utc bool
 }
 
 func headerOf(cells []string) (*header, error) {
@@ -45,6 +66,7 @@ func headerOf(cells []string) (*header, error) {
 	twice := ""
 	for i, cell := range cells {
 		words := strings.FieldsFunc(strings.ToLower(cell), func(r rune) bool { return !unicode.IsLetter(r) })
+		namesUTC := slices.Contains(words, "utc")
 		words = slices.DeleteFunc(words, func(w string) bool { return w == "written" || w == "write" || w == "utc" })
 		word := strings.Join(words, "")
 		name := columnWords[word]
@@ -55,6 +77,7 @@ func headerOf(cells []string) (*header, error) {
 			twice = cell
 		}
 		h.at[name] = i
+		h.utc = h.utc || name == "time" && namesUTC
 	}
 	if _, timed := h.at["time"]; !timed || h.unit == 0 {
 		return nil, nil
@@ -75,20 +98,16 @@ type row struct {
 	values map[string]float64
 }
 
-// Parse a table of samples, as docs/tasks/replica-sizing.md describes. Times without a zone are in this one.
-func Parse(file []byte, counters Counters, zone *time.Location) (Record, error) {
-	h, rows, err := readRows(decode(file))
+// Parse a table of samples, or the output of iostat, sar or sadf, as docs/tasks/replica-sizing.md describes.
+func Parse(file []byte, o Options) (Record, error) {
+	lines := strings.Split(decode(file), "\n")
+	rows, timed, err := readFile(lines, o)
 	if err != nil {
 		return nil, err
 	}
-	layout, err := timeLayout(rows, h.at["time"])
-	if err != nil {
-		return nil, err
-	}
-	h.thousands = thousandsIn(rows, h.at["amount"])
 	for _, r := range rows {
-		if err := r.parse(h, layout, zone); err != nil {
-			return nil, fmt.Errorf("line %d: %w", r.line, err)
+		if r.values["amount"] > 1<<60 || r.values["writes"] > 1<<46 {
+			return nil, fmt.Errorf("line %d: its numbers are too large: check the units in the header", r.line)
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b *row) int { return a.end.Compare(b.end) })
@@ -99,13 +118,60 @@ func Parse(file []byte, counters Counters, zone *time.Location) (Record, error) 
 				"with seconds and a zone", rows[i].line, rows[i-1].line)
 		}
 	}
-	_, timed := h.at["seconds"]
-	if counters == "" && !timed && rises(rows) {
+	if o.Counters == "" && !timed && rises(rows) {
 		return nil, errors.New("the numbers never fall, so they may be running totals: " +
 			"say --counters total or --counters interval")
 	}
-	return samplesOf(rows, counters == Total, timed)
+	return samplesOf(rows, o.Counters == Total, timed)
 }
+
+// readFile returns the rows in the order of the file, and whether they have their lengths.
+func readFile(lines []string, o Options) (_ []*row, timed bool, _ error) {
+	read := sysstatReader(lines)
+	if read == nil {
+		return readTable(lines, o)
+	}
+	all, err := read(lines)
+	if err != nil {
+		return nil, false, err
+	}
+	rows, err := all.rows(o)
+	return rows, true, err
+}
+
+func readTable(lines []string, o Options) (_ []*row, timed bool, _ error) {
+	h, rows, err := readRows(lines)
+	if err != nil {
+		return nil, false, err
+	}
+	if len(o.Devices) > 0 {
+		return nil, false, errors.New("only the output of iostat, sar and sadf has devices: leave --device out")
+	}
+	var stamps []stamp
+	for _, r := range rows {
+		stamps = append(stamps, stamp{line: r.line, text: r.cells[h.at["time"]]})
+	}
+	shownIn := o.Zone
+	if h.utc {
+		o.Zone = time.UTC
+	}
+	times, err := readTimes(stamps, o)
+	if err != nil {
+		return nil, false, err
+	}
+	h.thousands = thousandsIn(rows, h.at["amount"])
+	for i, r := range rows {
+		r.end = times[i].In(shownIn)
+		if err := r.parseValues(h); err != nil {
+			return nil, false, fmt.Errorf("line %d: %w", r.line, err)
+		}
+	}
+	_, timed = h.at["seconds"]
+	return rows, timed, nil
+}
+
+// colours are in the output of sysstat that was captured from a terminal.
+var colours = regexp.MustCompile("\x1b\\[[0-9;]*m")
 
 // decode the encodings and line ends in which programs save text.
 func decode(b []byte) string {
@@ -122,7 +188,7 @@ func decode(b []byte) string {
 		text = string(utf16.Decode(units))
 	}
 	return strings.NewReplacer("\ufeff", "", "\x1a", "", "\r\n", "\n", "\r", "\n", "\u00a0", " ", "\u202f", " ").
-		Replace(text)
+		Replace(colours.ReplaceAllString(text, ""))
 }
 
 // split a line into cells without the empty ones at its end. A blank as separator means any run of them.
@@ -168,7 +234,7 @@ func findHeader(lines []string) (_ *header, separator rune, skip int, _ error) {
 		}
 	}
 	return nil, 0, 0, errors.New(`it has no header that names the columns: begin it with a line such as ` +
-		`"time,bytes,writes" or "time,blocks"`)
+		`"time,bytes,writes" or "time,blocks", or give the output of iostat -t, sar -d or sadf -d -- -d unchanged`)
 }
 
 func isComment(line string) bool {
@@ -176,8 +242,7 @@ func isComment(line string) bool {
 	return line == "" || line[0] == '#'
 }
 
-func readRows(text string) (*header, []*row, error) {
-	lines := strings.Split(text, "\n")
+func readRows(lines []string) (*header, []*row, error) {
 	h, separator, skip, err := findHeader(lines)
 	if err != nil {
 		return nil, nil, err
@@ -200,10 +265,7 @@ func readRows(text string) (*header, []*row, error) {
 	return h, rows, nil
 }
 
-func (r *row) parse(h *header, layout string, zone *time.Location) (err error) {
-	if r.end, err = parseTime(r.cells[h.at["time"]], layout, zone); err != nil {
-		return err
-	}
+func (r *row) parseValues(h *header) (err error) {
 	r.values = map[string]float64{}
 	for _, name := range []string{"amount", "writes", "seconds", "logged", "peak"} {
 		if i, has := h.at[name]; has {
@@ -212,9 +274,7 @@ func (r *row) parse(h *header, layout string, zone *time.Location) (err error) {
 			}
 		}
 	}
-	if r.values["amount"] *= h.unit; r.values["amount"] > 1<<60 || r.values["writes"] > 1<<46 {
-		return errors.New("its numbers are too large: check the units in the header")
-	}
+	r.values["amount"] *= h.unit
 	return nil
 }
 
@@ -232,7 +292,7 @@ func rises(rows []*row) bool {
 	return ups > 0 && downs <= ups/10
 }
 
-func samplesOf(rows []*row, totals, timed bool) (r Record, _ error) {
+func samplesOf(rows []*row, totals, timed bool) (r Record, err error) {
 	var steps []time.Duration
 	for i := 1; i < len(rows); i++ {
 		steps = append(steps, rows[i].end.Sub(rows[i-1].end))
@@ -240,7 +300,12 @@ func samplesOf(rows []*row, totals, timed bool) (r Record, _ error) {
 	if len(steps) == 0 && (totals || !timed) {
 		return nil, errors.New("one row covers no time: give at least two")
 	}
-	usual := slices.Sorted(slices.Values(steps))
+	var lengths []time.Duration
+	if !totals && !timed {
+		if lengths, err = intervals(steps); err != nil {
+			return nil, err
+		}
+	}
 	for i, now := range rows {
 		s := Sample{Bytes: whole(now.values["amount"]), Writes: whole(now.values["writes"])}
 		switch {
@@ -262,10 +327,7 @@ func samplesOf(rows []*row, totals, timed bool) (r Record, _ error) {
 				s.Length = min(s.Length, steps[i-1])
 			}
 		default:
-			// A long step is a gap in the measurement.
-			if s.Length = usual[(len(usual)-1)/2]; i > 0 && steps[i-1] < s.Length*3/2 {
-				s.Length = steps[i-1]
-			}
+			s.Length = lengths[max(i-1, 0)] // the first row is taken to be like the second
 		}
 		s.Start, s.Logged = now.end.Add(-s.Length), cmp.Or(s.Logged, LogCost(s.Writes, s.Bytes))
 		r = append(r, s)

@@ -29,7 +29,7 @@ type Plot struct {
 	Format func(float64) string
 }
 
-const stamp = "2006-01-02 15:04:05"
+const axisTime = "2006-01-02 15:04:05"
 
 // columns returns the highest value in each of n equal parts of the time, so that no burst is lost. -1: unknown.
 func (c Curve) columns(n int) []float64 {
@@ -50,7 +50,7 @@ func (c Curve) columns(n int) []float64 {
 func (p Plot) top(columns []float64) float64 { return max(slices.Max(columns), p.Line, 1) }
 
 func (p Plot) ends() (from, to string) {
-	return p.Curve[0].Start.Format(stamp), p.Curve[len(p.Curve)-1].End.Format(stamp)
+	return p.Curve[0].Start.Format(axisTime), p.Curve[len(p.Curve)-1].End.Format(axisTime)
 }
 
 // Text draws the plot for a terminal.

@@ -28,34 +28,35 @@ var (
 )
 
 // parseTime with a layout of the date. Rows may differ in how they write the rest.
-func parseTime(text, date string, zone *time.Location) (time.Time, error) {
+func parseTime(text, date string) (reading, error) {
 	if date == unixTime && unixSeconds.MatchString(text) {
 		n, _ := strconv.ParseFloat(text, 64)
 		if n < 1e10 {
 			n *= 1000
 		}
-		return time.UnixMilli(whole(n)).In(zone), nil
+		return reading{Time: time.UnixMilli(whole(n)).UTC()}, nil
 	}
 	if date == unixTime && sheetDays.MatchString(text) {
 		n, _ := strconv.ParseFloat(strings.Replace(text, ",", ".", 1), 64)
 		days, part := math.Modf(n)
-		return time.Date(1899, 12, 30+int(days), 0, 0, int(math.Round(part*86400)), 0, zone), nil
+		t := time.Date(1899, 12, 30+int(days), 0, 0, int(math.Round(part*86400)), 0, time.UTC)
+		return reading{Time: t, local: true}, nil
 	}
 	plain := isoSeparator.ReplaceAllString(strings.Replace(strings.ToUpper(text), " UTC", "Z", 1), "$1 $2")
 	for _, offset := range zoneLayouts {
 		for _, clock := range clockLayouts {
-			t, err := time.ParseInLocation(date+clock+offset, plain, zone)
+			t, err := time.ParseInLocation(date+clock+offset, plain, time.UTC)
 			if err == nil && date != unixTime && t.Year() >= 1970 && t.Year() < 2100 {
-				return t.Truncate(time.Millisecond).In(zone), nil
+				return reading{Time: t.Truncate(time.Millisecond), local: offset == ""}, nil
 			}
 		}
 	}
-	return time.Time{}, fmt.Errorf("%q is not a time like the others: write 2031-03-01 14:30:00, or seconds since 1970",
+	return reading{}, fmt.Errorf("%q is not a time like the others: write 2031-03-01 14:30:00, or seconds since 1970",
 		text)
 }
 
 func fits(text, layout string) bool {
-	_, err := parseTime(text, layout, time.UTC)
+	_, err := parseTime(text, layout)
 	return err == nil
 }
 
@@ -69,28 +70,31 @@ func layoutsOf(text string) (all []string) {
 }
 
 // timeLayout is the one way in which all rows can be read: D4.
-func timeLayout(rows []*row, column int) (string, error) {
-	first := rows[0].cells[column]
+func timeLayout(stamps []stamp, order DateOrder) (string, error) {
+	first := stamps[0].text
 	layouts := layoutsOf(first)
 	if layouts == nil {
 		return "", fmt.Errorf("line %d: %q is not a time: write 2031-03-01 14:30:00, or seconds since 1970",
-			rows[0].line, first)
+			stamps[0].line, first)
 	}
-	for _, r := range rows {
+	if order != "" && len(layouts) > 1 {
+		layouts = slices.DeleteFunc(layouts, func(l string) bool { return (l[0] == '2') != (order == DayFirst) })
+	}
+	for _, s := range stamps {
 		if len(layouts) > 1 {
-			if i := slices.IndexFunc(layouts, func(l string) bool { return !fits(r.cells[column], l) }); i >= 0 {
+			if i := slices.IndexFunc(layouts, func(l string) bool { return !fits(s.text, l) }); i >= 0 {
 				layouts = slices.Delete(layouts, i, i+1)
 			}
 		}
 	}
-	for _, r := range rows {
+	for _, s := range stamps {
 		if len(layouts) == 1 {
 			break
 		}
-		a, _ := parseTime(r.cells[column], layouts[0], time.UTC)
-		if b, _ := parseTime(r.cells[column], layouts[1], time.UTC); !a.Equal(b) {
-			return "", fmt.Errorf("line %d: in %q day and month can't be told apart: write dates as 2031-03-01",
-				r.line, r.cells[column])
+		a, _ := parseTime(s.text, layouts[0])
+		if b, _ := parseTime(s.text, layouts[1]); !a.Equal(b.Time) {
+			return "", fmt.Errorf("line %d: in %q day and month can't be told apart: "+
+				"say --dates %s or --dates %s", s.line, s.text, DayFirst, MonthFirst)
 		}
 	}
 	return layouts[0], nil
