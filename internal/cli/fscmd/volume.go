@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
 	"github.com/holdfast-ha/holdfast/internal/linux/disksig"
+	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 )
 
 // volume is a file system's, as this node's vold reaches it.
@@ -171,7 +172,7 @@ func findProgram(name, ofPackage string) (string, error) {
 			return found, nil
 		}
 	}
-	return "", conflict("this node has no %s", name).Then("install the package " + ofPackage)
+	return "", conflict("this node has no %s", name).Then("install the package " + distro.Package(ofPackage))
 }
 
 func requireXFS(device string) error {

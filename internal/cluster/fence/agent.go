@@ -22,6 +22,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
+	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 )
 
 const (
@@ -108,7 +109,8 @@ func (r *Runner) find(agent string) (string, error) {
 		}
 		return path, nil
 	}
-	return "", fmt.Errorf("agent %s is not on this node: there is no %s (Debian: package fence-agents)", agent, strings.Join(candidates, " and no "))
+	return "", fmt.Errorf("agent %s is not on this node: there is no %s (package %s)", agent,
+		strings.Join(candidates, " and no "), distro.Package("fence-agents"))
 }
 
 // result of one run.

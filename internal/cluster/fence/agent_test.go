@@ -269,7 +269,8 @@ func TestValidate(t *testing.T) {
 	}
 	for _, c := range []struct{ agent, want string }{
 		{"", "no agent is named"},
-		{"fence_nonsense", "is not on this node: there is no /usr/sbin/fence_nonsense and no /usr/lib/holdfast/fence-agents/fence_nonsense (Debian: package fence-agents)"},
+		{"fence_nonsense", "is not on this node: there is no /usr/sbin/fence_nonsense and no " +
+			"/usr/lib/holdfast/fence-agents/fence_nonsense (package fence-agents"},
 		{"dir/fence_x", "neither a name nor an absolute path"},
 		{t.TempDir(), "not an executable program"},
 		{"/bin/true", "its metadata can't be read"},

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 )
 
 // imageInfo is what qemu-img says of an image.
@@ -30,7 +32,7 @@ type imageInfo struct {
 func (s *Source) examineImage(ctx context.Context) error {
 	out, err := output(exec.CommandContext(ctx, "qemu-img", "info", "--output=json", "--force-share", s.path))
 	if errors.Is(err, exec.ErrNotFound) {
-		return errors.New("images need qemu-img; install qemu-utils")
+		return errors.New("images need qemu-img; install " + distro.Package("qemu-utils"))
 	}
 	var info imageInfo
 	if err := cmp.Or(err, json.Unmarshal([]byte(out), &info)); err != nil {

@@ -20,6 +20,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 )
 
 // FindEmulator returns the path of QEMU, where distributions put it.
@@ -29,7 +31,7 @@ func FindEmulator() (string, error) {
 			return path, nil
 		}
 	}
-	return "", errors.New("this node has no QEMU: install qemu-system-x86 or qemu-kvm")
+	return "", errors.New("this node has no QEMU: install " + distro.Package("qemu-system-x86"))
 }
 
 // Some sandboxes have a /dev/kvm without the processor's help, on which ordinary guests do not boot.

@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 )
 
 // UEFI as a guest's firmware stands for whatever each node has. Distributions give the files different names, and
@@ -80,7 +82,7 @@ func (c Config) FindFirmware() (Firmware, error) {
 		machine = versioned
 	}
 	own, ownErr := os.Stat(c.FirmwareVariables)
-	missing := errors.New("this node has no UEFI firmware for QEMU: install ovmf or edk2-ovmf")
+	missing := errors.New("this node has no UEFI firmware for QEMU: install " + distro.Package("ovmf"))
 	for _, d := range descriptors() {
 		f := Firmware{d.Mapping.Executable.Filename, d.Mapping.Template.Filename}
 		template, err := os.Stat(f.Variables)

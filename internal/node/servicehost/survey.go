@@ -20,6 +20,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/network"
+	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -61,7 +62,7 @@ func (s survey) programs() bool {
 		}
 		packages = append(packages, p.GetPackage())
 		s.problem("the program %s is missing: install %s", filepath.Base(names[0]),
-			strings.TrimSuffix("the package "+p.GetPackage(), " "))
+			strings.TrimSuffix("the package "+distro.Package(p.GetPackage()), " "))
 	}
 	return len(packages) == 0
 }

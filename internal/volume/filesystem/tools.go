@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 )
 
 // packages that have the tools.
@@ -41,7 +43,7 @@ func (f *FileSystem) run(tool string, args ...string) (string, error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	failure := cmd.Run()
 	if errors.Is(failure, exec.ErrNotFound) {
-		return "", fmt.Errorf("%s is missing: install the package %s", tool, packages[tool])
+		return "", fmt.Errorf("%s is missing: install the package %s", tool, distro.Package(packages[tool]))
 	}
 	text, err := io.ReadAll(io.NewSectionReader(output, 0, maxOutput))
 	if failure != nil {

@@ -29,7 +29,8 @@ checks:
   firstNode: true
   script: |
     [ -n "$from" ] || exit 0
-    command -v qemu-img >/dev/null || { echo "qemu-img is missing: install qemu-utils"; exit 1; }
+    command -v qemu-img >/dev/null ||
+      { echo "qemu-img is missing: install qemu-utils (RHEL: qemu-img, SLES: qemu-tools)"; exit 1; }
     # The suffix decides, because a guest can give its raw disk the header of any format.
     case $(printf %s "${from##*.}" | tr A-Z a-z) in
       qcow2) format=qcow2 ;; vmdk) format=vmdk ;; vhd) format=vpc ;; vhdx) format=vhdx ;; vdi) format=vdi ;;
