@@ -25,7 +25,9 @@ var dnsSetting = host.Setting{
 	Description: "Records on a name server, set by dynamic updates. They let a service move between subnets.",
 	Notes: "Give each node its own `ResRecord` in `nodeAttributes`. The resource is online on the node that has set " +
 		"the records, until a server answers otherwise. A server that cannot be asked is no fault. One that has " +
-		"missed the update gets it when it answers again. Clients keep the old address for up to `TTL` seconds.",
+		"missed the update gets it when it answers again. Clients keep the old address for up to `TTL` seconds. " +
+		"The agent has no GSS-TSIG (Kerberos), so a zone of Active Directory that takes only secure updates " +
+		"refuses it.",
 	Attributes: []*v1.Attribute{
 		{Name: "Domain", Kind: attr.Text, Required: true, Description: "The zone."},
 		{Name: "ResRecord", Kind: attr.Map, Required: true,
