@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+
+	"github.com/holdfast-ha/holdfast/internal/base/ports"
 )
 
 // Mode says how much of a real machine each node of a lab has.
@@ -159,7 +161,7 @@ const (
 )
 
 // arbiterPort is where a lab's arbiters listen, TCP and UDP.
-const arbiterPort = 7947
+const arbiterPort = ports.Arbiter
 
 // newPlan lays a lab out. cgroupRoot is where control groups are mounted,
 // empty in loopback mode.

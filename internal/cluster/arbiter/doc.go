@@ -38,8 +38,6 @@ const (
 	// InFlight is how many requests of a connection an arbiter takes at a time.
 	// Further ones wait on their way.
 	InFlight = 16
-	// DefaultPort of an arbiter, TCP and UDP.
-	DefaultPort = "7947"
 	// AuthoritiesMax of one cluster, while one takes the place of another.
 	AuthoritiesMax = 4
 	// AuthorityBytesMax of one authority's certificate (DER).

@@ -5,10 +5,12 @@ package link
 import (
 	"fmt"
 	"net/netip"
+
+	"github.com/holdfast-ha/holdfast/internal/base/ports"
 )
 
 // DefaultPort of a link whose address names none.
-const DefaultPort = 7946
+const DefaultPort = ports.Link
 
 // Parse the address of a link: an IP address with or without a port. The error
 // says what is wrong with it.

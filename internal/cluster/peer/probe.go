@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"sync"
 
+	"github.com/holdfast-ha/holdfast/internal/base/ports"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 )
@@ -16,7 +17,7 @@ const (
 	// NonceSize is the length of the datagram that a member sends for a probe.
 	NonceSize = 16
 	// Ports is how many TCP ports a node uses from that of a link on: the cluster's, then two of the volumes.
-	Ports = 3
+	Ports = ports.Volumes - ports.Link + 1
 )
 
 // Probe asks one member about an invitation, which stays good. With a nonce the member also tries to reach the

@@ -15,13 +15,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/ports"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 )
-
-// Port is the TCP port of the kernels. It is their usual one, which firewalls know.
-const Port = 21064
 
 const (
 	configFS      = "/sys/kernel/config"
@@ -125,7 +123,7 @@ func configure() error {
 		write(clusterDir, "cluster_name", gfs2.Cluster),
 		write(clusterDir, "recover_callbacks", 1), // so GFS2 itself chooses journals, and replays them
 		write(clusterDir, "protocol", tcp),
-		write(clusterDir, "tcp_port", Port),
+		write(clusterDir, "tcp_port", ports.KernelLocks),
 	)
 }
 

@@ -16,9 +16,6 @@ const (
 	Call = "gfs2-call"
 )
 
-// Port is the TCP port at which the daemons reach each other.
-const Port = 7949
-
 // Dir is where a node's agent and its dlmd meet.
 type Dir string
 

@@ -66,6 +66,8 @@ func (d *daemon) watch(ctx context.Context) {
 				d.steps <- func() {
 					d.core.SetRecord(record)
 					d.setPeers(d.core.Peers())
+					d.former.setCallers(record, d.name)
+					d.tendFormerPort()
 				}
 			}
 		}

@@ -40,6 +40,7 @@ type daemon struct {
 	*dlm.Kernel
 	*peers
 	*proposer
+	name   string
 	dir    gfs2.Dir
 	plocks *dlm.Plocks
 	core   *lockspace.Node
@@ -64,6 +65,7 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	d.loop()
+	d.former.close()
 	return d.Kernel.Close()
 }
 
@@ -76,6 +78,7 @@ func (d *daemon) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	d.name = id.Node
 	d.core = lockspace.New(id.Node, boot, d)
 	d.proposer = newProposer(ctx, d.RunDir)
 	events, err := dlm.OpenEvents()
@@ -88,7 +91,8 @@ func (d *daemon) open(ctx context.Context) error {
 	if d.plocks, err = dlm.OpenPlocks(); err != nil {
 		return err
 	}
-	if d.peers, err = listen(ctx, d.StateDir, d.steps, d.core); err != nil {
+	d.peers = newPeers(ctx, d.Options, gfs2.DaemonPorts, d.steps, d.core)
+	if err := d.listen(); err != nil {
 		return err
 	}
 	go pass(d, events.Next, d.onEvent)
@@ -118,12 +122,17 @@ func (d *daemon) loop() {
 		select {
 		case step = <-d.steps:
 		case <-ticks:
-			step = d.core.Tick
+			step = d.tick
 		case <-looks:
 		}
 		d.core.SetLease(isOver(lease)) // first: a machine that was paused must grant nothing
 		step()
 	}
+}
+
+func (d *daemon) tick() {
+	d.core.Tick()
+	d.tendFormerPort()
 }
 
 func isOver(lease *guardclient.Lease) bool {

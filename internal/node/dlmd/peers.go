@@ -37,10 +37,26 @@ const (
 type peers struct {
 	ctx      context.Context
 	stateDir string
+	dir      gfs2.Dir
+	ports    gfs2.Ports
 	steps    chan<- func()
-	node     *lockspace.Node
-	// out belongs to the loop.
-	out map[string]*peer
+	node     receiver
+	// out and former belong to the loop.
+	out    map[string]*peer
+	former formerPort
+}
+
+// receiver is what the connections need of [lockspace.Node].
+type receiver interface {
+	Connected(node string)
+	Receive(node string, m *plockpb.Message)
+}
+
+func newPeers(ctx context.Context, o Options, ports gfs2.Ports, steps chan<- func(), node receiver) *peers {
+	return &peers{
+		ctx: ctx, stateDir: o.StateDir, dir: gfs2.DirOf(o.RunDir), ports: ports, steps: steps, node: node,
+		out: map[string]*peer{}, former: formerPort{direct: map[string]int{}},
+	}
 }
 
 type peer struct {
@@ -58,27 +74,30 @@ type outbox struct {
 	filled chan struct{}
 }
 
-func listen(ctx context.Context, stateDir string, steps chan<- func(), node *lockspace.Node) (*peers, error) {
-	l, err := net.Listen("tcp", ":"+strconv.Itoa(gfs2.Port))
+// listen at the daemon's own port.
+func (p *peers) listen() error {
+	l, err := net.Listen("tcp", ":"+strconv.Itoa(p.ports.Own))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	context.AfterFunc(ctx, func() { l.Close() })
-	p := &peers{ctx: ctx, stateDir: stateDir, steps: steps, node: node, out: map[string]*peer{}}
-	go func() {
-		for {
-			conn, err := l.Accept()
-			switch {
-			case errors.Is(err, net.ErrClosed):
-				return
-			case err != nil:
-				_ = retry.Sleep(ctx, redial) // descriptors may be short
-			default:
-				go p.receive(conn)
-			}
+	context.AfterFunc(p.ctx, func() { l.Close() })
+	go p.accept(l, func(conn net.Conn) { p.receive(conn, true) })
+	return nil
+}
+
+// accept serves the connections of a listener until that is closed.
+func (p *peers) accept(l net.Listener, serve func(net.Conn)) {
+	for {
+		conn, err := l.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil:
+			_ = retry.Sleep(p.ctx, redial) // descriptors may be short
+		default:
+			go serve(conn)
 		}
-	}()
-	return p, nil
+	}
 }
 
 // secure runs TLS over a connection, and returns the node at its other end.
@@ -97,11 +116,16 @@ func (p *peers) secure(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn)
 	return conn, node, err
 }
 
-func (p *peers) receive(raw net.Conn) {
+// receive from a node for as long as its connection lasts. A direct one has come to the daemon's own port.
+func (p *peers) receive(raw net.Conn, direct bool) {
 	defer raw.Close()
 	conn, node, err := p.secure(raw, tls.Server)
 	if err != nil {
 		return
+	}
+	if direct {
+		p.steps <- func() { p.former.direct[node]++ }
+		defer func() { p.steps <- func() { p.former.direct[node]-- } }()
 	}
 	for in := bufio.NewReader(conn); ; {
 		m := &plockpb.Message{}
@@ -138,7 +162,7 @@ func (p *peers) setPeers(addresses map[string]string) {
 // talk sends to a node for as long as one connection lasts.
 func (p *peers) talk(ctx context.Context, node string, to *peer) error {
 	dialer := net.Dialer{Timeout: peerLimit, Control: giveUpAfter(peerLimit)}
-	raw, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(to.address, strconv.Itoa(gfs2.Port)))
+	raw, former, err := p.ports.Dial(ctx, dialer, to.address)
 	if err != nil {
 		return err
 	}
@@ -156,6 +180,12 @@ func (p *peers) talk(ctx context.Context, node string, to *peer) error {
 		_, _ = io.Copy(io.Discard, conn) // nothing comes but the end
 		end()
 	}()
+	if former {
+		go func() {
+			p.awaitOwnPort(ctx, to.address)
+			end() // the next connection goes there, and the other node can give the former port back
+		}()
+	}
 	box := &outbox{filled: make(chan struct{}, 1)}
 	defer box.take(true)
 	p.steps <- func() {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/ports"
 	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -33,7 +34,7 @@ import (
 
 const (
 	// voldPort is how far above a link's port vold listens. It passes connections on to the servers of its node.
-	voldPort = 2
+	voldPort = ports.Volumes - ports.Link
 	// dialLimit is for a connection with its handshake.
 	dialLimit = 2 * time.Second
 	// troubleAfter so long without a server, the client tells the agent why.

@@ -16,13 +16,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/ports"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
 )
 
 // Port on which all nodes of a site listen.
-const Port = 7951
+const Port = ports.Clusters
 
 const applicationProtocol = "http/1.1"
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/ports"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
@@ -41,18 +42,20 @@ type peers struct {
 }
 
 // above returns the addresses of a node's links, so many ports higher.
-func above(node *v1.ClusterMember, ports uint16) (list []string) {
+func above(node *v1.ClusterMember, distance uint16) (list []string) {
 	for _, a := range node.GetAddresses() {
 		if p, err := netip.ParseAddrPort(a); err == nil {
-			list = append(list, netip.AddrPortFrom(p.Addr(), p.Port()+ports).String())
+			list = append(list, netip.AddrPortFrom(p.Addr(), p.Port()+distance).String())
 		}
 	}
 	return list
 }
 
-func (p *peers) DiskAddresses(node *v1.ClusterMember) []string { return above(node, 1) }
+func (p *peers) DiskAddresses(node *v1.ClusterMember) []string {
+	return above(node, ports.Disks-ports.Link)
+}
 
-func voldAddresses(node *v1.ClusterMember) []string { return above(node, 2) }
+func voldAddresses(node *v1.ClusterMember) []string { return above(node, ports.Volumes-ports.Link) }
 
 func (p *peers) member(name string) *v1.ClusterMember {
 	for _, node := range p.view.Load().GetMembers() {

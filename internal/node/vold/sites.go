@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
@@ -41,7 +42,9 @@ type sites struct {
 	loop *live.Loop
 	life context.Context
 	log  *slog.Logger
-	do   func(ctx context.Context, site, caller ed25519.PublicKey, q proto.Message) (proto.Message, error)
+	// locks is where dlmd takes the connections that older releases make to the port of the sites.
+	locks gfs2.Dir
+	do    func(ctx context.Context, site, caller ed25519.PublicKey, q proto.Message) (proto.Message, error)
 	// here are the sites of this machine by their server names.
 	here atomic.Pointer[map[string]*sitelink.Identity]
 	// listeners by address.
@@ -49,7 +52,8 @@ type sites struct {
 }
 
 func (v *vold) newSites() *sites {
-	s := &sites{loop: v.loop, life: v.life, log: v.Log, listeners: map[string]net.Listener{}}
+	s := &sites{loop: v.loop, life: v.life, log: v.Log, locks: gfs2.DirOf(v.RunDir),
+		listeners: map[string]net.Listener{}}
 	s.do = func(ctx context.Context, site, caller ed25519.PublicKey, q proto.Message) (proto.Message, error) {
 		return v.manager.DoForSite(ctx, site, caller, q)
 	}
@@ -96,6 +100,7 @@ func (s *sites) serve(address string) error {
 	if err != nil {
 		return err
 	}
+	l = s.locks.Share(l, sitelink.NamesSite)
 	l = tls.NewListener(netutil.LimitListener(l, maxSiteCallers), sitelink.ServerTLS(siteProtocol, s.identity))
 	s.listeners[address] = l
 	last := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc { return s.answer })

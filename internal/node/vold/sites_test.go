@@ -6,16 +6,20 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
@@ -81,4 +85,33 @@ func TestCommandsBetweenSites(t *testing.T) {
 	if s.Listen(nil); len(s.listeners) != 0 {
 		t.Error("it listens without a site")
 	}
+}
+
+// TestSitePassesLockDaemonsOn: the dlmd of an older release calls at the port of the sites, and asks for no site.
+func TestSitePassesLockDaemonsOn(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	runDir, err := os.MkdirTemp("", "vold") // the path of a socket must be short
+	check(err)
+	defer os.RemoveAll(runDir)
+	locks := gfs2.DirOf(runDir)
+	check(os.Mkdir(string(locks), 0o700))
+	dlmd, err := net.ListenUnix("unixpacket", locks.Arrivals())
+	check(err)
+	defer dlmd.Close()
+	s := (&vold{Options: Options{Log: slog.New(slog.DiscardHandler), RunDir: runDir}, life: t.Context()}).newSites()
+	const free = "127.0.0.1:0"
+	check(s.serve(free))
+	go func() { _, _ = tls.Dial("tcp", s.listeners[free].Addr().String(), nil) }()
+	check(dlmd.SetDeadline(time.Now().Add(20 * time.Second)))
+	from, err := dlmd.AcceptUnix()
+	check(err)
+	defer from.Close()
+	conn, err := gfs2.Admit(from)
+	check(err)
+	conn.Close()
 }

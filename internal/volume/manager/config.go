@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/ports"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -128,7 +129,7 @@ func tell(ctx context.Context, s Service, q proto.Message) error {
 }
 
 // SitePort is where a site's volume manager listens unless it is told otherwise. Its data path takes the next port.
-const SitePort = 7949
+const SitePort = ports.Site
 
 // Sites carries the commands of package sitepb between sites. Both ends of a connection prove their site's key.
 type Sites interface {

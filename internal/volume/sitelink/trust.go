@@ -1,6 +1,7 @@
 package sitelink
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -45,8 +46,13 @@ func (i *Identity) Public() ed25519.PublicKey { return i.public }
 // ServerName by which a caller asks for the site with this key. One port serves many sites.
 func ServerName(key []byte) string {
 	sum := sha256.Sum256(key)
-	return hex.EncodeToString(sum[:16]) + ".site.invalid"
+	return hex.EncodeToString(sum[:16]) + serverDomain
 }
+
+const serverDomain = ".site.invalid"
+
+// NamesSite says whether the first record of a TLS connection asks for a site. The server name is in the clear there.
+func NamesSite(hello []byte) bool { return bytes.Contains(hello, []byte(serverDomain)) }
 
 var (
 	errOtherKey = errors.New("it has another key than the paired site")

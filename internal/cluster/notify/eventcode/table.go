@@ -87,7 +87,7 @@ var Table = []Code{
 		"See `holdfast link list`. Check the cable, port and switch."},
 
 	{"lockspace.expelled", one(failure), "A node is reset because its lock manager for GFS2 does not reach another.",
-		"Repair the node's first link, and open TCP ports 7949 and 21064 on it."},
+		"Repair the node's first link, and open TCP ports 21065 and 21064 on it."},
 	{"lockspace.shut-out", one(information), "A lost node can't write to a GFS2 any more, so recovery may begin.", ""},
 	{"lockspace.stopped", one(warning), "A node was lost with a GFS2 mounted. Locks wait until it is shut out.",
 		"If `lockspace.shut-out` does not follow, `holdfast fs show` tells what the file system waits for."},

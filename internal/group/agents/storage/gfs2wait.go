@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -96,10 +95,11 @@ func nodesAhead(s *statepb.State, lockspace, node string) map[string]string {
 func reachLockDaemons(ctx context.Context, addresses map[string]string) error {
 	dialer := net.Dialer{Timeout: 3 * time.Second}
 	for _, node := range state.SortedKeys(addresses) {
-		conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(addresses[node], strconv.Itoa(gfs2.Port)))
+		conn, _, err := gfs2.DaemonPorts.Dial(ctx, dialer, addresses[node])
 		if err != nil {
 			return fmt.Errorf("this node does not reach %s on the first link, which GFS2 needs for its locks: "+
-				"repair the link, or open TCP port %d", node, gfs2.Port)
+				"repair the link, or open TCP port %d (%d if that node runs an older release)",
+				node, gfs2.DaemonPorts.Own, gfs2.DaemonPorts.Former)
 		}
 		conn.Close()
 	}
