@@ -169,7 +169,7 @@ func interval(d time.Duration) string {
 func ShowTaken(ctx context.Context, a *kit.App, v *kit.VolumeClient, list []*v1.SnapshotInfo, wait bool) error {
 	if wait && len(list) > 0 {
 		group, names := list[0].GetGroup(), kit.NamesOf(list)
-		if err := awaitCopies(ctx, a, v, group, names); err != nil {
+		if err := awaitCopies(ctx, a, v, group, names, "fill"); err != nil {
 			return err
 		}
 		m, err := kit.Call(ctx, v.Client, v.Snapshots.List, &v1.ListSnapshotsRequest{Group: group})
@@ -188,12 +188,14 @@ func ShowTaken(ctx context.Context, a *kit.App, v *kit.VolumeClient, list []*v1.
 		func(w io.Writer) { writeSnapshots(w, list) })
 }
 
-// awaitCopies into some volumes, with progress.
-func awaitCopies(ctx context.Context, a *kit.App, v *kit.VolumeClient, group string, names []string) error {
+// awaitCopies into some volumes, with progress. kinds are those of the tasks that the command has begun.
+func awaitCopies(
+	ctx context.Context, a *kit.App, v *kit.VolumeClient, group string, names []string, kinds ...string,
+) error {
 	quiet := *a
 	quiet.Out = io.Discard
 	for _, name := range names {
-		if err := awaitTasks(ctx, &quiet, v, group+"/"+name); err != nil {
+		if err := awaitTasks(ctx, &quiet, v, group+"/"+name, kinds); err != nil {
 			return err
 		}
 	}
@@ -309,7 +311,7 @@ func snapshotReattach(a *kit.App) *cobra.Command {
 		q := &v1.ReattachSnapshotsRequest{Group: group, Snapshots: names}
 		m, err := kit.Call(ctx, v.Client, v.Snapshots.Reattach, q)
 		if err == nil && *wait {
-			err = awaitCopies(ctx, a, v, group, m.Sources)
+			err = awaitCopies(ctx, a, v, group, m.Sources, "reattach", "copy")
 		}
 		if err != nil {
 			return err
@@ -356,7 +358,7 @@ The state before is kept as a snapshot, VOLUME.undo-TIME, until you delete it.`
 		}
 		m, err := kit.Call(ctx, v.Client, v.Snapshots.Restore, q)
 		if err == nil && *wait && !q.DryRun {
-			err = awaitCopies(ctx, a, v, group, m.Sources)
+			err = awaitCopies(ctx, a, v, group, m.Sources, "restore")
 		}
 		if err == nil && !q.DryRun {
 			err = awaitRewrites(ctx, a, v, group, m.Replicated)
@@ -378,7 +380,7 @@ The state before is kept as a snapshot, VOLUME.undo-TIME, until you delete it.`
 
 // awaitRewrites waits until replicated volumes are restored, and presented again.
 func awaitRewrites(ctx context.Context, a *kit.App, v *kit.VolumeClient, group string, names []string) error {
-	if err := awaitCopies(ctx, a, v, group, names); err != nil {
+	if err := awaitCopies(ctx, a, v, group, names, "restore"); err != nil {
 		return err
 	}
 	for _, name := range names {

@@ -83,20 +83,20 @@ func writeTasks(w io.Writer, tasks []*v1.TaskInfo) {
 }
 
 func watchTasks(ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string) error {
-	return followTasks(ctx, a, v, volume, true, func([]*v1.TaskInfo) {})
+	return followTasks(ctx, a, v, volume, nil, func([]*v1.TaskInfo) {})
 }
 
 // obstaclePatience is how long --wait lets a task stand still. Many obstacles pass, such as a cache that has to grow.
 const obstaclePatience = 5 * time.Second
 
-// awaitTasks of a volume, and fail if one of them can't go on for some time. A policy's moves between tiers are
-// no command's work, and may never end.
-func awaitTasks(ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string) error {
+// awaitTasks of some kinds on a volume, and fail if one of them can't go on for some time. Other tasks, such as moves
+// and scrubs, are not the command's work, and may never end.
+func awaitTasks(ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string, kinds []string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	limit := &obstacleLimit{patience: obstaclePatience, fail: cancel}
 	defer limit.see(nil)
-	err := followTasks(ctx, a, v, volume, false, limit.see)
+	err := followTasks(ctx, a, v, volume, kinds, limit.see)
 	if stuck, ok := errors.AsType[*kit.Failure](context.Cause(ctx)); ok {
 		return stuck
 	}
@@ -127,9 +127,9 @@ func (l *obstacleLimit) see(tasks []*v1.TaskInfo) {
 	}
 }
 
-// followTasks shows tasks until none is left, and tells see of each state.
+// followTasks shows tasks of some kinds (nil: all) until none is left, and tells see of each state.
 func followTasks(
-	ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string, withTiers bool, see func([]*v1.TaskInfo),
+	ctx context.Context, a *kit.App, v *kit.VolumeClient, volume string, kinds []string, see func([]*v1.TaskInfo),
 ) error {
 	ctx, cancel := context.WithCancel(ctx)
 	stream, err := v.Tasks.Watch(ctx, &v1.WatchTasksRequest{Volume: volume})
@@ -142,10 +142,11 @@ func followTasks(
 	p := &kit.Progress{A: a}
 	defer p.End()
 	told := map[string]string{}
+	other := func(t *v1.TaskInfo) bool { return !slices.Contains(kinds, t.Kind) }
 	for stream.Receive() {
 		tasks := stream.Msg().GetTasks()
-		if !withTiers {
-			if tasks = slices.DeleteFunc(tasks, isTierMove); len(tasks) == 0 {
+		if kinds != nil {
+			if tasks = slices.DeleteFunc(tasks, other); len(tasks) == 0 {
 				break
 			}
 		}

@@ -57,18 +57,22 @@ func TestTierCommands(t *testing.T) {
 	clitest.Golden(t, "tiers", b.String())
 }
 
-// TestWaitIgnoresTierMoves: the move is told only once, so a command that follows it shows its progress.
-func TestWaitIgnoresTierMoves(t *testing.T) {
-	dir := t.TempDir()
-	vold := &clitest.Daemon{Answers: map[string]proto.Message{
-		"Restore": &v1.RestoreSnapshotsResponse{Sources: []string{"db"}},
-		"Watch":   &v1.ListTasksResponse{Tasks: []*v1.TaskInfo{{Id: "tier:data/db", Kind: "tier", Total: 1}}},
-	}}
-	vold.Listen(t, filepath.Join(dir, "vold.sock"))
-	for c, follows := range map[string]bool{"task watch": true, "snapshot restore data/s --wait": false} {
-		printed := holdfast.Run(t, append([]string{"--api", filepath.Join(dir, "api.sock")}, strings.Fields(c)...)...)
-		if strings.Contains(printed, "tier:data/db") != follows || !strings.Contains(printed, "exit 0") {
-			t.Errorf("%s: %s", c, printed)
+// TestWaitFollowsOnlyItsOwnWork: a task is told only once, so a command that follows it shows its progress.
+func TestWaitFollowsOnlyItsOwnWork(t *testing.T) {
+	for _, kind := range []string{"tier", "vacate", "scrub", "copy", "restore"} {
+		dir, id := t.TempDir(), kind+":data/db"
+		vold := &clitest.Daemon{Answers: map[string]proto.Message{
+			"Restore": &v1.RestoreSnapshotsResponse{Sources: []string{"db"}},
+			"Watch":   &v1.ListTasksResponse{Tasks: []*v1.TaskInfo{{Id: id, Kind: kind, Total: 1}}},
+		}}
+		vold.Listen(t, filepath.Join(dir, "vold.sock"))
+		api := []string{"--api", filepath.Join(dir, "api.sock")}
+		commands := map[string]bool{"task watch": true, "snapshot restore data/s --wait": kind == "restore"}
+		for c, follows := range commands {
+			printed := holdfast.Run(t, append(api, strings.Fields(c)...)...)
+			if strings.Contains(printed, id) != follows || !strings.Contains(printed, "exit 0") {
+				t.Errorf("%s: %s", c, printed)
+			}
 		}
 	}
 }
