@@ -3,6 +3,7 @@ package layout
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -109,8 +110,7 @@ func (p *placer) destinations(x *plexLanes, from *disk, fast bool) (disks []*dis
 		case isFast(r) != fast || r.Removed || r.Leaving || r.Failing || !p.usable(r.Id):
 		case !p.anyRole && r.Spare && !x.uses(d): // one that has taken over serves that copy as its disk did
 		case !p.anyRole && r.Reserve && !slices.Contains(v.Rules.GetDisks(), r.Name):
-		case !permits(v.Rules.GetDisks(), r):
-		case r.BlockSize > max(v.BlockSize, from.record.BlockSize) || vacates(v, d):
+		case unsuited(v, from, d) != "":
 		case !slices.Equal(bindingDomains(v, d), bindingDomains(v, from)):
 		case slices.ContainsFunc(x.mirrors, func(other *plexLanes) bool { return other != x && other.uses(d) }):
 		default:
@@ -118,6 +118,20 @@ func (p *placer) destinations(x *plexLanes, from *disk, fast bool) (disks []*dis
 		}
 	}
 	return disks
+}
+
+// unsuited says why a disk takes nothing that a volume has on another one, although it works; "": it may.
+func unsuited(v *recordpb.Volume, from, to *disk) string {
+	r, size := to.record, max(v.BlockSize, from.record.BlockSize)
+	switch {
+	case r.BlockSize > size:
+		return fmt.Sprintf("disk %s has sectors of %d bytes, and the volume has blocks of %d", r.Name, r.BlockSize, size)
+	case !permits(v.Rules.GetDisks(), r):
+		return "the volume's rules exclude disk " + r.Name
+	case vacates(v, to):
+		return "the volume is leaving disk " + r.Name
+	}
+	return ""
 }
 
 // prefer the disks that a lane or its plex has: each further one is lost to the other mirrors, and is one more that

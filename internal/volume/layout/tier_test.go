@@ -192,6 +192,20 @@ func TestTiersKeepCopiesApart(t *testing.T) {
 	}
 }
 
+func TestRefusalNamesWhyAFastDiskIsUnsuited(t *testing.T) {
+	for want, spoil := range map[string]func(*recordpb.Volume, *recordpb.Disk){
+		"ssd has sectors of 4096": func(_ *recordpb.Volume, d *recordpb.Disk) { d.BlockSize = 4096 },
+		"rules exclude disk ssd":  func(v *recordpb.Volume, _ *recordpb.Disk) { v.Rules.Disks = []string{"!ssd"} },
+		"is leaving disk ssd":     func(v *recordpb.Volume, d *recordpb.Disk) { v.Vacates = [][]byte{d.Id} },
+	} {
+		x := tiered(t, 8*Unit, Unit, nil, "hdd:1", "ssd:1")
+		spoil(x.Volumes[0], x.Group.Disks[1])
+		if why := fmt.Sprint(x.Plan().Impossible); !strings.Contains(why, want) {
+			t.Errorf("%s; want %q", why, want)
+		}
+	}
+}
+
 func TestFullTiers(t *testing.T) {
 	x := tiered(t, 64*Unit, 32*Unit, nil, "hdd:1", "ssd:1")
 	x.Group.Disks[1].PublicLength = 6 * Unit // three regions, the map and the journal

@@ -172,8 +172,21 @@ func (p *tierPlanner) needsDisk(x *plexLanes, from *disk, fast bool) string {
 	if out := p.outOfOrder([]*plexLanes{x}, fast); out != "" {
 		return fmt.Sprintf("plex %d of %s needs %s, and %s", x.record.Number, x.part.Name, need, out)
 	}
+	if causes := p.unsuitedDisks(x, from, fast); len(causes) > 0 {
+		need += ", but " + strings.Join(causes, "; ")
+	}
 	return fmt.Sprintf("plex %d of %s needs %s; spare, reserved and failing ones do not count. Add one, or mark one: "+
 		"holdfast dg set-disk %s DISK --tier %s", x.record.Number, x.part.Name, need, p.Group.Name, TierName(fast))
+}
+
+// unsuitedDisks says why disks of a tier take nothing that a plex has on a disk.
+func (p *tierPlanner) unsuitedDisks(x *plexLanes, from *disk, fast bool) (causes []string) {
+	for _, d := range p.placer.disks {
+		if why := unsuited(x.volume, from, d); why != "" && isFast(d.record) == fast {
+			causes = append(causes, why)
+		}
+	}
+	return causes
 }
 
 // shed the coldest regions that exceed the limit.
