@@ -219,7 +219,7 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 		case !force:
 			return refused("volume %s has no complete copy here: the remaining copies may lack acknowledged writes. "+
 				"Bring back the disks that are missing (holdfast disk list), or start from an incomplete copy "+
-				"with --force", v.Name)
+				"with --force. A copy that was never complete shows old contents of its disks", v.Name)
 		default:
 			halfCopied := takeNewest(part, away) == plexReturning
 			v.Torn = v.Torn || halfCopied && checkUsable(next, v) == nil
