@@ -29,6 +29,21 @@ func FreshEnds(old, next *recordpb.Volume) (places []*recordpb.Subdisk) {
 	return places
 }
 
+// Filled are the places of a volume's data, on all plexes but those that lack everything.
+func Filled(v *recordpb.Volume) (places []*recordpb.Subdisk) {
+	for _, part := range below(v) {
+		for _, p := range part.Plexes {
+			if p.State == temp {
+				continue
+			}
+			for _, column := range p.Columns {
+				places = append(places, cut(column, 0, columnLength(column))...)
+			}
+		}
+	}
+	return places
+}
+
 // Slack are places of a relayout's new stripe that cover all that lies behind the volume's end. Nothing is copied
 // there, and the volume grows into them.
 func Slack(to *recordpb.Volume) (places []*recordpb.Subdisk) {

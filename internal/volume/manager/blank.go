@@ -22,6 +22,9 @@ import (
 // Space is zeroed while it is still free: V20. So no record and no table knows of unfinished zeroing, and a crash costs
 // only the work. An edit zeroes what is quick. For the rest it fails with an [unzeroed], which is zeroed in pieces
 // between other changes. Then the edit is repeated.
+//
+// That also holds for a volume that another site is about to fill. The copy may never end, and its volume outlives the
+// replica.
 
 const (
 	// AlwaysZeroed is how many bytes [Iod.Zero] zeroes also on disks that have to write them.
@@ -54,7 +57,8 @@ type zeroing struct {
 // mayZero reports whether a command may give a volume space, and so take as long as writing that.
 func mayZero(q proto.Message) bool {
 	switch q.(type) {
-	case *v1.CreateVolumeRequest, *v1.ResizeVolumeRequest, *v1.ResizeReplicaRequest:
+	case *v1.CreateVolumeRequest, *v1.ResizeVolumeRequest, *v1.ResizeReplicaRequest, *v1.CreateReplicaRequest,
+		*v1.AddSecondaryRequest, *v1.AddReplicaVolumesRequest, *v1.RepairReplicaRequest:
 		return true
 	}
 	return false
@@ -96,7 +100,33 @@ func (g *group) blankQuickly(ctx context.Context, next *recordpb.Group, old, v *
 	return err
 }
 
-// zeroSlowly what is still free of some places. The caller does not have g.change.
+// vacant are the parts of places that hold nothing: free space, and replicated volumes whose copies all lack
+// everything, as after the replacement of their disk.
+func vacant(c *recordpb.Group, places []*recordpb.Subdisk) []*recordpb.Subdisk {
+	taken := layout.Except(places, layout.Unused(c, places...))
+	hasData := func(p *recordpb.Plex) bool { return p.State != plexTemp }
+	for _, v := range c.Volumes {
+		if v.Binding == nil || v.Relayout != nil || startable(v) {
+			continue
+		}
+		for _, part := range layout.Parts(v) {
+			if !slices.ContainsFunc(part.Plexes, hasData) {
+				taken = layout.Except(taken, layout.Used(part))
+			}
+		}
+	}
+	return layout.Except(places, taken)
+}
+
+// showsLeftovers reports whether a volume that takes the place of an old one would have space that can't be zeroed
+// before the change, and does not hold the old one's data either.
+func (g *group) showsLeftovers(old, v *recordpb.Volume) bool {
+	places := layout.Fresh(nil, v)
+	taken := layout.Except(places, vacant(g.Config(), places))
+	return len(layout.Except(taken, layout.Filled(old))) > 0
+}
+
+// zeroSlowly what is still vacant of some places. The caller does not have g.change.
 func (g *group) zeroSlowly(ctx context.Context, u *unzeroed) error {
 	z := &zeroing{unzeroed: u, started: g.m.Date()}
 	g.zeroings = append(g.zeroings, z)
@@ -125,7 +155,7 @@ func (g *group) zeroPiece(ctx context.Context, z *zeroing, most int64) (over boo
 		return false, err
 	}
 	config := g.Config()
-	left := layout.Except(layout.Unused(config, z.places...), g.zeroed)
+	left := layout.Except(vacant(config, z.places), g.zeroed)
 	piece, began := layout.Head(left, most), g.m.Now()
 	if err := g.zero(ctx, config, z.volume, piece); err != nil {
 		return false, err
@@ -139,13 +169,18 @@ func (g *group) zeroPiece(ctx context.Context, z *zeroing, most int64) (over boo
 // zeroAside starts to zero for an edit that can't wait, unless that is under way. Replicas look again afterwards.
 func (g *group) zeroAside(u *unzeroed) {
 	g.m.Go(func() {
-		if slices.ContainsFunc(g.zeroings, func(z *zeroing) bool { return z.volume == u.volume }) {
+		if g.isZeroing(u.volume) {
 			return
 		}
 		err := g.zeroSlowly(g.life, u)
+		g.noteZeroFault(u.volume, err)
 		_ = g.m.warnOnce(err, "new space is not zeroed", "volume", g.Config().Name+"/"+u.volume)
 		g.replicas.wake()
 	})
+}
+
+func (g *group) isZeroing(volume string) bool {
+	return slices.ContainsFunc(g.zeroings, func(z *zeroing) bool { return z.volume == volume })
 }
 
 // forgetZeroed places that a change uses. iod may write there even if the change is not decided.
@@ -154,7 +189,7 @@ func (g *group) forgetZeroed(next *recordpb.Group) {
 	case next.Transfer != nil:
 		g.zeroed = nil
 	case len(g.zeroed) > 0:
-		g.zeroed = layout.Unused(next, g.zeroed...)
+		g.zeroed = vacant(next, g.zeroed)
 	}
 }
 

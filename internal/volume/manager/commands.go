@@ -124,8 +124,10 @@ func (m *Manager) Do(ctx context.Context, from Caller, q proto.Message) (answer 
 	ctx = context.WithValue(ctx, requestKey{}, request{from, m.Now() + wait})
 	m.awaitStartup(ctx, q)
 	route := func() error {
-		answer, err = m.route(ctx, q, all[i])
-		return err
+		return m.repeatWhileZeroing(ctx, func() error {
+			answer, err = m.route(ctx, q, all[i])
+			return err
+		})
 	}
 	if all[i].repeatable {
 		err = m.retryTransient(ctx, route)

@@ -30,10 +30,12 @@ type group struct {
 	scrubbing fiber.Lock
 	// resizing are the identities of volumes whose file systems are being resized.
 	resizing []string
-	// zeroed are free places that this manager has zeroed. A place leaves the list before iod may write there: V20.
+	// zeroed are vacant places that this manager has zeroed. A place leaves the list before iod may write there: V20.
 	zeroed []*recordpb.Subdisk
 	// zeroings are the running tasks that add to zeroed.
 	zeroings []*zeroing
+	// zeroFaults say why zeroing in the background has failed, by the names of volumes.
+	zeroFaults map[string]error
 	// usages are those of the volumes that somebody has asked about, by identity.
 	usages map[string]*usage
 

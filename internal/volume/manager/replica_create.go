@@ -53,6 +53,15 @@ func refuseAll(mismatches []string) error {
 		len(mismatches), strings.Join(mismatches, "\n- "))
 }
 
+// refuseOrAwait is refuseAll. If as many sites are zeroing as there are mismatches, the command only has to wait.
+func refuseOrAwait(mismatches []string, zeroing int) error {
+	err := refuseAll(mismatches)
+	if err != nil && zeroing == len(mismatches) {
+		return awaitsZeroing{err}
+	}
+	return err
+}
+
 // admit a site to the configuration.
 func (c *enrollment) admit(q *v1.NewSecondary) {
 	p, err := peerNamed(c.g.Config(), q.GetSite())
@@ -102,8 +111,17 @@ func addMember(c *replicapb.Config, m *replicapb.Member) {
 	slices.SortFunc(c.Members, func(a, b *replicapb.Member) int { return strings.Compare(a.Name, b.Name) })
 }
 
-// enlist all new members, or only ask them.
-func (c *enrollment) enlist(ctx context.Context, dryRun bool) error {
+// An enlistStep is how far new members go.
+type enlistStep int
+
+const (
+	onlyAsk enlistStep = iota
+	onlyZero
+	makeVolumes
+)
+
+// enlist all new members, as far as a step goes.
+func (c *enrollment) enlist(ctx context.Context, step enlistStep) error {
 	group := c.g.Config()
 	if layout.CheckReplica(c.config) != nil { // the rehearsal has said why
 		return refuseAll(c.mismatches)
@@ -118,10 +136,11 @@ func (c *enrollment) enlist(ctx context.Context, dryRun bool) error {
 		}
 		answers[w.Site], faults[w.Site] = askSite[*sitepb.EnlistResponse](ctx, c.g.m, group.Site, to,
 			&sitepb.EnlistRequest{
-				Config: c.config, Existing: w.Existing, Rules: w.Rules, Mirrors: c.mirrors, DryRun: dryRun,
-				LogRules: w.LogRules,
+				Config: c.config, Existing: w.Existing, Rules: w.Rules, Mirrors: c.mirrors, LogRules: w.LogRules,
+				DryRun: step != makeVolumes, ZeroAhead: step == onlyZero,
 			})
 	})
+	zeroing := 0
 	for _, w := range c.requests {
 		c.addMismatch(faults[w.Site])
 		if faults[w.Site] == nil && proto.Size(w.LogRules) > 0 && !answers[w.Site].GetPlacesLog() {
@@ -131,11 +150,14 @@ func (c *enrollment) enlist(ctx context.Context, dryRun bool) error {
 			c.addMismatch(fmt.Errorf("site %s runs a release without bunkers: upgrade it first", w.Site))
 		}
 		c.mismatches = append(c.mismatches, atSite(w.Site, answers[w.Site].GetMismatches())...)
-		if dryRun {
+		if answers[w.Site].GetZeroing() {
+			zeroing++
+		}
+		if step == onlyAsk {
 			c.actions = append(c.actions, atSite(w.Site, answers[w.Site].GetActions())...)
 		}
 	}
-	return refuseAll(c.mismatches)
+	return refuseOrAwait(c.mismatches, zeroing)
 }
 
 func atSite(site string, sentences []string) (list []string) {
@@ -147,10 +169,14 @@ func atSite(site string, sentences []string) (list []string) {
 
 // run the enrollment. decide makes the Primary's record.
 func (c *enrollment) run(ctx context.Context, dryRun bool, decide func() error) error {
-	if err := c.enlist(ctx, true); err != nil || dryRun {
+	if err := c.enlist(ctx, onlyAsk); err != nil || dryRun {
 		return err
 	}
-	err := c.enlist(ctx, false)
+	// No site makes volumes before all are ready. It would have to delete them, and to zero their space again.
+	if err := c.enlist(ctx, onlyZero); err != nil {
+		return err
+	}
+	err := c.enlist(ctx, makeVolumes)
 	if err == nil {
 		err = decide()
 	}

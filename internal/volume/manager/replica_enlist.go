@@ -167,23 +167,33 @@ func (o *provisioning) nameTaken(v *recordpb.Volume) error {
 		"with %s", o.next.Name, v.Name, rename)
 }
 
-// blank what is fresh, as the last step of an edit. A member is not usable before it has got all of a new volume from
-// its Primary, so only what a volume grows by must be zeroed at any cost.
+// blank what is fresh, as the last step of an edit.
 func (o *provisioning) blank(ctx context.Context) error {
 	for _, pair := range o.fresh {
-		blank := o.g.blank
-		if pair[0] == nil {
-			blank = o.g.blankQuickly
-		}
-		if err := blank(ctx, o.next, pair[0], pair[1]); err != nil {
+		if err := o.g.blank(ctx, o.next, pair[0], pair[1]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// zeroAhead what volumes will grow by, while the Primary zeroes its own. Then the log need not wait for that.
-func (o *provisioning) zeroAhead() {
+// zeroNew zeroes the space of the new volumes ahead. The mismatch tells the Primary that this is still under way.
+func (o *provisioning) zeroNew(ctx context.Context) (mismatch string, _ error) {
+	var volumes []*recordpb.Volume
+	for _, pair := range o.fresh {
+		if pair[0] == nil && pair[1].Replica == nil {
+			volumes = append(volumes, pair[1])
+		}
+	}
+	err := o.g.blankAhead(ctx, volumes)
+	if errors.As(err, new(awaitsZeroing)) {
+		return err.Error(), nil
+	}
+	return "", err
+}
+
+// zeroGrowth of volumes, while the Primary zeroes its own. Then the log need not wait for that.
+func (o *provisioning) zeroGrowth() {
 	for _, pair := range o.fresh {
 		places := layout.Fresh(pair[0], pair[1])
 		if pair[0] != nil && pair[1].Replica == nil && layout.Total(places) > zeroAtOnce {
@@ -263,12 +273,20 @@ func (v siteCall) Enlist(ctx context.Context, q *sitepb.EnlistRequest) (*sitepb.
 	if len(m.Mismatches) > 0 {
 		return m, nil
 	}
-	if err != nil || q.DryRun {
+	if err != nil || q.DryRun && !q.ZeroAhead {
 		return m, err
 	}
 	why := byCaller(ctx, "replica create "+q.Config.Name)
 	if err := g.upkeep(ctx, "replica "+q.Config.Name+" was not created", forget); err != nil {
 		return nil, err
+	}
+	pending, err := o.zeroNew(ctx)
+	if pending != "" {
+		m.Mismatches = []string{pending}
+		m.Zeroing = true
+	}
+	if err != nil || m.Zeroing || q.DryRun {
+		return m, err
 	}
 	return m, g.edit(ctx, why, false, func(next *recordpb.Group) error {
 		if err := enlist(next); err != nil {
@@ -396,6 +414,14 @@ func (v siteCall) Fit(ctx context.Context, q *sitepb.FitRequest) (*sitepb.FitRes
 	if len(m.Mismatches) > 0 {
 		return m, nil
 	}
-	o.zeroAhead()
+	pending, err := o.zeroNew(ctx) // now, or the log would have to wait for it
+	if pending != "" {
+		m.Mismatches = []string{pending}
+		m.Zeroing = true
+	}
+	if err != nil || m.Zeroing {
+		return m, err
+	}
+	o.zeroGrowth()
 	return m, r.g.upkeep(ctx, "site "+caller+" adds "+shortList(q.Added)+" to replica "+r.name, offer)
 }

@@ -136,6 +136,7 @@ func (r replica) proposeChange(
 	}
 	q.Config = volumeByID(rehearsed.next, r.id).Replica.Config
 	var mismatches []string
+	zeroing := 0
 	fiber.Each(r.g.m.Scheduler, r.others(), atOnce, func(m *replicapb.Member) {
 		if len(q.Added) == 0 && !linkTo(live, m.Name).GetConnected() {
 			return // a full file system can't wait for it
@@ -148,9 +149,12 @@ func (r replica) proposeChange(
 			mismatches = append(mismatches, err.Error())
 		}
 		mismatches = append(mismatches, atSite(m.Name, answer.GetMismatches())...)
+		if answer.GetZeroing() {
+			zeroing++
+		}
 	})
 	if len(mismatches) > 0 {
-		return refuseAll(mismatches)
+		return refuseOrAwait(mismatches, zeroing)
 	}
 	return r.reconfigure(ctx, why, apply)
 }

@@ -35,6 +35,8 @@ type renewal struct {
 	disks   []string
 	how     *replicapb.Renewal
 	actions []string
+	// moved are the volumes with their new space, as the last apply has placed them.
+	moved []*recordpb.Volume
 }
 
 // parts of the member are its volumes and its log.
@@ -70,14 +72,14 @@ func (r replica) failedParts(state *iodpb.StateResponse) []*recordpb.Volume {
 // onlyLog reports whether no volume loses its content.
 func (n *renewal) onlyLog() bool { return len(n.parts) == 1 && containsVolume(n.parts, n.r.id) }
 
-// apply implements [edit]. It blanks nothing: the old space must stay whole until the change is decided, and nobody
-// reads the new one before it is filled.
+// apply implements [edit].
 func (n *renewal) apply(next *recordpb.Group) error {
 	old := volumeByID(next, n.r.id)
 	if old == nil {
 		return n.r.deleted()
 	}
 	n.actions = nil
+	n.moved = nil
 	bound := layout.Bound(next, old)
 	emptied := old.Replica.Renewal.GetEmptied() // by an earlier repair
 	for _, v := range bound {
@@ -87,6 +89,7 @@ func (n *renewal) apply(next *recordpb.Group) error {
 		if err := n.moveVolume(next, v); err != nil {
 			return err
 		}
+		n.moved = append(n.moved, v)
 		emptied = append(emptied, v.Binding.Number)
 	}
 	if err := n.move(next, old, "log"); err != nil {
@@ -129,7 +132,7 @@ func (n *renewal) move(next *recordpb.Group, v *recordpb.Volume, kind string) er
 	var fresh *recordpb.Volume
 	var err error
 	for _, spec := range n.candidateSpecs(next, v) {
-		if fresh, err = layout.Create(free, spec, g.m.newID); err == nil {
+		if fresh, err = n.place(free, spec, v); err == nil {
 			break
 		}
 	}
@@ -157,6 +160,35 @@ func (n *renewal) move(next *recordpb.Group, v *recordpb.Volume, kind string) er
 	v.Relayout = nil
 	v.Users = nil
 	n.actions = append(n.actions, describeCreation(next, kind, v))
+	return nil
+}
+
+// place a part in free space, which includes its own. A volume stays off the old space of all parts if it would find
+// other things there than its own data.
+func (n *renewal) place(free *recordpb.Group, spec layout.Spec, v *recordpb.Volume) (*recordpb.Volume, error) {
+	g := n.r.g
+	fresh, err := layout.Create(free, spec, g.m.newID)
+	if err != nil || v.Replica != nil || !g.showsLeftovers(v, fresh) {
+		return fresh, err
+	}
+	apart := proto.CloneOf(free)
+	for _, old := range n.r.bound() {
+		old = proto.CloneOf(old)
+		old.Name = layout.FreeName(apart, old.Name, "old")
+		apart.Volumes = append(apart.Volumes, old)
+	}
+	return layout.Create(apart, spec, g.m.newID)
+}
+
+// blank the new space of the volumes, as the last step of the edit. What they keep of their old space must stay whole
+// until the change is decided.
+func (n *renewal) blank(ctx context.Context, next *recordpb.Group) error {
+	g := n.r.g
+	for _, v := range n.moved {
+		if err := g.blankPlaces(ctx, next, v.Name, vacant(g.Config(), layout.Fresh(nil, v))); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -223,7 +255,13 @@ func (r replica) rescuable(live *replicapb.State) bool {
 // execute makes the renewal, and returns the member with its new log. The caller has replicaWork.busy.
 func (n *renewal) execute(ctx context.Context, why cause) (replica, error) {
 	g, id := n.r.g, n.r.config().GetId()
-	if err := g.edit(ctx, why, true, n.apply); err != nil {
+	err := g.edit(ctx, why, true, func(next *recordpb.Group) error {
+		if err := n.apply(next); err != nil {
+			return err
+		}
+		return n.blank(ctx, next)
+	})
+	if err != nil {
 		return n.r, err
 	}
 	r, ok := g.replicaWith(id)

@@ -226,6 +226,9 @@ func (p *repair) handOver(ctx context.Context, dryRun bool) error {
 }
 
 func (p *repair) run(ctx context.Context, why cause) (_ replica, err error) {
+	if err := p.r.g.blankAhead(ctx, p.moved); err != nil { // before a role moves
+		return p.r, err
+	}
 	if p.nextPrimary != "" {
 		err = p.handOver(ctx, false)
 	} else if p.how.Rescue != 0 {
@@ -293,6 +296,9 @@ func (r replica) repairAfterReplacement(ctx context.Context, token uint64) (note
 	if err == nil && p.nextPrimary != "" {
 		return []string{fmt.Sprintf("This site is the Primary of replica %s, and can't be filled in that role: "+
 			"run holdfast replica repair %[1]s.", r)}
+	}
+	if err == nil {
+		err = r.g.blankAhead(ctx, p.moved)
 	}
 	if err == nil {
 		p.how.Rescue = token

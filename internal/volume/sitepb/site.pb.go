@@ -466,6 +466,8 @@ type EnlistRequest struct {
 	Rules   *messages.VolumeRules `protobuf:"bytes,3,opt,name=rules,proto3" json:"rules,omitempty"`
 	Mirrors uint32                `protobuf:"varint,4,opt,name=mirrors,proto3" json:"mirrors,omitempty"`
 	DryRun  bool                  `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// With dry_run: zero the space that the volumes would get.
+	ZeroAhead bool `protobuf:"varint,6,opt,name=zero_ahead,json=zeroAhead,proto3" json:"zero_ahead,omitempty"`
 	// Unset: as the volumes.
 	LogRules      *messages.VolumeRules `protobuf:"bytes,60,opt,name=log_rules,json=logRules,proto3" json:"log_rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -537,6 +539,13 @@ func (x *EnlistRequest) GetDryRun() bool {
 	return false
 }
 
+func (x *EnlistRequest) GetZeroAhead() bool {
+	if x != nil {
+		return x.ZeroAhead
+	}
+	return false
+}
+
 func (x *EnlistRequest) GetLogRules() *messages.VolumeRules {
 	if x != nil {
 		return x.LogRules
@@ -552,7 +561,9 @@ type EnlistResponse struct {
 	// The site knows log_rules.
 	PlacesLog bool `protobuf:"varint,60,opt,name=places_log,json=placesLog,proto3" json:"places_log,omitempty"`
 	// The site knows bunkers. An older one would make volumes.
-	KnowsBunkers  bool `protobuf:"varint,3,opt,name=knows_bunkers,json=knowsBunkers,proto3" json:"knows_bunkers,omitempty"`
+	KnowsBunkers bool `protobuf:"varint,3,opt,name=knows_bunkers,json=knowsBunkers,proto3" json:"knows_bunkers,omitempty"`
+	// The only mismatch is that space is still being zeroed. Ask again.
+	Zeroing       bool `protobuf:"varint,4,opt,name=zeroing,proto3" json:"zeroing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -611,6 +622,13 @@ func (x *EnlistResponse) GetPlacesLog() bool {
 func (x *EnlistResponse) GetKnowsBunkers() bool {
 	if x != nil {
 		return x.KnowsBunkers
+	}
+	return false
+}
+
+func (x *EnlistResponse) GetZeroing() bool {
+	if x != nil {
+		return x.Zeroing
 	}
 	return false
 }
@@ -906,8 +924,10 @@ func (x *FitRequest) GetAdded() []string {
 }
 
 type FitResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mismatches    []string               `protobuf:"bytes,1,rep,name=mismatches,proto3" json:"mismatches,omitempty"`
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Mismatches []string               `protobuf:"bytes,1,rep,name=mismatches,proto3" json:"mismatches,omitempty"`
+	// As in EnlistResponse.
+	Zeroing       bool `protobuf:"varint,2,opt,name=zeroing,proto3" json:"zeroing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -947,6 +967,13 @@ func (x *FitResponse) GetMismatches() []string {
 		return x.Mismatches
 	}
 	return nil
+}
+
+func (x *FitResponse) GetZeroing() bool {
+	if x != nil {
+		return x.Zeroing
+	}
+	return false
 }
 
 type MigrateRequest struct {
@@ -1545,14 +1572,16 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\fGreetRequest\x12*\n" +
 	"\x04site\x18\x01 \x01(\v2\x16.holdfast.site.v1.CardR\x04site\";\n" +
 	"\rGreetResponse\x12*\n" +
-	"\x04site\x18\x01 \x01(\v2\x16.holdfast.site.v1.CardR\x04site\"\xfa\x01\n" +
+	"\x04site\x18\x01 \x01(\v2\x16.holdfast.site.v1.CardR\x04site\"\x99\x02\n" +
 	"\rEnlistRequest\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
 	"\bexisting\x18\x02 \x01(\bR\bexisting\x12.\n" +
 	"\x05rules\x18\x03 \x01(\v2\x18.holdfast.v1.VolumeRulesR\x05rules\x12\x18\n" +
 	"\amirrors\x18\x04 \x01(\rR\amirrors\x12\x17\n" +
-	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x125\n" +
-	"\tlog_rules\x18< \x01(\v2\x18.holdfast.v1.VolumeRulesR\blogRules\"\x8e\x01\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"zero_ahead\x18\x06 \x01(\bR\tzeroAhead\x125\n" +
+	"\tlog_rules\x18< \x01(\v2\x18.holdfast.v1.VolumeRulesR\blogRules\"\xa8\x01\n" +
 	"\x0eEnlistResponse\x12\x1e\n" +
 	"\n" +
 	"mismatches\x18\x01 \x03(\tR\n" +
@@ -1560,7 +1589,8 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\aactions\x18\x02 \x03(\tR\aactions\x12\x1d\n" +
 	"\n" +
 	"places_log\x18< \x01(\bR\tplacesLog\x12#\n" +
-	"\rknows_bunkers\x18\x03 \x01(\bR\fknowsBunkers\"-\n" +
+	"\rknows_bunkers\x18\x03 \x01(\bR\fknowsBunkers\x12\x18\n" +
+	"\azeroing\x18\x04 \x01(\bR\azeroing\"-\n" +
 	"\x11MembershipRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\"\xea\x01\n" +
 	"\x12MembershipResponse\x126\n" +
@@ -1581,11 +1611,12 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"FitRequest\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
 	"\bexisting\x18\x02 \x01(\bR\bexisting\x12\x14\n" +
-	"\x05added\x18\x03 \x03(\tR\x05added\"-\n" +
+	"\x05added\x18\x03 \x03(\tR\x05added\"G\n" +
 	"\vFitResponse\x12\x1e\n" +
 	"\n" +
 	"mismatches\x18\x01 \x03(\tR\n" +
-	"mismatches\"W\n" +
+	"mismatches\x12\x18\n" +
+	"\azeroing\x18\x02 \x01(\bR\azeroing\"W\n" +
 	"\x0eMigrateRequest\x12\x18\n" +
 	"\areplica\x18\x01 \x01(\fR\areplica\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x1b\n" +
