@@ -169,7 +169,8 @@ func (m *machine) Clear(path string, force bool) (err error) {
 }
 
 func (m *machine) Identify(path string) (d *session.Device, err error) {
-	m.loop.Outside(func() { d, err = disks.Identify(path) })
+	candidates := m.Survey(true)
+	m.loop.Outside(func() { d, err = disks.Identify(path, candidates) })
 	return d, err
 }
 

@@ -128,7 +128,8 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 	}
 	if len(f.Clones) > 0 {
 		if err := override(o.Adopt, ErrClone, strings.Join(f.Clones, ", ")+": the disk was made on another device",
-			"if the originals are gone for good, the disks restored or moved: --adopt. If they are elsewhere: holdfast disk clear PATH --force makes a copy an empty disk"); err != nil {
+			"if the disks were moved or restored, and the originals are gone for good: --adopt. "+
+				"If the originals exist, connect them in place of these devices"); err != nil {
 			return nil, err
 		}
 	}

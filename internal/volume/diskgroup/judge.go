@@ -26,7 +26,7 @@ type Host struct {
 type Found struct {
 	// Path is what the caller knows the device by.
 	Path string
-	// Fingerprint is what the device says of itself now; empty: nothing.
+	// Fingerprint is what the device says of itself now, in the header's form if it has several; empty: nothing.
 	Fingerprint string
 	// Own: it is this host's own record of the group.
 	Own bool

@@ -315,8 +315,8 @@ func (m *Machine) Appeared(f *Found) ([]*IO, error) {
 	}
 	if f.Clone() {
 		return nil, &RefusedError{ErrClone, f.Path + " is on another device than before", "nobody knows how old it " +
-			"is. To use the device in the disk's place: holdfast disk clear PATH --force, then holdfast dg " +
-			"replace-disk"}
+			"is, and it may be all that is left of the disk. Connect the original in its place. If the disk was " +
+			"moved, deport the group and import it with --adopt"}
 	}
 	foreign := f.GroupID() != ondisk.IDOf(m.config.GetId())
 	if foreign && f.Taken() && !m.inherits(f) {

@@ -241,6 +241,7 @@ func TestDoubles(t *testing.T) {
 
 // TestClone: the only copies of disks that were made on other devices are refused, unless they are adopted.
 func TestClone(t *testing.T) {
+	_, running := group(t, 1)
 	w, m := group(t, 1)
 	w.deport(t, m)
 	found := w.seen(host("b"))
@@ -252,6 +253,13 @@ func TestClone(t *testing.T) {
 	f := Judge(found)[0]
 	_, err := f.Plan(host("b"), ImportOptions{Force: true, Clear: true}, w.id)
 	mustRefuse(t, err, ErrClone, "d1")
+	_, later := running.Appeared(found[slices.IndexFunc(found, (*Found).Clone)])
+	mustRefuse(t, later, ErrClone, "d1")
+	for _, advice := range []error{err, later} {
+		if strings.Contains(advice.Error(), "disk clear") {
+			t.Error("the advice would erase the only instance of a disk:", advice)
+		}
+	}
 	if _, err := f.Plan(host("b"), ImportOptions{Adopt: true}, w.id); err != nil {
 		t.Error(err)
 	}

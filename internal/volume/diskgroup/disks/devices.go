@@ -129,7 +129,7 @@ func lookAt(path string) *session.Device {
 	defer d.Close()
 	r := session.Read(path, d)
 	if r.Err == nil {
-		r.Fingerprint = fingerprint(path)
+		r.Fingerprint = fingerprintAs(path, r.GetFingerprint())
 		r.Tier = deviceTier(path)
 	}
 	return r

@@ -167,7 +167,8 @@ func TestCopiedFile(t *testing.T) {
 	if err := both.Scan(t.Context()).Copied(copied); err != nil {
 		t.Error(err)
 	}
-	if d, err := Identify(copied); err != nil || !d.GroupID().IsZero() || both.Scan(t.Context()).Disk(d.Disk) == nil {
+	d, err := Identify(copied, both.Survey(true))
+	if err != nil || !d.GroupID().IsZero() || both.Scan(t.Context()).Disk(d.Disk) == nil {
 		t.Error("it has no identity of its own:", err)
 	}
 }

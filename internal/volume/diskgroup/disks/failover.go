@@ -61,7 +61,7 @@ func (r *Routes) lookAt(name string, x Route) *session.Device {
 	device := f.current.path
 	d := session.Read(name, f)
 	if d.Err == nil {
-		d.Fingerprint = fingerprint(device)
+		d.Fingerprint = fingerprintAs(device, d.GetFingerprint())
 		d.Sizes = f.sizes
 	}
 	return d

@@ -12,33 +12,60 @@ import (
 // fingerprint is what a device says of itself that a copy of its content would not say: the serial number
 // or WWN of a disk, the inode of a file. "": it says nothing.
 func fingerprint(path string) string {
+	if all := fingerprints(path); len(all) > 0 {
+		return all[0]
+	}
+	return ""
+}
+
+// fingerprints are the fingerprint of a device, followed by its aliases.
+func fingerprints(path string) (all []string) {
 	var st unix.Stat_t
 	if unix.Stat(path, &st) != nil {
-		return ""
+		return nil
 	}
 	if st.Mode&unix.S_IFMT != unix.S_IFBLK {
-		return fileFingerprint(path)
+		if own := fileFingerprint(path); own != "" {
+			return []string{own}
+		}
+		return nil
 	}
-	dir, err := filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(uint64(st.Rdev)), unix.Minor(uint64(st.Rdev))))
+	dir, err := filepath.EvalSymlinks(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)))
 	if err != nil {
-		return ""
+		return nil
 	}
-	part := attribute(dir, "partition")
-	if part != "" {
-		part, dir = " partition="+part, filepath.Dir(dir)
+	partition := attribute(dir, "partition")
+	if partition != "" {
+		dir = filepath.Dir(dir)
 	}
 	if file := attribute(dir, "loop/backing_file"); file != "" {
-		if f := fingerprint(file); f != "" {
-			return f + part
+		for _, one := range fingerprints(file) {
+			all = append(all, one+partitionSuffix(partition))
 		}
-		return ""
+		return all
 	}
+	own := serialOf(dir)
+	if own == "" {
+		return nil
+	}
+	return append([]string{own + partitionSuffix(partition)}, aliases(dir, partition, udevData)...)
+}
+
+// serialOf a disk, given by its directory in sysfs. "": it has none.
+func serialOf(dir string) string {
 	for _, name := range []string{"wwid", "device/wwid", "dm/uuid", "md/uuid", "serial", "device/serial"} {
 		if s := attribute(dir, name); s != "" {
-			return filepath.Base(name) + "=" + s + part
+			return filepath.Base(name) + "=" + s
 		}
 	}
 	return ""
+}
+
+func partitionSuffix(partition string) string {
+	if partition == "" {
+		return ""
+	}
+	return " partition=" + partition
 }
 
 // fileFingerprint: a copy of a file has another inode, or the same one from another time.

@@ -27,14 +27,17 @@ func Clear(path string, force bool) error {
 	return wipe(d, h.Layout)
 }
 
-// Identify gives a copy of a disk an identity of its own: it becomes a disk without a group. The caller has checked
-// that it is a copy.
-func Identify(path string) (*session.Device, error) {
+// Identify gives a copy of a disk an identity of its own: it becomes a disk without a group. It refuses unless the disk
+// is also on another of the candidates. The caller has checked that this one is not the original.
+func Identify(path string, candidates []string) (*session.Device, error) {
 	d, h, err := openDisk(path, func(*ondisk.Header) error { return nil })
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
+	if err := proveCopy(d, h.Disk, candidates); err != nil {
+		return nil, err
+	}
 	err = format(d, &ondisk.Header{Disk: NewID(), Layout: h.Layout, DiskHeader: &recordpb.DiskHeader{
 		Sequence: 1, Made: timestamppb.Now(), Size: d.size, BlockSize: uint32(d.block), Regions: h.Layout.Regions(),
 		Fingerprint: fingerprint(path), InitialTier: deviceTier(path),
