@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
+	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
@@ -211,9 +212,15 @@ func countUsers(volumes []*v1.VolumeInfo) {
 	}
 }
 
-// presents says whether a block device is a volume of this machine, or of another host on its kernel.
+// presents says whether a block device is a volume of this machine or of another host on its kernel, or a partition of
+// one.
 func (v *vold) presents(device string) bool {
+	device = blockdev.Whole(device)
 	if blockdev.IsVolume(device) {
+		return true
+	}
+	// An nbd device is there before its link is.
+	if strings.HasPrefix(device, "/dev/nbd") && strings.Contains(blockdev.Backing(device), "/"+attach.Directory) {
 		return true
 	}
 	links, _ := filepath.Glob(v.Devices + "/*/*") // the pattern is a good one

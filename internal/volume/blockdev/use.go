@@ -44,54 +44,56 @@ func Number(device string) uint64 {
 	return stat.Rdev
 }
 
-// Holders are what keeps a block device in the kernel: mounts, devices on top of it, swap.
+// Holders are what keeps a block device or one of its partitions in the kernel: mounts, devices on top of it, swap.
 func Holders(device string) []string {
 	var users []string
-	rdev := Number(device)
-	if rdev == 0 {
-		return nil
-	}
-	name := fmt.Sprintf("%d:%d", unix.Major(rdev), unix.Minor(rdev))
 	all, _ := mounts.Read(mounts.Own)
-	for _, m := range all {
-		if m.Device() == rdev {
-			users = append(users, "mounted on "+m.Point)
+	swaps := swapDevices()
+	for _, dir := range withPartitions(device) {
+		number := numberIn(dir)
+		for _, m := range all {
+			if m.Device() == number {
+				users = append(users, "mounted on "+m.Point)
+			}
+		}
+		holders, _ := filepath.Glob(dir + "/holders/*")
+		for _, h := range holders {
+			users = append(users, "part of /dev/"+filepath.Base(h))
+		}
+		if slices.Contains(swaps, "/dev/"+filepath.Base(dir)) {
+			users = append(users, "swap")
 		}
 	}
-	holders, _ := filepath.Glob("/sys/dev/block/" + name + "/holders/*")
-	for _, h := range holders {
-		users = append(users, "part of /dev/"+filepath.Base(h))
-	}
-	if swaps, err := os.ReadFile("/proc/swaps"); err == nil && slices.Contains(strings.Fields(string(swaps)), device) {
-		users = append(users, "swap")
-	}
 	return users
+}
+
+// swapDevices returns the words of the kernel's table, among which are the paths.
+func swapDevices() []string {
+	table, _ := os.ReadFile("/proc/swaps")
+	return strings.Fields(string(table))
 }
 
 // IsMounted says whether the kernel has a file system on a device, also where [Holders] sees none: the table of mounts
 // lacks other namespaces, and gives btrfs a number of its own. An exclusive open would tell, too, but could make a
 // user's mount fail.
 func IsMounted(device string) bool {
-	rdev := Number(device)
-	known, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(rdev), unix.Minor(rdev)))
-	if err != nil {
-		return false
-	}
-	for _, pattern := range []string{"/sys/fs/ext4/", "/sys/fs/xfs/", "/sys/fs/btrfs/*/devices/"} {
-		if found, _ := filepath.Glob(pattern + filepath.Base(known)); len(found) > 0 {
-			return true
+	for _, dir := range withPartitions(device) {
+		for _, pattern := range []string{"/sys/fs/ext4/", "/sys/fs/xfs/", "/sys/fs/btrfs/*/devices/"} {
+			if found, _ := filepath.Glob(pattern + filepath.Base(dir)); len(found) > 0 {
+				return true
+			}
 		}
 	}
 	return false
 }
 
-// Openers are the processes and loop devices that have block devices open, by number of the device. All processes are
-// looked at, which takes tens of milliseconds on a busy machine.
+// Openers are the processes and loop devices that have block devices open, by number of the device. Who has a partition
+// open counts for its device, too. All processes are looked at, which takes tens of milliseconds on a busy machine.
 func Openers() map[uint64][]string {
 	users := openers(func(string) bool { return true })
 	for number, loops := range LoopsOnDevices() {
 		for _, name := range loops {
-			users[number] = append(users[number], "loop device /dev/"+name)
+			addUser(users, number, "loop device /dev/"+name)
 		}
 	}
 	return users
@@ -142,9 +144,16 @@ func openers(counts func(link string) bool) map[uint64][]string {
 			continue
 		}
 		comm, _ := os.ReadFile("/proc/" + pid + "/comm")
-		if user := fmt.Sprintf("process %s (%s)", pid, strings.TrimSpace(string(comm))); !slices.Contains(users[rdev], user) {
-			users[rdev] = append(users[rdev], user)
-		}
+		addUser(users, rdev, fmt.Sprintf("process %s (%s)", pid, strings.TrimSpace(string(comm))))
 	}
 	return users
+}
+
+// addUser to those of a device, and of the one that it is a partition of.
+func addUser(users map[uint64][]string, device uint64, user string) {
+	for _, number := range withWhole(device) {
+		if !slices.Contains(users[number], user) {
+			users[number] = append(users[number], user)
+		}
+	}
 }
