@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -107,5 +108,24 @@ func TestDeviceThatHasShrunkIsNotFull(t *testing.T) {
 	}
 	if _, err := perform(t, d, block.Write, 0, size-block.Align, block.Align); !errors.Is(err, block.ErrGone) {
 		t.Errorf("a write beyond the end: %v", err)
+	}
+}
+
+// TestBlockDeviceIsClaimedWithoutFlock: udev handles no event of a disk on which it gets no shared flock.
+func TestBlockDeviceIsClaimedWithoutFlock(t *testing.T) {
+	device := loopDevice(t, file(t, 1<<20))
+	l := start(t, Options{})
+	if disk := open(t, l, device, DiskOptions{}); !disk.Info().FastZero {
+		t.Error("a loop device punches holes, and that is fast")
+	}
+	if out, err := exec.Command("flock", "--shared", "--nonblock", device, "true").CombinedOutput(); err != nil {
+		t.Errorf("udev would wait: %v %s", err, out)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, options := range []DiskOptions{{}, {ReadOnly: true}} {
+		if _, err := l.Open(ctx, device, options); !errors.Is(err, ErrInUse) {
+			t.Errorf("a second user with %+v: %v", options, err)
+		}
 	}
 }

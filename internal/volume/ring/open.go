@@ -66,10 +66,12 @@ func sequence(fd int, path string) (string, bool) {
 		other := unix.Stat(path, &now) == nil && (now.Ino != stat.Ino || now.Dev != unix.Mkdev(stat.Dev_major, stat.Dev_minor))
 		return "", stat.Nlink > 0 && !other
 	}
-	_, err := os.Stat(fmt.Sprintf("/sys/dev/block/%d:%d", stat.Rdev_major, stat.Rdev_minor))
+	_, err := os.Stat(sysfsDir(&stat))
 	return property(&stat, "diskseq"), err == nil
 }
 
+// openLocked locks a file with flock, and a block device by opening it exclusively. Both last as long as the open file
+// description: R2. A block device gets no flock, since udev would put off its events until that ends.
 func openLocked(ctx context.Context, path string, readOnly bool) (int, error) {
 	flags, lock := unix.O_RDWR, unix.LOCK_EX
 	if readOnly {
@@ -81,7 +83,7 @@ func openLocked(ctx context.Context, path string, readOnly bool) (int, error) {
 	}
 	switch stat.Mode & unix.S_IFMT {
 	case unix.S_IFBLK:
-		// Refused while a file system or another subsystem has the device, by whatever name.
+		// Refused while another iod, a file system or another subsystem has the device, by whatever name.
 		flags |= unix.O_EXCL
 	case unix.S_IFREG:
 	default:
@@ -89,6 +91,9 @@ func openLocked(ctx context.Context, path string, readOnly bool) (int, error) {
 	}
 	for pause := time.Millisecond; ; pause = min(2*pause, 20*time.Millisecond) {
 		fd, err := unix.Open(path, flags|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+		if err == nil && flags&unix.O_EXCL != 0 {
+			return fd, nil
+		}
 		if err == nil {
 			if err = unix.Flock(fd, lock|unix.LOCK_NB); err == nil {
 				return fd, nil
@@ -131,7 +136,7 @@ func inspect(fd int, options DiskOptions) (block.Info, error) {
 		}
 		info.Size, info.BlockSize = size, sector
 		info.Rotating = property(&stat, "queue/rotational") == "1"
-		info.FastZero = property(&stat, "queue/write_zeroes_max_bytes") > "0"
+		info.FastZero = zeroesFast(sysfsDir(&stat))
 	} else {
 		info.Size, info.BlockSize = int64(stat.Size), max(512, int(stat.Dio_offset_align))
 		info.Sparse = knowsHoles(fd)
@@ -150,11 +155,15 @@ func inspect(fd int, options DiskOptions) (block.Info, error) {
 
 // property of a block device, or of the disk that a partition is on.
 func property(stat *unix.Statx_t, name string) string {
-	dir := fmt.Sprintf("/sys/dev/block/%d:%d/", stat.Rdev_major, stat.Rdev_minor)
+	dir := sysfsDir(stat) + "/"
 	for _, path := range []string{dir + name, dir + "../" + name} {
 		if b, err := os.ReadFile(path); err == nil {
 			return strings.TrimSpace(string(b))
 		}
 	}
 	return ""
+}
+
+func sysfsDir(stat *unix.Statx_t) string {
+	return fmt.Sprintf("/sys/dev/block/%d:%d", stat.Rdev_major, stat.Rdev_minor)
 }
