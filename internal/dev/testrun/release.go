@@ -201,6 +201,10 @@ func machineSuites() []suite {
 			needs: forSystem, machines: []string{"devices-upgrade"},
 		},
 		{
+			name: "vm-udev", area: "kernels", about: "volumes and disks under udev, LVM, md and multipath in QEMU",
+			needs: forSystem, machines: []string{"udev"},
+		},
+		{
 			name: "vm-nfs", area: "services", about: "the recipe nfs in QEMU",
 			needs: forSystem, machines: []string{"nfs"},
 		},

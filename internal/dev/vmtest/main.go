@@ -38,6 +38,8 @@ type machine struct {
 	arguments map[string]string
 	// Debian packages, and the programs and other files of them that it has.
 	packages, files []string
+	// Files of this repository, by their names in the machine.
+	own map[string]string
 	// Programs of this machine that it has in /bin.
 	programs []string
 	// It measures, and is no test.
@@ -72,6 +74,7 @@ var machines = []machine{
 	drbdMachine,
 	devicesMachine("devices", "^TestVMDevices$", "", "nbd"),
 	devicesMachine("devices-upgrade", "^TestVMUpgradeUnderLoad$", "d610eb83"),
+	udevMachine,
 	{
 		name: "reservations", pkg: "./internal/cluster/fence", run: "^TestVM",
 		modules: []string{"iscsi_target_mod", "target_core_iblock", "iscsi_tcp", "crc32c_generic", "sd_mod",
@@ -316,6 +319,9 @@ func (m *machine) archive(
 			return nil, fmt.Errorf("%w: make test-system installs it", err)
 		}
 		a.Program(ctx, "bin/"+name, path)
+	}
+	for name, from := range m.own {
+		a.File(name, from, 0o644)
 	}
 	if err := m.addPackages(ctx, a); err != nil {
 		return nil, err
