@@ -343,12 +343,11 @@ configuration and data. It marks what else it can't know as "not checked".`,
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout+kit.CallLimit)
 		defer cancel()
-		r, err := cl.Groups.Drill(ctx,
+		m, err := cl.Groups.Drill(ctx,
 			&v1.DrillGroupRequest{Group: args[0], Node: node, Timeout: durationpb.New(timeout)})
 		if err != nil {
 			return cl.Failed(err)
 		}
-		m := r
 		if err := a.Show("drill/1", m, func(w io.Writer) { writeDrill(w, m) }); err != nil {
 			return err
 		}

@@ -107,7 +107,10 @@ func (d *Device) resumeFUSE(files []int, device block.Device) (err error) {
 	if orphans {
 		d.touch()
 	}
-	return d.release()
+	if err := d.release(); err != nil {
+		d.fault.Store(new(err.Error()))
+	}
+	return nil
 }
 
 // serveFUSE with a new session, which prepare gets within the loop. From then on the session's end closes its
