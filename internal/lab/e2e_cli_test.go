@@ -292,9 +292,13 @@ func TestPointsWithoutRoot(t *testing.T) {
 	}
 }
 
-// The demo as make demo runs it, with each database. It can be run again on the lab that it has left. Then the database is moved.
-func TestDemo(t *testing.T) {
-	for _, database := range databaseNames {
+func TestDemo(t *testing.T) { testDemo(t, databaseNames[:1]) }
+
+func TestDemoOfOtherDatabases(t *testing.T) { testDemo(t, databaseNames[1:]) }
+
+// The demo as make demo runs it. It can be run again on the lab that it has left. Then the database is moved.
+func testDemo(t *testing.T, databases []string) {
+	for _, database := range databases {
 		t.Run(database, func(t *testing.T) {
 			name, dir := testName(t), filepath.Join(t.TempDir(), "lab")
 			defer func() {

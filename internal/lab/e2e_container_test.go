@@ -8,7 +8,7 @@ import (
 
 // The demo checks itself that guard ends the container, and that no count is lost.
 func TestContainerDemo(t *testing.T) {
-	s := newSite(t, Options{Nodes: 2, Arbiters: 1, Sample: "volumes"})
+	s := newStorageSite(t, Options{Nodes: 2, Arbiters: 1})
 	var out strings.Builder
 	if err := showContainer(s.ctx, &out, s.Lab); err != nil {
 		t.Fatalf("%v\n%s", err, &out)

@@ -17,7 +17,7 @@ func newFSSiteOf(t *testing.T, mebibytes int) fsSite { return newFSSiteIn(t, meb
 
 // newFSSiteIn has its disks in a directory; empty: the lab's.
 func newFSSiteIn(t *testing.T, mebibytes int, disks string) fsSite {
-	s := newSite(t, Options{Sample: "volumes", DiskDir: disks})
+	s := newStorageSite(t, Options{DiskDir: disks})
 	f := fsSite{s, fsLab{stage{w: io.Discard, lab: s.Lab}}}
 	s.must(f.fs.create(s.ctx, mebibytes))
 	f.whole()

@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -41,6 +42,8 @@ func (s *site) await(group, not string) string {
 	return at
 }
 
+var restartEnded = regexp.MustCompile(`(?s)resource\.restarted.*resource\.online`)
+
 // kill what matches on a node, so often that it is not restarted in place any more.
 func (s *site) killTwice(node, group string, is func([]string) bool) {
 	s.t.Helper()
@@ -59,6 +62,10 @@ func (s *site) killTwice(node, group string, is func([]string) bool) {
 		}
 		if round == 0 { // it is restarted in place
 			s.must(s.untilNew(node, is, pids))
+			// A process that dies before its monitor has seen it is a failed start, which has a limit of its own.
+			s.eventually("the restart has ended", func() bool {
+				return restartEnded.MatchString(s.cli(node, "events", "--group", group))
+			})
 		}
 	}
 }

@@ -21,7 +21,7 @@ var clusterdKills = flag.Int("clusterd-kills", 0, "TestGuestDemo also kills the 
 
 // The demo checks itself that the guest runs once, keeps its memory, and loses neither a request nor a write.
 func TestGuestDemo(t *testing.T) {
-	s := newSite(t, Options{Nodes: 2, Arbiters: 1, Sample: "volumes"})
+	s := newStorageSite(t, Options{Nodes: 2, Arbiters: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
 	var out strings.Builder
@@ -79,7 +79,7 @@ func (f firmwareGuests) holds(group, file string) bool {
 }
 
 func newFirmwareGuests(t *testing.T) firmwareGuests {
-	s := newSite(t, Options{Nodes: 2, Arbiters: 1, Sample: "volumes"})
+	s := newStorageSite(t, Options{Nodes: 2, Arbiters: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
 	s.ctx = ctx

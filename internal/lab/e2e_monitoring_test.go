@@ -12,7 +12,7 @@ import (
 
 // Events, metrics, doctor and a support bundle of real daemons with a volume.
 func TestMonitoring(t *testing.T) {
-	s := newSite(t, Options{Nodes: 1, Sample: "volumes", Tune: Tuning{PeerInact: 2 * time.Second}})
+	s := newStorageSite(t, Options{Nodes: 1, Tune: Tuning{PeerInact: 2 * time.Second}})
 	has := func(text string, parts ...string) {
 		t.Helper()
 		for _, part := range parts {

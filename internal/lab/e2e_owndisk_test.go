@@ -8,7 +8,7 @@ import (
 
 // A DiskGroup resource makes a node's own disk group the cluster's. That does not bring its disks to the standby.
 func TestStandbyNeedsTheDisks(t *testing.T) {
-	s := fsSite{site: newSite(t, Options{Sample: "volumes"})}
+	s := fsSite{site: newStorageSite(t, Options{})}
 	disk, drill := s.Dir()+"/own.disk", "group drill own --node n2"
 	s.holdfast("n1", "disk init --create 64M "+disk+"{1,2}")
 	s.holdfast("n1", "dg create own "+disk+"{1,2}")

@@ -19,7 +19,7 @@ func (s *site) loopDevice(file string) string {
 
 // Nodes share the kernel with the host and with other labs, but not their disks.
 func TestLabSeesNoStrangeDisks(t *testing.T) {
-	s := fsSite{site: newSite(t, Options{Nodes: 2, Sample: "volumes"})}
+	s := fsSite{site: newStorageSite(t, Options{Nodes: 2})}
 	own := s.loopDevice(filepath.Join(s.Dir(), "own.disk"))
 	strangeFile := s.Dir() + "-of-another-lab.disk"
 	strange := s.loopDevice(strangeFile)

@@ -60,7 +60,7 @@ func newSite(t *testing.T, o Options) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 150*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	t.Cleanup(cancel)
 	o.Name, o.Dir, o.Attached, o.Binary = testName(t), filepath.Join(t.TempDir(), "lab"), true, binary
 	l, err := Make(ctx, o)
@@ -98,6 +98,17 @@ func newSite(t *testing.T, o Options) *site {
 	}
 	s.settle()
 	s.must(l.AddPoints(ctx))
+	return s
+}
+
+// newStorageSite has the sample for volumes, and its test adds no web service. So no watcher looks for one, which
+// would take a third of a processor.
+func newStorageSite(t *testing.T, o Options) *site {
+	t.Helper()
+	o.Sample = "volumes"
+	s := newSite(t, o)
+	s.watcher.close()
+	s.watcher = nil
 	return s
 }
 

@@ -645,7 +645,12 @@ func TestProberSeesAnOutage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := p.Await(ctx, fault, func(ps []Probe) bool { return failures(ps) >= 20 }); err != nil {
+	// The cut takes a moment, in which probes still get through.
+	if _, err := p.Await(ctx, fault, func(ps []Probe) bool { return failures(ps) > 0 }); err != nil {
+		t.Fatal(err)
+	}
+	down := monotonic()
+	if _, err := p.Await(ctx, down, func(ps []Probe) bool { return failures(ps) >= 20 }); err != nil {
 		t.Fatal(err)
 	}
 	healed := monotonic()
@@ -657,7 +662,8 @@ func TestProberSeesAnOutage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o.Recovery < healed-fault || o.Recovery > healed-fault+3*time.Second || o.Node != "n1" || o.Failed < 20 || o.Gap < healed-fault {
+	if o.Recovery < healed-fault || o.Recovery > healed-fault+3*time.Second || o.Node != "n1" || o.Failed < 20 ||
+		o.Gap < healed-down {
 		t.Errorf("%+v after a cut of %v", o, healed-fault)
 	}
 	if err := p.Close(); err != nil {

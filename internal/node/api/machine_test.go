@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/apifake"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -33,7 +34,7 @@ func (c namedCommands) StartCommand(
 	return connect.NewResponse(&v1.StartCommandResponse{Id: c.name}), nil
 }
 
-func (m namedMachine) Machine() v1.MachineServiceHandler { return namedCommands{name: m.name} }
+func (m namedMachine) Machine() apiserver.MachineServiceHandler { return namedCommands{name: m.name} }
 
 func (m namedMachine) ClientOf(_ *statepb.State, name string) (*http.Client, error) {
 	if name == "n3" { // an older release
