@@ -137,7 +137,7 @@ func clusterSuites() []suite {
 		{
 			name: "race-rest", area: "code", about: "the race detector, where make test-system does without it",
 			root: true, needs: forSystem,
-			actions: []action{func(context.Context) error { return os.Unsetenv(testkit.PlainIodVariable) }},
+			actions: []action{provideNewestPostgres, fetchKernels, raceIod},
 			tests:   &goTests{build: build{race: true}, picks: isRacedLast, atOnce: waiting},
 		},
 		lab("fs-faults", "fs", "overlapping faults under a cluster file system", "long",
@@ -175,6 +175,9 @@ func clusterSuites() []suite {
 	}
 }
 
+// raceIod gives the tests of vold an iod with the race detector.
+func raceIod(context.Context) error { return os.Unsetenv(testkit.PlainIodVariable) }
+
 func machineSuites() []suite {
 	booted := func(name, area, about string, picks func(test) bool, flags ...string) suite {
 		tests := &goTests{build: build{tags: "machines"}, picks: picks, flags: flags, limit: endless, verbose: true}
@@ -192,6 +195,10 @@ func machineSuites() []suite {
 		booted("apparmor", "kernels", "Debian 13 on its own kernel, with a confined guest",
 			named(installDir, "TestAppArmor")),
 		arm64,
+		{
+			name: "vm-more", area: "kernels", about: "NVMe, a hardware watchdog and a node that can't stop, in QEMU",
+			needs: forSystem, machines: []string{"nvme", "hardware", "no-stop"},
+		},
 		{
 			name: "vm-agents", area: "kernels", about: "the agents for NFS, LVM, md and iSCSI in QEMU",
 			needs: forSystem, machines: []string{"agents"},

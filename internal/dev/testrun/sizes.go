@@ -5,11 +5,13 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 )
 
 // The tables of this file sort the tests that need no build tag. A test that none of them names is a unit test: make
-// test runs it, and make test-system runs it again with the race detector if its package has goroutines.
+// test runs it, and make test-system runs it again with the race detector if its package has goroutines
+// and is in racedTrees.
 
 const (
 	rulesDir = "internal/dev/archtest"
@@ -95,18 +97,46 @@ var later = []string{
 	"internal/node/monitoring.TestNodeWithoutQuorumReportsNoGroups",
 }
 
-// slowWithDetector are packages with goroutines, and single tests of such packages, to which only make test-release
-// applies the race detector.
+// racedTrees hold data or decide safety. make test-system applies the race detector there, and make test-release also
+// everywhere else: it makes a test several times slower.
+var racedTrees = []string{
+	"internal/base",
+	"internal/cluster",
+	"internal/clusterfs",
+	"internal/group/host",
+	"internal/node",
+	"internal/volume",
+}
+
+// slowWithDetector are the packages and tests in those trees that make test-system runs without the detector.
 var slowWithDetector = []string{
-	"internal/cli",
 	"internal/cluster/arbiter/arbiterd.TestSlowNode",
 	"internal/cluster/identity.TestRestoreWithAuthority",
-	"internal/dev/testrun",
+	"internal/node/clusterd.TestBackupIsRestored",
+	"internal/node/clusterd.TestRollingUpgrade",
+	"internal/node/sitedrill",
 	"internal/volume/diskgroup/disks",
+	voldDir,
+}
+
+// racedOfVold get the detector all the same. Together they reach each driver of the volume manager.
+var racedOfVold = []string{
+	"TestCommandsBetweenSites",
+	"TestCutOff",
+	"TestFailover",
+	"TestLife",
+	"TestMissingDisk",
+	"TestNextVold",
+	"TestPaths",
+	"TestResizeExt4",
+	"TestScrub",
+	"TestSnapshotsShareAMoment",
+	"TestThinReplica",
+	"TestTiers",
 }
 
 // daemons are packages whose tests start daemons and other programs, and mostly wait for them. Each test gets a process
-// of its own, so that several wait at once. They run in make test-system, with the race detector.
+// of its own, so that several wait at once. They run in make test-system.
 var daemons = []string{
 	"internal/group/agents/external",
 	"internal/group/agents/guest",
@@ -146,13 +176,15 @@ var tour = map[string]string{
 // longLabs are the tests of the lab that only make test-release runs, since each takes a minute of processor time or
 // more. Beside each stands what CI has of the same feature.
 var longLabs = map[string]string{
-	"TestConsole":            "TestBrowser of internal/node/console",
-	"TestDrill":              "TestTwoNodesAndArbiter, TestTwoNodesAndLockDisk and TestSplitWithPreferredSite",
-	"TestGuestDemo":          "TestGuestsAreFollowedAndEvacuated, and the tests of internal/group/agents/guest",
-	"TestImportedGuest":      "the tests of internal/guest/p2v",
-	"TestMigrationIsRefused": "the tests of internal/group/agents/guest",
-	"TestSitesDemo":          "the rows takeover and elect of TestManual, and the tests of internal/node/sitedrill",
-	"TestSynchronousPair":    "TestLeaderGroup, and the tests of internal/group/agents/postgres",
+	"TestClusterFSForAdministrators": "TestClusterFSCommands and TestClusterFSCheckpoints",
+	"TestDemoOfOtherDatabases":       "TestDemo and TestDatabaseFaults",
+	"TestConsole":                    "TestBrowser of internal/node/console",
+	"TestDrill":                      "TestTwoNodesAndArbiter, TestTwoNodesAndLockDisk and TestSplitWithPreferredSite",
+	"TestGuestDemo":                  "TestGuestsAreFollowedAndEvacuated, and the tests of internal/group/agents/guest",
+	"TestImportedGuest":              "the tests of internal/guest/p2v",
+	"TestMigrationIsRefused":         "the tests of internal/group/agents/guest",
+	"TestSitesDemo":                  "the rows takeover and elect of TestManual, and the tests of internal/node/sitedrill",
+	"TestSynchronousPair":            "TestLeaderGroup, and the tests of internal/group/agents/postgres",
 }
 
 // alone are tests that no other test of their suite runs beside, with the reason.
@@ -208,15 +240,28 @@ func runsApart(dir string) bool { return slices.Contains(daemons, dir) || labs[d
 
 // isRaced: make test-system runs the test with the race detector.
 func isRaced(t test) bool {
+	if t.dir == voldDir && slices.Contains(racedOfVold, t.name) {
+		return true
+	}
+	isInTree := func(tree string) bool { return t.dir == tree || strings.HasPrefix(t.dir, tree+"/") }
 	isSlow := slices.Contains(slowWithDetector, t.dir) || slices.Contains(slowWithDetector, t.String())
-	return isDaemon(t) || hasUnitTests(t.dir) && hasGoroutines(t.dir) && !isSlow
+	return gainsFromDetector(t) && slices.ContainsFunc(racedTrees, isInTree) && !isSlow
 }
+
+func gainsFromDetector(t test) bool {
+	return isDaemon(t) || hasUnitTests(t.dir) && hasGoroutines(t.dir)
+}
+
+// isPlainDaemon: make test-system runs the test without the race detector.
+func isPlainDaemon(t test) bool { return isDaemon(t) && !isRaced(t) }
 
 // isLaterPlain: make test-system runs the test without the race detector.
 func isLaterPlain(t test) bool { return isLater(t) && !isRaced(t) }
 
 // isRacedLast: make test-release runs the test with the race detector. vold then has an iod with the detector, too.
-func isRacedLast(t test) bool { return t.dir == voldDir || hasUnitTests(t.dir) && !isRaced(t) }
+func isRacedLast(t test) bool {
+	return t.dir == voldDir || (isDaemon(t) || hasUnitTests(t.dir)) && !isRaced(t)
+}
 
 var (
 	concurrentCode = regexp.MustCompile(`(?m)^\s*go \S+.*[({]|\.Go\(|AfterFunc\(|"sync(/atomic)?"`)

@@ -16,7 +16,7 @@ import (
 )
 
 // programTags are the build tags that change a program, with the suite that builds it so.
-var programTags = map[string]string{"linux": "build", "manual": "packages", "holdfast_next": "race"}
+var programTags = map[string]string{"linux": "build", "manual": "packages", "holdfast_next": "daemons"}
 
 // A vm is a machine of internal/dev/vmtest.
 type vm struct {
@@ -194,6 +194,9 @@ func TestTablesNameWhatExists(t *testing.T) {
 		for name := range table {
 			names = append(names, test{labDir, name}.String())
 		}
+	}
+	for _, name := range racedOfVold {
+		names = append(names, test{voldDir, name}.String())
 	}
 	for _, name := range names {
 		if !exists[name] {

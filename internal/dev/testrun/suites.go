@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -93,9 +94,14 @@ func systemSuites() []suite {
 			beside: true, actions: []action{simrun("-first=1", "-seeds=48")},
 		},
 		{
-			name: "race", size: system, area: "code", about: "packages with goroutines, under the race detector",
-			root: true, needs: forSystem, actions: []action{provideNewestPostgres, fetchKernels, buildPlainIod},
+			name: "race", size: system, area: "code", about: "drivers of data and safety, under the race detector",
+			root: true, needs: forSystem, actions: []action{buildPlainIod},
 			tests: &goTests{build: build{race: true}, picks: isRaced, atOnce: waiting},
+		},
+		{
+			name: "daemons", size: system, area: "code", about: "vold and the agents, with the programs that they run",
+			root: true, needs: forSystem, actions: []action{provideNewestPostgres, fetchKernels},
+			tests: &goTests{picks: isPlainDaemon, atOnce: waiting},
 		},
 		{
 			name: "labs", size: system, area: "code", about: "real clusters, the manual's examples and the console",
@@ -109,11 +115,8 @@ func systemSuites() []suite {
 		},
 		{
 			name: "vm", size: system, area: "kernels", about: "reservations, block devices, watchdogs and quotas in QEMU",
-			needs: forSystem,
-			machines: []string{
-				"reservations", "nvme", "shared-disk", "nbd", "devices", "quotas",
-				"softdog", "hardware", "no-guard", "no-stop",
-			},
+			needs:    forSystem,
+			machines: []string{"reservations", "shared-disk", "nbd", "devices", "quotas", "softdog", "no-guard"},
 		},
 	}
 }
@@ -146,6 +149,10 @@ func goTool(args ...string) action {
 	return func(ctx context.Context) error {
 		cmd := program(ctx, "go", args...)
 		cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), rareCollections...), os.Stdout, os.Stderr
+		if cmd.SysProcAttr == nil { // go run passes no signal on to its program
+			cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+			cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
+		}
 		return cmd.Run()
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/lab/bootimage"
@@ -67,6 +68,7 @@ type machine struct {
 	direct func(ctx context.Context, m *machine, k *bootimage.Kernel, work string, verbose bool) error
 }
 
+// machines in the order in which they begin: the longer ones first.
 var machines = []machine{
 	agentsMachine,
 	gfs2Machine,
@@ -75,6 +77,16 @@ var machines = []machine{
 	devicesMachine("devices", "^TestVMDevices$", "", "nbd"),
 	devicesMachine("devices-upgrade", "^TestVMUpgradeUnderLoad$", "d610eb83"),
 	udevMachine,
+	{
+		name: "shared-disk", pkg: "./internal/node/vold", run: "^TestVM",
+		modules: []string{
+			"iscsi_target_mod", "iscsi_tcp", "crc32c_generic", "sd_mod", "nbd", "scsi_dh_alua", "dm_round_robin",
+		},
+	},
+	{
+		name: "softdog", pkg: "./internal/node/guardd", run: "^TestVMWatchdogOfAKilledGuard$",
+		modules: []string{"softdog"}, reset: true, console: "softdog: Initiating system reboot",
+	},
 	{
 		name: "reservations", pkg: "./internal/cluster/fence", run: "^TestVM",
 		modules: []string{"iscsi_target_mod", "target_core_iblock", "iscsi_tcp", "crc32c_generic", "sd_mod",
@@ -87,22 +99,12 @@ var machines = []machine{
 		recent: true,
 	},
 	{
-		name: "shared-disk", pkg: "./internal/node/vold", run: "^TestVM",
-		modules: []string{
-			"iscsi_target_mod", "iscsi_tcp", "crc32c_generic", "sd_mod", "nbd", "scsi_dh_alua", "dm_round_robin",
-		},
-	},
-	{
 		name: "nbd", pkg: "./internal/volume/blockdev", run: "^TestVM",
 		modules: []string{"nbd"},
 	},
 	{
 		name: "quotas", pkg: "./internal/clusterfs/xfs", run: "^TestVM",
 		modules: []string{"crc32c_generic", "loop", "xfs"}, programs: []string{"mkfs.xfs"},
-	},
-	{
-		name: "softdog", pkg: "./internal/node/guardd", run: "^TestVMWatchdogOfAKilledGuard$",
-		modules: []string{"softdog"}, reset: true, console: "softdog: Initiating system reboot",
 	},
 	{
 		name: "hardware", pkg: "./internal/node/guardd", run: "^TestVMWatchdogAfterAStopThatFails$",
@@ -200,18 +202,28 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 		return err
 	}
 	fmt.Printf("kernel %s, %v\n", k.Release, time.Since(start).Round(time.Second))
-	run := func(which func(*machine) bool) error {
-		some := slices.DeleteFunc(slices.Clone(chosen), func(m machine) bool { return !which(&m) })
-		return runEach(ctx, some, k, cache, work, verbose)
+	// Two at a time, but clusters have real timers, and get both processors.
+	var clusters []machine
+	singles := make(chan machine, len(chosen))
+	for _, m := range chosen {
+		if m.survivors != "" || m.direct != nil {
+			clusters = append(clusters, m)
+		} else {
+			singles <- m
+		}
 	}
-	// Those that wait for a watchdog run beside others. Clusters have real timers, and get both processors.
-	waits := func(m *machine) bool { return m.reset && m.survivors == "" }
-	isCluster := func(m *machine) bool { return m.survivors != "" || m.direct != nil }
-	waited := make(chan error)
-	go func() { waited <- run(waits) }()
-	err = run(func(m *machine) bool { return !waits(m) && !isCluster(m) })
-	err = errors.Join(err, <-waited)
-	return errors.Join(err, run(isCluster))
+	close(singles)
+	var failed [2]error
+	var lanes sync.WaitGroup
+	for lane := range failed {
+		lanes.Go(func() {
+			for m := range singles {
+				failed[lane] = errors.Join(failed[lane], runEach(ctx, []machine{m}, k, cache, work, verbose))
+			}
+		})
+	}
+	lanes.Wait()
+	return errors.Join(failed[0], failed[1], runEach(ctx, clusters, k, cache, work, verbose))
 }
 
 // runEach of some machines, one after the other.
@@ -239,8 +251,13 @@ func runEach(ctx context.Context, all []machine, k *bootimage.Kernel, cache, wor
 	return errors.Join(failed...)
 }
 
+// building keeps a machine from booting a test binary that is half written.
+var building sync.Mutex
+
 // tests builds the test binary of a package, once. It has the flags of every other build, so little is compiled anew.
 func tests(ctx context.Context, work, pkg string) (string, error) {
+	building.Lock()
+	defer building.Unlock()
 	test := filepath.Join(work, filepath.Base(pkg)+".test")
 	if _, err := os.Stat(test); err == nil {
 		return test, nil
