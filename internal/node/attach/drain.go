@@ -22,7 +22,7 @@ import (
 // a release must have answered all of them when it ends. Its successor sees to that: fuse/gate.go says how.
 
 // mayLackResend says whether the kernel is older than 6.9. To try it out would repeat requests that are in service.
-func mayLackResend() bool {
+var mayLackResend = func() bool {
 	var u unix.Utsname
 	var major, minor int
 	_ = unix.Uname(&u)

@@ -1,0 +1,64 @@
+//go:build linux
+
+package attach
+
+import (
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/node/keeper"
+)
+
+// oldKernelVariable makes the test's iod act as it does before Linux 6.9.
+const oldKernelVariable = "HOLDFAST_TEST_ATTACH_OLD_KERNEL"
+
+func init() {
+	if os.Getenv(oldKernelVariable) != "" {
+		mayLackResend = func() bool { return true }
+	}
+}
+
+// A drained iod gets no write and no flush any more. Its successor does.
+func TestDrain(t *testing.T) {
+	t.Setenv(oldKernelVariable, "1")
+	n := startNode(t, 16, "")
+	before := mayLackResend
+	mayLackResend = func() bool { return true }
+	defer func() { mayLackResend = before }()
+	device, err := os.OpenFile(n.device, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer device.Close()
+	if err := DrainPredecessor(t.Context(), n.dir); err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 2)
+	go func() { ended <- device.Sync() }()
+	go func() { _, err := device.WriteAt([]byte("x"), 0); ended <- err }()
+
+	// The old iod still answers, but neither of the two.
+	items, err := keeper.List(n.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2000 {
+		if err := unix.Fstatfs(items[0].Files[rootFile], new(unix.Statfs_t)); err != nil {
+			t.Error(err)
+			break
+		}
+	}
+	_ = items[0].Close()
+	if len(ended) > 0 {
+		t.Error("a drained iod has got a request")
+	}
+
+	n.killIOD()
+	for range 2 {
+		if err := <-ended; err != nil {
+			t.Error(err)
+		}
+	}
+}
