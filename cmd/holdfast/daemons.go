@@ -74,11 +74,11 @@ func daemons() []*cobra.Command {
 		},
 	}
 	iod := daemon("iod", "Serve the I/O of volumes; volumed starts it",
-		func(ctx context.Context, _, runDir string) error {
+		func(ctx context.Context, stateDir, runDir string) error {
 			protect()
 			ctx, stop := supervise.Signals(context.WithoutCancel(ctx))
 			defer stop()
-			return iod.Run(ctx, iod.Options{RunDir: runDir})
+			return iod.Run(ctx, iod.Options{StateDir: stateDir, RunDir: runDir})
 		})
 	vold := daemon("vold", "Manage disk groups and volumes; volumed starts it",
 		func(ctx context.Context, stateDir, runDir string) error {

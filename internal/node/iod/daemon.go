@@ -39,6 +39,8 @@ type daemon struct {
 	keeping *keeper.Client
 	// stamps of disks with several paths. Not of the loop.
 	stamps *stamps
+	// copies of such disks that were seen. Not of the loop.
+	copies *knownCopies
 	// lease of this node. Not of the loop.
 	lease guardclient.Lease
 	// deadlines of the tickets of global groups. Only the loop reads them.

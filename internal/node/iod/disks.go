@@ -82,6 +82,7 @@ func (d *daemon) CloseDisks(
 	}
 	for _, id := range q.Msg.Ids {
 		d.stamps.forget(target.ID(ondisk.IDOf(id)))
+		d.copies.forget(ondisk.IDOf(id))
 	}
 	return connect.NewResponse(&iodpb.CloseDisksResponse{}), nil
 }

@@ -136,6 +136,10 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 		e.nbd = &nbd.Export{Name: v.Table.Name, Device: v.Volume, Bitmaps: v.Volume, ReadOnly: e.readOnly}
 		return nil
 	})
+	if err == nil && state.GetFault() != "" {
+		err = refuse(connect.CodeFailedPrecondition, "%s does not work (%s): unmount it, and detach it with --force",
+			e.address, state.Fault)
+	}
 	if err == nil && attached != nil {
 		err = attached.Relink()
 	}

@@ -54,6 +54,13 @@ func TestCopyIsRefusedAfterAKill(t *testing.T) {
 	if said := open(); !strings.Contains(said, "older copy") {
 		t.Fatalf("with only the copy in reach: %q", said)
 	}
+	b.until(func() bool { known, _ := filepath.Glob(b.dir + "/volumes/copies/[0-9a-f]*"); return len(known) > 0 })
+	end(nil)
+	end = b.keep()
+	b.wait()
+	if said := open(); !strings.Contains(said, "older copy") {
+		t.Fatalf("after a stop of all daemons: %q", said)
+	}
 	// That is how an administrator restores a disk.
 	do(b, b.CloseDisks, &iodpb.CloseDisksRequest{Ids: [][]byte{b.disks[0].Id}})
 	if said := open(); said != "" {

@@ -3,6 +3,7 @@
 package iod
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,6 +35,8 @@ const Socket = "iod.sock"
 type Options struct {
 	// RunDir has the socket. It is made if it is not there.
 	RunDir string
+	// StateDir survives a reboot. Empty: RunDir.
+	StateDir string
 	// Log; nil: slog.Default.
 	Log *slog.Logger
 	// Loop, for tests.
@@ -97,6 +100,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	d := newDaemon(loop, devices, memory, o.Log)
 	d.keeping, d.lease.RunDir = keeping, o.RunDir
+	d.copies = &knownCopies{dir: filepath.Join(cmp.Or(o.StateDir, o.RunDir), "volumes", "copies"), log: o.Log}
 	d.stamps = newStamps(keeping, o.Log)
 	d.left = d.stamps.inherit(d.inheritConnections(left))
 	d.deadlines.RunDir = o.RunDir

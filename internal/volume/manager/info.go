@@ -178,7 +178,8 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 		j.say("%s, and no complete copy is elsewhere: the volume goes on when it is back",
 			g.whyMissing(g.missingSoleDisk(c, v)))
 	case deviceFault(live) != "":
-		j.say("its block device does not work (%s): unmount it, then run holdfast volume detach and attach",
+		j.say("its block device does not work (%s): unmount it, then run holdfast volume detach --force "+
+			"and holdfast volume attach",
 			deviceFault(live))
 	case failure != "":
 		j.say("%s", failure)

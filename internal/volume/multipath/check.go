@@ -128,6 +128,9 @@ func (d *Disk) judge(p *path, newest uint64, strayed bool) error {
 	case p.seen.Stamp < newest && strayed:
 		return errors.New("its stamp can't be checked while another path hangs")
 	case p.seen.Stamp < newest:
+		if d.c.CopySeen != nil {
+			d.c.CopySeen(p.seen.Stamp)
+		}
 		return errOlder
 	case p.needs == 0:
 		p.needs = d.stamps.highest + 1

@@ -51,6 +51,8 @@ type Config struct {
 	Stamp uint64
 	// Stamped, unless nil, is told each newer stamp that the disk has for certain.
 	Stamped func(uint64)
+	// CopySeen, unless nil, is told the stamp of each older copy that a path leads to.
+	CopySeen func(uint64)
 	// Open and lock a device. done is called within the loop, after Open has returned.
 	Open func(device string, done func(Device, error))
 }
