@@ -72,13 +72,14 @@ func changedSuites(ctx context.Context, since string) ([]suite, error) {
 		}
 	}
 	chosen := []suite{s}
-	if len(r.changed) > 0 {
-		// vet also compiles what has no tests, or tests with a build tag.
+	reached := slices.Concat(slices.Sorted(maps.Keys(r.changed)), slices.Sorted(maps.Keys(r.affected)))
+	if len(reached) > 0 {
+		// vet reads all files of all that is reached, whichever of its tests run.
 		args := []string{"vet", "-tags=" + testTags}
-		for _, dir := range slices.Sorted(maps.Keys(r.changed)) {
+		for _, dir := range reached {
 			args = append(args, "./"+dir)
 		}
-		vet := suite{name: "changed-vet", area: "lint", about: "go vet of the changed packages"}
+		vet := suite{name: "changed-vet", area: "lint", about: "go vet of all that the changes can affect"}
 		vet.actions = []action{goTool(args...)}
 		chosen = append(chosen, vet)
 	}

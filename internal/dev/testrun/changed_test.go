@@ -87,6 +87,19 @@ func TestChangedTestWithATag(t *testing.T) {
 	}
 }
 
+func TestChangeBreaksAnImporterWithoutTests(t *testing.T) {
+	inTree(t, map[string]string{
+		"a/a.go": "package a\n\nfunc Old() {}\n",
+		"b/b.go": "package b\n\nimport \"" + module + "a\"\n\nvar _ = a.Old\n",
+	})
+	write(t, "a/a.go", "package a\n\nfunc New() {}\n")
+	chosen, err := changedSuites(t.Context(), "HEAD")
+	check(t, err)
+	if r := run(t.Context(), chosen[1:], nil)[0]; r.suite.name != "changed-vet" || r.verdict != "FAIL" {
+		t.Errorf("%s: %s", r.suite.name, r.verdict)
+	}
+}
+
 func TestChangedFiles(t *testing.T) {
 	inTree(t, map[string]string{"kept": "a", "edited": "b", "deleted": "c"})
 	write(t, "edited", "more")

@@ -22,8 +22,8 @@ var settings = []string{"SEED", "SEEDS", "ROUNDS", "FILES", "FROM", "REBOOTS", "
 func checkSettings() error {
 	for _, name := range []string{"SEED", "SEEDS", "ROUNDS", "FILES", "REBOOTS"} {
 		value := os.Getenv(name)
-		if _, err := strconv.ParseUint(value, 10, 63); value != "" && err != nil {
-			return fmt.Errorf("%s is %q: give a whole number, or leave it out", name, value)
+		if n, err := strconv.ParseUint(value, 10, 63); value != "" && (err != nil || n == 0 && name != "SEED") {
+			return fmt.Errorf("%s is %q: give a whole number above 0, or leave it out", name, value)
 		}
 	}
 	return nil
