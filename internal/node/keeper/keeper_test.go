@@ -234,3 +234,21 @@ func TestRun(t *testing.T) {
 		}
 	}
 }
+
+func TestListTakesNothing(t *testing.T) {
+	dir := t.TempDir()
+	if _, err := List(dir); err == nil {
+		t.Error("a list without a keeper")
+	}
+	store1(t, dir)
+	c, _ := connect(t, dir)
+	defer c.Close()
+	if err := c.Keep(Item{Name: "a"}); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if items, err := List(dir); err != nil || len(items) != 1 || items[0].Name != "a" {
+			t.Errorf("%v, %v", items, err)
+		}
+	}
+}

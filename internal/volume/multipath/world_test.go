@@ -163,6 +163,13 @@ func (w *world) start(stamp uint64) (err error) {
 		w.after(time.Millisecond, func() { done(c, nil) })
 	}
 	config := Config{Loop: w.loop, ID: diskID, Name: "disk", Stamp: stamp, Open: reopen}
+	told := stamp
+	config.Stamped = func(stamp uint64) { told = max(told, stamp) }
+	config.CopySeen = func(stamp uint64) {
+		if stamp >= told {
+			w.t.Errorf("a copy has stamp %d, and the disk is said to have %d", stamp, told)
+		}
+	}
 	w.Disk = New(config, w.settings, open, func(e error) { ready, err = true, e })
 	w.until("it is ready", func() bool { return ready })
 	w.loop.RunFor(100 * time.Millisecond)
