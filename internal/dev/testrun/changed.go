@@ -57,9 +57,14 @@ func changedSuites(ctx context.Context, since string) ([]suite, error) {
 		if err != nil {
 			return nil, err
 		}
+		// Which files a test reads can only be guessed from its text. So none that might counts as unaffected.
+		mayRead, err := p.testsMatch(leavesPackage)
+		if err != nil {
+			return nil, err
+		}
 		for _, t := range all {
 			switch {
-			case !picks(t) && (r.changed[t.dir] || r.affected[t.dir]):
+			case !picks(t) && (r.changed[t.dir] || r.affected[t.dir] || mayRead && len(files) > 0):
 				rest[t.dir] = true
 			case picks(t) && labs[t.dir] != "":
 				s.needs = slices.Concat(s.needs, forSystem)
@@ -84,7 +89,7 @@ func changedSuites(ctx context.Context, since string) ([]suite, error) {
 		chosen = append(chosen, vet)
 	}
 	if len(rest) > 0 {
-		why := "larger sizes have more tests in " + strings.Join(slices.Sorted(maps.Keys(rest)), ", ")
+		why := "the changes may affect more tests, in " + strings.Join(slices.Sorted(maps.Keys(rest)), ", ")
 		chosen = append(chosen, suite{name: "affected", area: "code", about: "longer tests that the changes can affect",
 			lacks: func() string { return why }})
 	}
@@ -199,13 +204,19 @@ func (p *pkg) testsName(names []string) (bool, error) {
 	for _, name := range names {
 		quoted = append(quoted, regexp.QuoteMeta(name))
 	}
-	inPath := regexp.MustCompile("[\"`/](" + strings.Join(quoted, "|") + `)["/]`)
+	return p.testsMatch(regexp.MustCompile("[\"`/](" + strings.Join(quoted, "|") + `)["/]`))
+}
+
+// leavesPackage matches a path that leads out of a test's directory.
+var leavesPackage = regexp.MustCompile("[\"`]\\.\\.[\"`/]")
+
+func (p *pkg) testsMatch(pattern *regexp.Regexp) (bool, error) {
 	for _, file := range p.testFiles() {
 		source, err := os.ReadFile(filepath.Join(p.Dir, file))
 		if err != nil {
 			return false, err
 		}
-		if inPath.Match(source) {
+		if pattern.Match(source) {
 			return true, nil
 		}
 	}

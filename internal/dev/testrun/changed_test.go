@@ -100,6 +100,17 @@ func TestChangeBreaksAnImporterWithoutTests(t *testing.T) {
 	}
 }
 
+func TestPossibleReadersAreNamed(t *testing.T) {
+	const reads = "package b\n\nimport \"testing\"\n\nfunc TestTree(t *testing.T) { t.Log(\"..\") }\n"
+	inTree(t, map[string]string{"a/a.go": "package a\n", "b/b_test.go": reads})
+	write(t, "a/data.txt", "new")
+	chosen, err := changedSuites(t.Context(), "HEAD")
+	check(t, err)
+	if last := chosen[len(chosen)-1]; last.lacks == nil || !strings.HasSuffix(last.lacks(), " in b") {
+		t.Errorf("the suite %s does not name b", last.name)
+	}
+}
+
 func TestChangedFiles(t *testing.T) {
 	inTree(t, map[string]string{"kept": "a", "edited": "b", "deleted": "c"})
 	write(t, "edited", "more")
