@@ -45,7 +45,7 @@ func changedSuites(ctx context.Context, since string) ([]suite, error) {
 		if !untagged[t] {
 			return false
 		}
-		isQuick := isUnit(t) || isDriver(t) || isCore(t)
+		isQuick := (isUnit(t) || isDriver(t) || isCore(t)) && !slices.Contains(importsAll, t.dir)
 		canRun := os.Geteuid() == 0 || !runsApart(t.dir)
 		return isRule(t) || r.affected[t.dir] && isQuick || r.changed[t.dir] && canRun
 	}

@@ -97,6 +97,10 @@ var later = []string{
 	"internal/node/monitoring.TestNodeWithoutQuorumReportsNoGroups",
 }
 
+// importsAll are packages that nearly every change reaches, and whose tests take long. make test-changed runs those
+// only if the package itself has changed.
+var importsAll = []string{"internal/cli", "internal/dev/corpus", "internal/node/api"}
+
 // racedTrees hold data or decide safety. make test-system applies the race detector there, and make test-release also
 // everywhere else: it makes a test several times slower.
 var racedTrees = []string{

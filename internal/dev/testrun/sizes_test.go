@@ -186,7 +186,7 @@ func TestTablesNameWhatExists(t *testing.T) {
 			exists[one.dir], exists[one.String()] = true, true
 		}
 	}
-	names := slices.Concat(daemons, drivers, later, slowWithDetector, longest)
+	names := slices.Concat(daemons, drivers, later, importsAll, slowWithDetector, longest)
 	for _, table := range []map[string]string{cores, labs, alone} {
 		names = slices.AppendSeq(names, maps.Keys(table))
 	}
