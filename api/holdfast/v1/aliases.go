@@ -283,7 +283,11 @@ type (
 	ServiceStep                   = messages.ServiceStep
 	ServicePause                  = messages.ServicePause
 	SurveyRequest                 = messages.SurveyRequest
+	Opening                       = messages.Opening
 	SurveyResponse                = messages.SurveyResponse
+	SurveyedFirewall              = messages.SurveyedFirewall
+	FirewallRule                  = messages.FirewallRule
+	SurveyedConnection            = messages.SurveyedConnection
 	SurveyedDisk                  = messages.SurveyedDisk
 	SurveyedVolume                = messages.SurveyedVolume
 	WorkRequest                   = messages.WorkRequest
@@ -297,7 +301,12 @@ type (
 	WorkRequest_Destroy           = messages.WorkRequest_Destroy
 	WorkRequest_Release           = messages.WorkRequest_Release
 	WorkRequest_EraseDir          = messages.WorkRequest_EraseDir
+	WorkRequest_Open_             = messages.WorkRequest_Open_
+	WorkRequest_Permit_           = messages.WorkRequest_Permit_
+	WorkRequest_Revoke            = messages.WorkRequest_Revoke
 	WorkResponse                  = messages.WorkResponse
+	WorkRequest_Open              = messages.WorkRequest_Open
+	WorkRequest_Permit            = messages.WorkRequest_Permit
 	WorkRequest_Disk              = messages.WorkRequest_Disk
 	WorkRequest_Mirror            = messages.WorkRequest_Mirror
 	WorkRequest_Fill              = messages.WorkRequest_Fill

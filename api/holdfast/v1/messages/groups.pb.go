@@ -2542,7 +2542,11 @@ type ServiceOrigin struct {
 	// What the recipe was given.
 	Parameters map[string]string `protobuf:"bytes,3,rep,name=parameters,proto3" json:"parameters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// TCP ports that it needs on each of its nodes.
-	Ports         []uint32 `protobuf:"varint,4,rep,packed,name=ports,proto3" json:"ports,omitempty"`
+	Ports []uint32 `protobuf:"varint,4,rep,packed,name=ports,proto3" json:"ports,omitempty"`
+	// Ports that must be open for its clients, such as 80/tcp or 8000-8010/udp. Each node checks its firewalld.
+	ClientPorts []string `protobuf:"bytes,5,rep,name=client_ports,json=clientPorts,proto3" json:"client_ports,omitempty"`
+	// Ports that must be open between the first links of its nodes.
+	PeerPorts     []string `protobuf:"bytes,6,rep,name=peer_ports,json=peerPorts,proto3" json:"peer_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2601,6 +2605,20 @@ func (x *ServiceOrigin) GetParameters() map[string]string {
 func (x *ServiceOrigin) GetPorts() []uint32 {
 	if x != nil {
 		return x.Ports
+	}
+	return nil
+}
+
+func (x *ServiceOrigin) GetClientPorts() []string {
+	if x != nil {
+		return x.ClientPorts
+	}
+	return nil
+}
+
+func (x *ServiceOrigin) GetPeerPorts() []string {
+	if x != nil {
+		return x.PeerPorts
 	}
 	return nil
 }
@@ -3622,14 +3640,17 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x10_pre_online_vetoB\x14\n" +
 	"\x12_trigger_argumentsB\x1b\n" +
 	"\x19_cluster_fail_over_policyB\x10\n" +
-	"\x0e_site_drill_atJ\x04\b\x04\x10\x05\"\xdc\x01\n" +
+	"\x0e_site_drill_atJ\x04\b\x04\x10\x05\"\x9e\x02\n" +
 	"\rServiceOrigin\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12J\n" +
 	"\n" +
 	"parameters\x18\x03 \x03(\v2*.holdfast.v1.ServiceOrigin.ParametersEntryR\n" +
 	"parameters\x12\x14\n" +
-	"\x05ports\x18\x04 \x03(\rR\x05ports\x1a=\n" +
+	"\x05ports\x18\x04 \x03(\rR\x05ports\x12!\n" +
+	"\fclient_ports\x18\x05 \x03(\tR\vclientPorts\x12\x1d\n" +
+	"\n" +
+	"peer_ports\x18\x06 \x03(\tR\tpeerPorts\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x12\n" +

@@ -409,6 +409,14 @@ type Recipe struct {
 	Client string `protobuf:"bytes,21,opt,name=client,proto3" json:"client,omitempty"`
 	// The same for data that have come by --from. Empty: as client.
 	AdoptedClient string `protobuf:"bytes,22,opt,name=adopted_client,json=adoptedClient,proto3" json:"adopted_client,omitempty"`
+	// Ports that the firewall must open for clients, such as 80, 53/udp or 8000-8010. A text may list several.
+	ClientPorts []string `protobuf:"bytes,23,rep,name=client_ports,json=clientPorts,proto3" json:"client_ports,omitempty"`
+	// The same for the service's other nodes, between their first links.
+	PeerPorts []string `protobuf:"bytes,24,rep,name=peer_ports,json=peerPorts,proto3" json:"peer_ports,omitempty"`
+	// Patterns of the files in /etc/apparmor.d whose profiles may confine its programs.
+	AppArmorProfiles []string `protobuf:"bytes,25,rep,name=app_armor_profiles,json=appArmorProfiles,proto3" json:"app_armor_profiles,omitempty"`
+	// Files that those programs must read and write, and directories with a / at their end.
+	AppArmorPaths []string `protobuf:"bytes,26,rep,name=app_armor_paths,json=appArmorPaths,proto3" json:"app_armor_paths,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -595,6 +603,34 @@ func (x *Recipe) GetAdoptedClient() string {
 		return x.AdoptedClient
 	}
 	return ""
+}
+
+func (x *Recipe) GetClientPorts() []string {
+	if x != nil {
+		return x.ClientPorts
+	}
+	return nil
+}
+
+func (x *Recipe) GetPeerPorts() []string {
+	if x != nil {
+		return x.PeerPorts
+	}
+	return nil
+}
+
+func (x *Recipe) GetAppArmorProfiles() []string {
+	if x != nil {
+		return x.AppArmorProfiles
+	}
+	return nil
+}
+
+func (x *Recipe) GetAppArmorPaths() []string {
+	if x != nil {
+		return x.AppArmorPaths
+	}
+	return nil
 }
 
 // RecipeParameter is a value that the user of a recipe sets.
@@ -1107,7 +1143,9 @@ type CreateServiceRequest struct {
 	// The questions of the plan, word for word. The run begins only if none is missing.
 	Agreed []string `protobuf:"bytes,12,rep,name=agreed,proto3" json:"agreed,omitempty"`
 	// A recipe in YAML, in place of one that the node has.
-	RecipeText    []byte `protobuf:"bytes,13,opt,name=recipe_text,json=recipeText,proto3" json:"recipe_text,omitempty"`
+	RecipeText []byte `protobuf:"bytes,13,opt,name=recipe_text,json=recipeText,proto3" json:"recipe_text,omitempty"`
+	// Neither open nor check its ports.
+	NoFirewall    bool `protobuf:"varint,14,opt,name=no_firewall,json=noFirewall,proto3" json:"no_firewall,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1231,6 +1269,13 @@ func (x *CreateServiceRequest) GetRecipeText() []byte {
 		return x.RecipeText
 	}
 	return nil
+}
+
+func (x *CreateServiceRequest) GetNoFirewall() bool {
+	if x != nil {
+		return x.NoFirewall
+	}
+	return false
 }
 
 type TestServiceRequest struct {
@@ -1957,7 +2002,7 @@ var File_api_holdfast_v1_recipes_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/recipes.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1eapi/holdfast/v1/services.proto\x1a\x1egoogle/protobuf/duration.proto\"\xe6\x06\n" +
+	"\x1dapi/holdfast/v1/recipes.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1eapi/holdfast/v1/services.proto\x1a\x1egoogle/protobuf/duration.proto\"\xfe\a\n" +
 	"\x06Recipe\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x124\n" +
@@ -1985,7 +2030,12 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x06groups\x18\x13 \x03(\v2\x12.holdfast.v1.GroupR\x06groups\x12>\n" +
 	"\tonly_with\x18\x14 \x03(\v2!.holdfast.v1.Recipe.OnlyWithEntryR\bonlyWith\x12\x16\n" +
 	"\x06client\x18\x15 \x01(\tR\x06client\x12%\n" +
-	"\x0eadopted_client\x18\x16 \x01(\tR\radoptedClient\x1a;\n" +
+	"\x0eadopted_client\x18\x16 \x01(\tR\radoptedClient\x12!\n" +
+	"\fclient_ports\x18\x17 \x03(\tR\vclientPorts\x12\x1d\n" +
+	"\n" +
+	"peer_ports\x18\x18 \x03(\tR\tpeerPorts\x12,\n" +
+	"\x12app_armor_profiles\x18\x19 \x03(\tR\x10appArmorProfiles\x12&\n" +
+	"\x0fapp_armor_paths\x18\x1a \x03(\tR\rappArmorPaths\x1a;\n" +
 	"\rOnlyWithEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc7\x02\n" +
@@ -2028,7 +2078,7 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\x0e2\x17.holdfast.v1.GroupStateR\x05state\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x14\n" +
 	"\x05nodes\x18\x06 \x03(\tR\x05nodes\x12\x18\n" +
-	"\aaddress\x18\a \x01(\tR\aaddress\"\xbc\x03\n" +
+	"\aaddress\x18\a \x01(\tR\aaddress\"\xdd\x03\n" +
 	"\x14CreateServiceRequest\x12\x16\n" +
 	"\x06recipe\x18\x01 \x01(\tR\x06recipe\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -2046,7 +2096,9 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\adry_run\x18\v \x01(\bR\x06dryRun\x12\x16\n" +
 	"\x06agreed\x18\f \x03(\tR\x06agreed\x12\x1f\n" +
 	"\vrecipe_text\x18\r \x01(\fR\n" +
-	"recipeText\x1a=\n" +
+	"recipeText\x12\x1f\n" +
+	"\vno_firewall\x18\x0e \x01(\bR\n" +
+	"noFirewall\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +

@@ -24,19 +24,27 @@ const (
 )
 
 type SurveyRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Service       string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
-	Disks         []string               `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
-	Dir           string                 `protobuf:"bytes,3,opt,name=dir,proto3" json:"dir,omitempty"`
-	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
-	From          string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
-	Programs      []*RecipeProgram       `protobuf:"bytes,6,rep,name=programs,proto3" json:"programs,omitempty"`
-	Users         []string               `protobuf:"bytes,7,rep,name=users,proto3" json:"users,omitempty"`
-	Ports         []uint32               `protobuf:"varint,8,rep,packed,name=ports,proto3" json:"ports,omitempty"`
-	Units         []string               `protobuf:"bytes,9,rep,name=units,proto3" json:"units,omitempty"`
-	Checks        []*RecipeCheck         `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"`
-	Values        map[string]string      `protobuf:"bytes,11,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Storage       RecipeStorage          `protobuf:"varint,12,opt,name=storage,proto3,enum=holdfast.v1.RecipeStorage" json:"storage,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Service  string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	Disks    []string               `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
+	Dir      string                 `protobuf:"bytes,3,opt,name=dir,proto3" json:"dir,omitempty"`
+	Address  string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`
+	From     string                 `protobuf:"bytes,5,opt,name=from,proto3" json:"from,omitempty"`
+	Programs []*RecipeProgram       `protobuf:"bytes,6,rep,name=programs,proto3" json:"programs,omitempty"`
+	Users    []string               `protobuf:"bytes,7,rep,name=users,proto3" json:"users,omitempty"`
+	Ports    []uint32               `protobuf:"varint,8,rep,packed,name=ports,proto3" json:"ports,omitempty"`
+	Units    []string               `protobuf:"bytes,9,rep,name=units,proto3" json:"units,omitempty"`
+	Checks   []*RecipeCheck         `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"`
+	Values   map[string]string      `protobuf:"bytes,11,rep,name=values,proto3" json:"values,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Storage  RecipeStorage          `protobuf:"varint,12,opt,name=storage,proto3,enum=holdfast.v1.RecipeStorage" json:"storage,omitempty"`
+	// What must get through the node's firewall.
+	Openings []*Opening `protobuf:"bytes,13,rep,name=openings,proto3" json:"openings,omitempty"`
+	// Addresses with TCP ports, to which the node connects.
+	Connect []string `protobuf:"bytes,14,rep,name=connect,proto3" json:"connect,omitempty"`
+	// As in Recipe.
+	AppArmorProfiles []string `protobuf:"bytes,15,rep,name=app_armor_profiles,json=appArmorProfiles,proto3" json:"app_armor_profiles,omitempty"`
+	// Report what the node has allowed for the service.
+	Allowed       bool `protobuf:"varint,16,opt,name=allowed,proto3" json:"allowed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -155,6 +163,115 @@ func (x *SurveyRequest) GetStorage() RecipeStorage {
 	return RecipeStorage_RECIPE_STORAGE_UNSPECIFIED
 }
 
+func (x *SurveyRequest) GetOpenings() []*Opening {
+	if x != nil {
+		return x.Openings
+	}
+	return nil
+}
+
+func (x *SurveyRequest) GetConnect() []string {
+	if x != nil {
+		return x.Connect
+	}
+	return nil
+}
+
+func (x *SurveyRequest) GetAppArmorProfiles() []string {
+	if x != nil {
+		return x.AppArmorProfiles
+	}
+	return nil
+}
+
+func (x *SurveyRequest) GetAllowed() bool {
+	if x != nil {
+		return x.Allowed
+	}
+	return false
+}
+
+// Opening is traffic that a firewall must let in.
+type Opening struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Such as 80/tcp or 8000-8010/udp.
+	Ports string `protobuf:"bytes,1,opt,name=ports,proto3" json:"ports,omitempty"`
+	// The network of the senders. Empty: that of the card for the address to.
+	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// Nobody else needs to get in.
+	OnlyFrom bool   `protobuf:"varint,3,opt,name=only_from,json=onlyFrom,proto3" json:"only_from,omitempty"`
+	To       string `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`
+	// It may also go to the node's other addresses.
+	AnyAddress    bool `protobuf:"varint,5,opt,name=any_address,json=anyAddress,proto3" json:"any_address,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Opening) Reset() {
+	*x = Opening{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Opening) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Opening) ProtoMessage() {}
+
+func (x *Opening) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Opening.ProtoReflect.Descriptor instead.
+func (*Opening) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Opening) GetPorts() string {
+	if x != nil {
+		return x.Ports
+	}
+	return ""
+}
+
+func (x *Opening) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *Opening) GetOnlyFrom() bool {
+	if x != nil {
+		return x.OnlyFrom
+	}
+	return false
+}
+
+func (x *Opening) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
+func (x *Opening) GetAnyAddress() bool {
+	if x != nil {
+		return x.AnyAddress
+	}
+	return false
+}
+
 type SurveyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What rules the service out here, one sentence each.
@@ -197,14 +314,23 @@ type SurveyResponse struct {
 	// When the directory was marked as this service's, in milliseconds since 1970.
 	MarkedMs int64 `protobuf:"varint,21,opt,name=marked_ms,json=markedMs,proto3" json:"marked_ms,omitempty"`
 	// The disk group that is imported here lacks a disk.
-	LacksDisk     bool `protobuf:"varint,22,opt,name=lacks_disk,json=lacksDisk,proto3" json:"lacks_disk,omitempty"`
+	LacksDisk bool `protobuf:"varint,22,opt,name=lacks_disk,json=lacksDisk,proto3" json:"lacks_disk,omitempty"`
+	// The answer to openings. An older release leaves it out.
+	Firewall *SurveyedFirewall `protobuf:"bytes,23,opt,name=firewall,proto3" json:"firewall,omitempty"`
+	// One for each of connect. An older release has none.
+	Connections []*SurveyedConnection `protobuf:"bytes,24,rep,name=connections,proto3" json:"connections,omitempty"`
+	// The files of those of app_armor_profiles that are loaded.
+	AppArmorProfiles []string `protobuf:"bytes,25,rep,name=app_armor_profiles,json=appArmorProfiles,proto3" json:"app_armor_profiles,omitempty"`
+	// With allowed: the rules that the node has added to firewalld, and the files with its rules for AppArmor.
+	Opened        []*FirewallRule `protobuf:"bytes,26,rep,name=opened,proto3" json:"opened,omitempty"`
+	AppArmorFiles []string        `protobuf:"bytes,27,rep,name=app_armor_files,json=appArmorFiles,proto3" json:"app_armor_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SurveyResponse) Reset() {
 	*x = SurveyResponse{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -216,7 +342,7 @@ func (x *SurveyResponse) String() string {
 func (*SurveyResponse) ProtoMessage() {}
 
 func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -229,7 +355,7 @@ func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyResponse.ProtoReflect.Descriptor instead.
 func (*SurveyResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *SurveyResponse) GetProblems() []string {
@@ -386,6 +512,238 @@ func (x *SurveyResponse) GetLacksDisk() bool {
 	return false
 }
 
+func (x *SurveyResponse) GetFirewall() *SurveyedFirewall {
+	if x != nil {
+		return x.Firewall
+	}
+	return nil
+}
+
+func (x *SurveyResponse) GetConnections() []*SurveyedConnection {
+	if x != nil {
+		return x.Connections
+	}
+	return nil
+}
+
+func (x *SurveyResponse) GetAppArmorProfiles() []string {
+	if x != nil {
+		return x.AppArmorProfiles
+	}
+	return nil
+}
+
+func (x *SurveyResponse) GetOpened() []*FirewallRule {
+	if x != nil {
+		return x.Opened
+	}
+	return nil
+}
+
+func (x *SurveyResponse) GetAppArmorFiles() []string {
+	if x != nil {
+		return x.AppArmorFiles
+	}
+	return nil
+}
+
+type SurveyedFirewall struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// firewalld runs.
+	Firewalld bool `protobuf:"varint,1,opt,name=firewalld,proto3" json:"firewalld,omitempty"`
+	// The rules that it needs for the service to have ports of its own.
+	Needed []*FirewallRule `protobuf:"bytes,2,rep,name=needed,proto3" json:"needed,omitempty"`
+	// What it refuses now, or will after a reload, and the commands that change that. Empty: nothing.
+	Closed string `protobuf:"bytes,3,opt,name=closed,proto3" json:"closed,omitempty"`
+	// What else may keep clients out, and what to do, one sentence each.
+	Doubts        []string `protobuf:"bytes,4,rep,name=doubts,proto3" json:"doubts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SurveyedFirewall) Reset() {
+	*x = SurveyedFirewall{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SurveyedFirewall) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SurveyedFirewall) ProtoMessage() {}
+
+func (x *SurveyedFirewall) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SurveyedFirewall.ProtoReflect.Descriptor instead.
+func (*SurveyedFirewall) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SurveyedFirewall) GetFirewalld() bool {
+	if x != nil {
+		return x.Firewalld
+	}
+	return false
+}
+
+func (x *SurveyedFirewall) GetNeeded() []*FirewallRule {
+	if x != nil {
+		return x.Needed
+	}
+	return nil
+}
+
+func (x *SurveyedFirewall) GetClosed() string {
+	if x != nil {
+		return x.Closed
+	}
+	return ""
+}
+
+func (x *SurveyedFirewall) GetDoubts() []string {
+	if x != nil {
+		return x.Doubts
+	}
+	return nil
+}
+
+// FirewallRule is a rich rule of firewalld.
+type FirewallRule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Zone  string                 `protobuf:"bytes,1,opt,name=zone,proto3" json:"zone,omitempty"`
+	Text  string                 `protobuf:"bytes,2,opt,name=text,proto3" json:"text,omitempty"`
+	// It belongs to the permanent configuration; else to the running one.
+	Permanent bool `protobuf:"varint,3,opt,name=permanent,proto3" json:"permanent,omitempty"`
+	// What it lets in, for people.
+	Purpose       string `protobuf:"bytes,4,opt,name=purpose,proto3" json:"purpose,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FirewallRule) Reset() {
+	*x = FirewallRule{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FirewallRule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FirewallRule) ProtoMessage() {}
+
+func (x *FirewallRule) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FirewallRule.ProtoReflect.Descriptor instead.
+func (*FirewallRule) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *FirewallRule) GetZone() string {
+	if x != nil {
+		return x.Zone
+	}
+	return ""
+}
+
+func (x *FirewallRule) GetText() string {
+	if x != nil {
+		return x.Text
+	}
+	return ""
+}
+
+func (x *FirewallRule) GetPermanent() bool {
+	if x != nil {
+		return x.Permanent
+	}
+	return false
+}
+
+func (x *FirewallRule) GetPurpose() string {
+	if x != nil {
+		return x.Purpose
+	}
+	return ""
+}
+
+type SurveyedConnection struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Why it has failed. Empty: it was accepted.
+	Failure string `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"`
+	// The answer was that of a port at which nothing listens.
+	Refused       bool `protobuf:"varint,2,opt,name=refused,proto3" json:"refused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SurveyedConnection) Reset() {
+	*x = SurveyedConnection{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SurveyedConnection) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SurveyedConnection) ProtoMessage() {}
+
+func (x *SurveyedConnection) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SurveyedConnection.ProtoReflect.Descriptor instead.
+func (*SurveyedConnection) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *SurveyedConnection) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *SurveyedConnection) GetRefused() bool {
+	if x != nil {
+		return x.Refused
+	}
+	return false
+}
+
 type SurveyedDisk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Path  string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
@@ -407,7 +765,7 @@ type SurveyedDisk struct {
 
 func (x *SurveyedDisk) Reset() {
 	*x = SurveyedDisk{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -419,7 +777,7 @@ func (x *SurveyedDisk) String() string {
 func (*SurveyedDisk) ProtoMessage() {}
 
 func (x *SurveyedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -432,7 +790,7 @@ func (x *SurveyedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedDisk.ProtoReflect.Descriptor instead.
 func (*SurveyedDisk) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SurveyedDisk) GetPath() string {
@@ -503,7 +861,7 @@ type SurveyedVolume struct {
 
 func (x *SurveyedVolume) Reset() {
 	*x = SurveyedVolume{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -515,7 +873,7 @@ func (x *SurveyedVolume) String() string {
 func (*SurveyedVolume) ProtoMessage() {}
 
 func (x *SurveyedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -528,7 +886,7 @@ func (x *SurveyedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedVolume.ProtoReflect.Descriptor instead.
 func (*SurveyedVolume) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SurveyedVolume) GetName() string {
@@ -570,6 +928,9 @@ type WorkRequest struct {
 	//	*WorkRequest_Destroy
 	//	*WorkRequest_Release
 	//	*WorkRequest_EraseDir
+	//	*WorkRequest_Open_
+	//	*WorkRequest_Permit_
+	//	*WorkRequest_Revoke
 	Step          isWorkRequest_Step `protobuf_oneof:"step"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -577,7 +938,7 @@ type WorkRequest struct {
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -589,7 +950,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -602,7 +963,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *WorkRequest) GetService() string {
@@ -723,6 +1084,33 @@ func (x *WorkRequest) GetEraseDir() string {
 	return ""
 }
 
+func (x *WorkRequest) GetOpen() *WorkRequest_Open {
+	if x != nil {
+		if x, ok := x.Step.(*WorkRequest_Open_); ok {
+			return x.Open
+		}
+	}
+	return nil
+}
+
+func (x *WorkRequest) GetPermit() *WorkRequest_Permit {
+	if x != nil {
+		if x, ok := x.Step.(*WorkRequest_Permit_); ok {
+			return x.Permit
+		}
+	}
+	return nil
+}
+
+func (x *WorkRequest) GetRevoke() bool {
+	if x != nil {
+		if x, ok := x.Step.(*WorkRequest_Revoke); ok {
+			return x.Revoke
+		}
+	}
+	return false
+}
+
 type isWorkRequest_Step interface {
 	isWorkRequest_Step()
 }
@@ -773,6 +1161,19 @@ type WorkRequest_EraseDir struct {
 	EraseDir string `protobuf:"bytes,13,opt,name=erase_dir,json=eraseDir,proto3,oneof"`
 }
 
+type WorkRequest_Open_ struct {
+	Open *WorkRequest_Open `protobuf:"bytes,14,opt,name=open,proto3,oneof"`
+}
+
+type WorkRequest_Permit_ struct {
+	Permit *WorkRequest_Permit `protobuf:"bytes,15,opt,name=permit,proto3,oneof"`
+}
+
+type WorkRequest_Revoke struct {
+	// Take back what open and permit have done for the service.
+	Revoke bool `protobuf:"varint,16,opt,name=revoke,proto3,oneof"`
+}
+
 func (*WorkRequest_Disk_) isWorkRequest_Step() {}
 
 func (*WorkRequest_Mirror_) isWorkRequest_Step() {}
@@ -793,6 +1194,12 @@ func (*WorkRequest_Release) isWorkRequest_Step() {}
 
 func (*WorkRequest_EraseDir) isWorkRequest_Step() {}
 
+func (*WorkRequest_Open_) isWorkRequest_Step() {}
+
+func (*WorkRequest_Permit_) isWorkRequest_Step() {}
+
+func (*WorkRequest_Revoke) isWorkRequest_Step() {}
+
 type WorkResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Progress string                 `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
@@ -807,7 +1214,7 @@ type WorkResponse struct {
 
 func (x *WorkResponse) Reset() {
 	*x = WorkResponse{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -819,7 +1226,7 @@ func (x *WorkResponse) String() string {
 func (*WorkResponse) ProtoMessage() {}
 
 func (x *WorkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -832,7 +1239,7 @@ func (x *WorkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkResponse.ProtoReflect.Descriptor instead.
 func (*WorkResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *WorkResponse) GetProgress() string {
@@ -863,6 +1270,104 @@ func (x *WorkResponse) GetValues() map[string]string {
 	return nil
 }
 
+// Open adds the rules that firewalld lacks.
+type WorkRequest_Open struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Openings      []*Opening             `protobuf:"bytes,1,rep,name=openings,proto3" json:"openings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkRequest_Open) Reset() {
+	*x = WorkRequest_Open{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkRequest_Open) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkRequest_Open) ProtoMessage() {}
+
+func (x *WorkRequest_Open) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkRequest_Open.ProtoReflect.Descriptor instead.
+func (*WorkRequest_Open) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 1}
+}
+
+func (x *WorkRequest_Open) GetOpenings() []*Opening {
+	if x != nil {
+		return x.Openings
+	}
+	return nil
+}
+
+// Permit lets the programs that AppArmor confines use some paths. Its fields are as in Recipe.
+type WorkRequest_Permit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Profiles      []string               `protobuf:"bytes,1,rep,name=profiles,proto3" json:"profiles,omitempty"`
+	Paths         []string               `protobuf:"bytes,2,rep,name=paths,proto3" json:"paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkRequest_Permit) Reset() {
+	*x = WorkRequest_Permit{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkRequest_Permit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkRequest_Permit) ProtoMessage() {}
+
+func (x *WorkRequest_Permit) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkRequest_Permit.ProtoReflect.Descriptor instead.
+func (*WorkRequest_Permit) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 2}
+}
+
+func (x *WorkRequest_Permit) GetProfiles() []string {
+	if x != nil {
+		return x.Profiles
+	}
+	return nil
+}
+
+func (x *WorkRequest_Permit) GetPaths() []string {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
 // Disk prepares and shares a disk.
 type WorkRequest_Disk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -875,7 +1380,7 @@ type WorkRequest_Disk struct {
 
 func (x *WorkRequest_Disk) Reset() {
 	*x = WorkRequest_Disk{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +1392,7 @@ func (x *WorkRequest_Disk) String() string {
 func (*WorkRequest_Disk) ProtoMessage() {}
 
 func (x *WorkRequest_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +1405,7 @@ func (x *WorkRequest_Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Disk.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Disk) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{4, 1}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 3}
 }
 
 func (x *WorkRequest_Disk) GetPath() string {
@@ -931,7 +1436,7 @@ type WorkRequest_Mirror struct {
 
 func (x *WorkRequest_Mirror) Reset() {
 	*x = WorkRequest_Mirror{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +1448,7 @@ func (x *WorkRequest_Mirror) String() string {
 func (*WorkRequest_Mirror) ProtoMessage() {}
 
 func (x *WorkRequest_Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +1461,7 @@ func (x *WorkRequest_Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Mirror.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Mirror) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{4, 2}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 4}
 }
 
 func (x *WorkRequest_Mirror) GetDisks() []string {
@@ -1003,7 +1508,7 @@ type WorkRequest_Fill struct {
 
 func (x *WorkRequest_Fill) Reset() {
 	*x = WorkRequest_Fill{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1015,7 +1520,7 @@ func (x *WorkRequest_Fill) String() string {
 func (*WorkRequest_Fill) ProtoMessage() {}
 
 func (x *WorkRequest_Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1028,7 +1533,7 @@ func (x *WorkRequest_Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Fill.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Fill) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{4, 3}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 5}
 }
 
 func (x *WorkRequest_Fill) GetStorage() RecipeStorage {
@@ -1085,7 +1590,7 @@ type WorkRequest_Keep struct {
 
 func (x *WorkRequest_Keep) Reset() {
 	*x = WorkRequest_Keep{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1602,7 @@ func (x *WorkRequest_Keep) String() string {
 func (*WorkRequest_Keep) ProtoMessage() {}
 
 func (x *WorkRequest_Keep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1615,7 @@ func (x *WorkRequest_Keep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Keep.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Keep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{4, 4}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 6}
 }
 
 func (x *WorkRequest_Keep) GetDir() string {
@@ -1138,7 +1643,7 @@ var File_api_holdfast_v1_recipework_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\n" +
-	" api/holdfast/v1/recipework.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/recipes.proto\"\xdc\x03\n" +
+	" api/holdfast/v1/recipework.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/recipes.proto\"\xf0\x04\n" +
 	"\rSurveyRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05disks\x18\x02 \x03(\tR\x05disks\x12\x10\n" +
@@ -1152,10 +1657,21 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x06checks\x18\n" +
 	" \x03(\v2\x18.holdfast.v1.RecipeCheckR\x06checks\x12>\n" +
 	"\x06values\x18\v \x03(\v2&.holdfast.v1.SurveyRequest.ValuesEntryR\x06values\x124\n" +
-	"\astorage\x18\f \x01(\x0e2\x1a.holdfast.v1.RecipeStorageR\astorage\x1a9\n" +
+	"\astorage\x18\f \x01(\x0e2\x1a.holdfast.v1.RecipeStorageR\astorage\x120\n" +
+	"\bopenings\x18\r \x03(\v2\x14.holdfast.v1.OpeningR\bopenings\x12\x18\n" +
+	"\aconnect\x18\x0e \x03(\tR\aconnect\x12,\n" +
+	"\x12app_armor_profiles\x18\x0f \x03(\tR\x10appArmorProfiles\x12\x18\n" +
+	"\aallowed\x18\x10 \x01(\bR\aallowed\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfb\x06\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x01\n" +
+	"\aOpening\x12\x14\n" +
+	"\x05ports\x18\x01 \x01(\tR\x05ports\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x1b\n" +
+	"\tonly_from\x18\x03 \x01(\bR\bonlyFrom\x12\x0e\n" +
+	"\x02to\x18\x04 \x01(\tR\x02to\x12\x1f\n" +
+	"\vany_address\x18\x05 \x01(\bR\n" +
+	"anyAddress\"\x82\t\n" +
 	"\x0eSurveyResponse\x12\x1a\n" +
 	"\bproblems\x18\x01 \x03(\tR\bproblems\x12/\n" +
 	"\x05disks\x18\x02 \x03(\v2\x19.holdfast.v1.SurveyedDiskR\x05disks\x12<\n" +
@@ -1184,14 +1700,32 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\tfrom_link\x18\x14 \x01(\tR\bfromLink\x12\x1b\n" +
 	"\tmarked_ms\x18\x15 \x01(\x03R\bmarkedMs\x12\x1d\n" +
 	"\n" +
-	"lacks_disk\x18\x16 \x01(\bR\tlacksDisk\x1a8\n" +
+	"lacks_disk\x18\x16 \x01(\bR\tlacksDisk\x129\n" +
+	"\bfirewall\x18\x17 \x01(\v2\x1d.holdfast.v1.SurveyedFirewallR\bfirewall\x12A\n" +
+	"\vconnections\x18\x18 \x03(\v2\x1f.holdfast.v1.SurveyedConnectionR\vconnections\x12,\n" +
+	"\x12app_armor_profiles\x18\x19 \x03(\tR\x10appArmorProfiles\x121\n" +
+	"\x06opened\x18\x1a \x03(\v2\x19.holdfast.v1.FirewallRuleR\x06opened\x12&\n" +
+	"\x0fapp_armor_files\x18\x1b \x03(\tR\rappArmorFiles\x1a8\n" +
 	"\n" +
 	"UsersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe8\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x93\x01\n" +
+	"\x10SurveyedFirewall\x12\x1c\n" +
+	"\tfirewalld\x18\x01 \x01(\bR\tfirewalld\x121\n" +
+	"\x06needed\x18\x02 \x03(\v2\x19.holdfast.v1.FirewallRuleR\x06needed\x12\x16\n" +
+	"\x06closed\x18\x03 \x01(\tR\x06closed\x12\x16\n" +
+	"\x06doubts\x18\x04 \x03(\tR\x06doubts\"n\n" +
+	"\fFirewallRule\x12\x12\n" +
+	"\x04zone\x18\x01 \x01(\tR\x04zone\x12\x12\n" +
+	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1c\n" +
+	"\tpermanent\x18\x03 \x01(\bR\tpermanent\x12\x18\n" +
+	"\apurpose\x18\x04 \x01(\tR\apurpose\"H\n" +
+	"\x12SurveyedConnection\x12\x18\n" +
+	"\afailure\x18\x01 \x01(\tR\afailure\x12\x18\n" +
+	"\arefused\x18\x02 \x01(\bR\arefused\"\xe8\x01\n" +
 	"\fSurveyedDisk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x18\n" +
@@ -1207,7 +1741,7 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe6\a\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe6\t\n" +
 	"\vWorkRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12<\n" +
@@ -1222,10 +1756,18 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	" \x01(\bH\x00R\vawaitMirror\x12\x1a\n" +
 	"\adestroy\x18\v \x01(\tH\x00R\adestroy\x12\x1a\n" +
 	"\arelease\x18\f \x01(\tH\x00R\arelease\x12\x1d\n" +
-	"\terase_dir\x18\r \x01(\tH\x00R\beraseDir\x1a9\n" +
+	"\terase_dir\x18\r \x01(\tH\x00R\beraseDir\x123\n" +
+	"\x04open\x18\x0e \x01(\v2\x1d.holdfast.v1.WorkRequest.OpenH\x00R\x04open\x129\n" +
+	"\x06permit\x18\x0f \x01(\v2\x1f.holdfast.v1.WorkRequest.PermitH\x00R\x06permit\x12\x18\n" +
+	"\x06revoke\x18\x10 \x01(\bH\x00R\x06revoke\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a4\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
+	"\x04Open\x120\n" +
+	"\bopenings\x18\x01 \x03(\v2\x14.holdfast.v1.OpeningR\bopenings\x1a:\n" +
+	"\x06Permit\x12\x1a\n" +
+	"\bprofiles\x18\x01 \x03(\tR\bprofiles\x12\x14\n" +
+	"\x05paths\x18\x02 \x03(\tR\x05paths\x1a4\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x18\n" +
 	"\acontent\x18\x02 \x01(\tR\acontent\x1ag\n" +
@@ -1270,55 +1812,69 @@ func file_api_holdfast_v1_recipework_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_recipework_proto_rawDescData
 }
 
-var file_api_holdfast_v1_recipework_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_api_holdfast_v1_recipework_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
 var file_api_holdfast_v1_recipework_proto_goTypes = []any{
 	(*SurveyRequest)(nil),      // 0: holdfast.v1.SurveyRequest
-	(*SurveyResponse)(nil),     // 1: holdfast.v1.SurveyResponse
-	(*SurveyedDisk)(nil),       // 2: holdfast.v1.SurveyedDisk
-	(*SurveyedVolume)(nil),     // 3: holdfast.v1.SurveyedVolume
-	(*WorkRequest)(nil),        // 4: holdfast.v1.WorkRequest
-	(*WorkResponse)(nil),       // 5: holdfast.v1.WorkResponse
-	nil,                        // 6: holdfast.v1.SurveyRequest.ValuesEntry
-	nil,                        // 7: holdfast.v1.SurveyResponse.UsersEntry
-	nil,                        // 8: holdfast.v1.SurveyResponse.ValuesEntry
-	nil,                        // 9: holdfast.v1.SurveyedVolume.TagsEntry
-	nil,                        // 10: holdfast.v1.WorkRequest.ValuesEntry
-	(*WorkRequest_Disk)(nil),   // 11: holdfast.v1.WorkRequest.Disk
-	(*WorkRequest_Mirror)(nil), // 12: holdfast.v1.WorkRequest.Mirror
-	(*WorkRequest_Fill)(nil),   // 13: holdfast.v1.WorkRequest.Fill
-	(*WorkRequest_Keep)(nil),   // 14: holdfast.v1.WorkRequest.Keep
-	nil,                        // 15: holdfast.v1.WorkResponse.ValuesEntry
-	(*RecipeProgram)(nil),      // 16: holdfast.v1.RecipeProgram
-	(*RecipeCheck)(nil),        // 17: holdfast.v1.RecipeCheck
-	(RecipeStorage)(0),         // 18: holdfast.v1.RecipeStorage
+	(*Opening)(nil),            // 1: holdfast.v1.Opening
+	(*SurveyResponse)(nil),     // 2: holdfast.v1.SurveyResponse
+	(*SurveyedFirewall)(nil),   // 3: holdfast.v1.SurveyedFirewall
+	(*FirewallRule)(nil),       // 4: holdfast.v1.FirewallRule
+	(*SurveyedConnection)(nil), // 5: holdfast.v1.SurveyedConnection
+	(*SurveyedDisk)(nil),       // 6: holdfast.v1.SurveyedDisk
+	(*SurveyedVolume)(nil),     // 7: holdfast.v1.SurveyedVolume
+	(*WorkRequest)(nil),        // 8: holdfast.v1.WorkRequest
+	(*WorkResponse)(nil),       // 9: holdfast.v1.WorkResponse
+	nil,                        // 10: holdfast.v1.SurveyRequest.ValuesEntry
+	nil,                        // 11: holdfast.v1.SurveyResponse.UsersEntry
+	nil,                        // 12: holdfast.v1.SurveyResponse.ValuesEntry
+	nil,                        // 13: holdfast.v1.SurveyedVolume.TagsEntry
+	nil,                        // 14: holdfast.v1.WorkRequest.ValuesEntry
+	(*WorkRequest_Open)(nil),   // 15: holdfast.v1.WorkRequest.Open
+	(*WorkRequest_Permit)(nil), // 16: holdfast.v1.WorkRequest.Permit
+	(*WorkRequest_Disk)(nil),   // 17: holdfast.v1.WorkRequest.Disk
+	(*WorkRequest_Mirror)(nil), // 18: holdfast.v1.WorkRequest.Mirror
+	(*WorkRequest_Fill)(nil),   // 19: holdfast.v1.WorkRequest.Fill
+	(*WorkRequest_Keep)(nil),   // 20: holdfast.v1.WorkRequest.Keep
+	nil,                        // 21: holdfast.v1.WorkResponse.ValuesEntry
+	(*RecipeProgram)(nil),      // 22: holdfast.v1.RecipeProgram
+	(*RecipeCheck)(nil),        // 23: holdfast.v1.RecipeCheck
+	(RecipeStorage)(0),         // 24: holdfast.v1.RecipeStorage
 }
 var file_api_holdfast_v1_recipework_proto_depIdxs = []int32{
-	16, // 0: holdfast.v1.SurveyRequest.programs:type_name -> holdfast.v1.RecipeProgram
-	17, // 1: holdfast.v1.SurveyRequest.checks:type_name -> holdfast.v1.RecipeCheck
-	6,  // 2: holdfast.v1.SurveyRequest.values:type_name -> holdfast.v1.SurveyRequest.ValuesEntry
-	18, // 3: holdfast.v1.SurveyRequest.storage:type_name -> holdfast.v1.RecipeStorage
-	2,  // 4: holdfast.v1.SurveyResponse.disks:type_name -> holdfast.v1.SurveyedDisk
-	7,  // 5: holdfast.v1.SurveyResponse.users:type_name -> holdfast.v1.SurveyResponse.UsersEntry
-	8,  // 6: holdfast.v1.SurveyResponse.values:type_name -> holdfast.v1.SurveyResponse.ValuesEntry
-	3,  // 7: holdfast.v1.SurveyResponse.volumes:type_name -> holdfast.v1.SurveyedVolume
-	3,  // 8: holdfast.v1.SurveyedDisk.volumes:type_name -> holdfast.v1.SurveyedVolume
-	9,  // 9: holdfast.v1.SurveyedVolume.tags:type_name -> holdfast.v1.SurveyedVolume.TagsEntry
-	10, // 10: holdfast.v1.WorkRequest.values:type_name -> holdfast.v1.WorkRequest.ValuesEntry
-	11, // 11: holdfast.v1.WorkRequest.disk:type_name -> holdfast.v1.WorkRequest.Disk
-	12, // 12: holdfast.v1.WorkRequest.mirror:type_name -> holdfast.v1.WorkRequest.Mirror
-	13, // 13: holdfast.v1.WorkRequest.fill:type_name -> holdfast.v1.WorkRequest.Fill
-	14, // 14: holdfast.v1.WorkRequest.keep:type_name -> holdfast.v1.WorkRequest.Keep
-	15, // 15: holdfast.v1.WorkResponse.values:type_name -> holdfast.v1.WorkResponse.ValuesEntry
-	18, // 16: holdfast.v1.WorkRequest.Fill.storage:type_name -> holdfast.v1.RecipeStorage
-	0,  // 17: holdfast.v1.RecipeWorkService.Survey:input_type -> holdfast.v1.SurveyRequest
-	4,  // 18: holdfast.v1.RecipeWorkService.Work:input_type -> holdfast.v1.WorkRequest
-	1,  // 19: holdfast.v1.RecipeWorkService.Survey:output_type -> holdfast.v1.SurveyResponse
-	5,  // 20: holdfast.v1.RecipeWorkService.Work:output_type -> holdfast.v1.WorkResponse
-	19, // [19:21] is the sub-list for method output_type
-	17, // [17:19] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	22, // 0: holdfast.v1.SurveyRequest.programs:type_name -> holdfast.v1.RecipeProgram
+	23, // 1: holdfast.v1.SurveyRequest.checks:type_name -> holdfast.v1.RecipeCheck
+	10, // 2: holdfast.v1.SurveyRequest.values:type_name -> holdfast.v1.SurveyRequest.ValuesEntry
+	24, // 3: holdfast.v1.SurveyRequest.storage:type_name -> holdfast.v1.RecipeStorage
+	1,  // 4: holdfast.v1.SurveyRequest.openings:type_name -> holdfast.v1.Opening
+	6,  // 5: holdfast.v1.SurveyResponse.disks:type_name -> holdfast.v1.SurveyedDisk
+	11, // 6: holdfast.v1.SurveyResponse.users:type_name -> holdfast.v1.SurveyResponse.UsersEntry
+	12, // 7: holdfast.v1.SurveyResponse.values:type_name -> holdfast.v1.SurveyResponse.ValuesEntry
+	7,  // 8: holdfast.v1.SurveyResponse.volumes:type_name -> holdfast.v1.SurveyedVolume
+	3,  // 9: holdfast.v1.SurveyResponse.firewall:type_name -> holdfast.v1.SurveyedFirewall
+	5,  // 10: holdfast.v1.SurveyResponse.connections:type_name -> holdfast.v1.SurveyedConnection
+	4,  // 11: holdfast.v1.SurveyResponse.opened:type_name -> holdfast.v1.FirewallRule
+	4,  // 12: holdfast.v1.SurveyedFirewall.needed:type_name -> holdfast.v1.FirewallRule
+	7,  // 13: holdfast.v1.SurveyedDisk.volumes:type_name -> holdfast.v1.SurveyedVolume
+	13, // 14: holdfast.v1.SurveyedVolume.tags:type_name -> holdfast.v1.SurveyedVolume.TagsEntry
+	14, // 15: holdfast.v1.WorkRequest.values:type_name -> holdfast.v1.WorkRequest.ValuesEntry
+	17, // 16: holdfast.v1.WorkRequest.disk:type_name -> holdfast.v1.WorkRequest.Disk
+	18, // 17: holdfast.v1.WorkRequest.mirror:type_name -> holdfast.v1.WorkRequest.Mirror
+	19, // 18: holdfast.v1.WorkRequest.fill:type_name -> holdfast.v1.WorkRequest.Fill
+	20, // 19: holdfast.v1.WorkRequest.keep:type_name -> holdfast.v1.WorkRequest.Keep
+	15, // 20: holdfast.v1.WorkRequest.open:type_name -> holdfast.v1.WorkRequest.Open
+	16, // 21: holdfast.v1.WorkRequest.permit:type_name -> holdfast.v1.WorkRequest.Permit
+	21, // 22: holdfast.v1.WorkResponse.values:type_name -> holdfast.v1.WorkResponse.ValuesEntry
+	1,  // 23: holdfast.v1.WorkRequest.Open.openings:type_name -> holdfast.v1.Opening
+	24, // 24: holdfast.v1.WorkRequest.Fill.storage:type_name -> holdfast.v1.RecipeStorage
+	0,  // 25: holdfast.v1.RecipeWorkService.Survey:input_type -> holdfast.v1.SurveyRequest
+	8,  // 26: holdfast.v1.RecipeWorkService.Work:input_type -> holdfast.v1.WorkRequest
+	2,  // 27: holdfast.v1.RecipeWorkService.Survey:output_type -> holdfast.v1.SurveyResponse
+	9,  // 28: holdfast.v1.RecipeWorkService.Work:output_type -> holdfast.v1.WorkResponse
+	27, // [27:29] is the sub-list for method output_type
+	25, // [25:27] is the sub-list for method input_type
+	25, // [25:25] is the sub-list for extension type_name
+	25, // [25:25] is the sub-list for extension extendee
+	0,  // [0:25] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_recipework_proto_init() }
@@ -1327,7 +1883,7 @@ func file_api_holdfast_v1_recipework_proto_init() {
 		return
 	}
 	file_api_holdfast_v1_recipes_proto_init()
-	file_api_holdfast_v1_recipework_proto_msgTypes[4].OneofWrappers = []any{
+	file_api_holdfast_v1_recipework_proto_msgTypes[8].OneofWrappers = []any{
 		(*WorkRequest_Disk_)(nil),
 		(*WorkRequest_Mirror_)(nil),
 		(*WorkRequest_Fill_)(nil),
@@ -1338,6 +1894,9 @@ func file_api_holdfast_v1_recipework_proto_init() {
 		(*WorkRequest_Destroy)(nil),
 		(*WorkRequest_Release)(nil),
 		(*WorkRequest_EraseDir)(nil),
+		(*WorkRequest_Open_)(nil),
+		(*WorkRequest_Permit_)(nil),
+		(*WorkRequest_Revoke)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1345,7 +1904,7 @@ func file_api_holdfast_v1_recipework_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_recipework_proto_rawDesc), len(file_api_holdfast_v1_recipework_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   22,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
