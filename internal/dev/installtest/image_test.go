@@ -26,7 +26,17 @@ const nbdClients = "qemu-utils,libnbd-bin"
 const guestPackages = "qemu-system-x86,qemu-utils,ovmf,libnbd-bin,libvirt-daemon-system,libvirt-clients," +
 	"openssh-server,openssh-client,netcat-openbsd,podman,crun,busybox-static"
 
+// wholePackages are a kernel, and what claims disks and guards ports on a server.
+const wholePackages = basePackages + ",linux-image-amd64,udev,kmod,lvm2,mdadm,multipath-tools,firewalld,apparmor," +
+	"openssh-server,netbase,xfsprogs,attr,fdisk,samba,smbclient"
+
+const guardedPackages = "selinux-basics,selinux-policy-default,policycoreutils-python-utils,auditd," +
+	"apparmor-profiles,mariadb-server,nfs-kernel-server," +
+	"qemu-system-x86,qemu-utils,ovmf,swtpm,swtpm-tools,libvirt-daemon-system,libvirt-clients"
+
 var (
+	wholeDebian12      = newSystem("bookworm", "15", wholePackages)
+	wholeDebian13      = newSystem("trixie", "17", wholePackages+","+guardedPackages)
 	debian12           = newSystem("bookworm", "15", basePackages)
 	debian13           = newSystem("trixie", "17", "systemd-sysv,dbus,iproute2,netbase,procps,e2fsprogs,rpm,"+nbdClients)
 	debian13WithGuests = newSystem("trixie", "17", basePackages+","+guestPackages)

@@ -9,7 +9,7 @@ import (
 
 // relax gives the cluster timers that a busy test machine can keep.
 func (s *site) relax() {
-	s.n1.run("holdfast apply -f - <<<'{kind: Cluster, name: shop, timers: {peerinact: 5s}}'")
+	s.n1.run("holdfast apply -f - <<<'{kind: Cluster, name: shop, timers: {peerinact: " + s.peerinact + "}}'")
 }
 
 func TestDatabase(t *testing.T) {

@@ -110,7 +110,7 @@ func (m *machine) do(s *step) {
 		m.busy = nil
 	}
 	first, _, _ := strings.Cut(s.command, "\n")
-	m.t.Logf("%4.0fs %s# %s", time.Since(m.begun).Seconds(), m.name, first)
+	m.step(m.name + "# " + first)
 	switch {
 	case strings.HasPrefix(first, "poweroff"), first == "reboot": // it stays off until the test switches it on
 		_, _ = m.try(s.command) // the shell goes down with the machine
@@ -158,7 +158,7 @@ func (m *machine) open(script, input string) *terminal {
 	cmd, term := m.shell(ctx, script), &terminal{}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), term, term
 	term.wait = func() error {
-		defer time.AfterFunc(patience, cancel).Stop()
+		defer time.AfterFunc(m.patience, cancel).Stop()
 		if err := cmd.Wait(); err != nil {
 			return fmt.Errorf("%s# %s: %w\n%s", m.name, script, err, term)
 		}

@@ -84,7 +84,8 @@ func (s *site) prepareGuests() {
 	check(s.t, err)
 	key := s.n1.run("ssh-keygen -q -N '' -t ed25519 -f .ssh/id_ed25519; cat .ssh/id_ed25519")
 	for _, m := range []*machine{s.n1, s.n2} {
-		onHost(s.t, `cp "$1" "$3/kernel"; cp "$2" "$3/initrd"`, kernel, initrd, m.path("/srv"))
+		m.upload(kernel, "/srv/kernel")
+		m.upload(initrd, "/srv/initrd")
 		m.run(`umask 077; echo '` + key + `' >.ssh/id_ed25519; ssh-keygen -y -f .ssh/id_ed25519 >.ssh/authorized_keys
 			echo 'StrictHostKeyChecking accept-new' >.ssh/config`)
 		// The machines share a kernel, so libvirt must leave its devices and control groups alone.

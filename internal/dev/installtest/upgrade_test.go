@@ -107,7 +107,7 @@ func upgradeFrom(t *testing.T, commit string) {
 // setUpByHand makes the cluster of first-cluster.md with the means of the first release.
 func (s *site) setUpByHand(program string) {
 	for _, m := range s.machines() {
-		onHost(s.t, `cp "$1" "$2"`, program, m.path("/root/old"))
+		m.upload(program, "/root/old")
 		m.run("./by-hand")
 	}
 	s.n3.await("holdfast arbiter token >token")
