@@ -304,7 +304,9 @@ type (
 	WorkRequest_Open_             = messages.WorkRequest_Open_
 	WorkRequest_Permit_           = messages.WorkRequest_Permit_
 	WorkRequest_Revoke            = messages.WorkRequest_Revoke
+	WorkRequest_Label_            = messages.WorkRequest_Label_
 	WorkResponse                  = messages.WorkResponse
+	WorkRequest_Label             = messages.WorkRequest_Label
 	WorkRequest_Open              = messages.WorkRequest_Open
 	WorkRequest_Permit            = messages.WorkRequest_Permit
 	WorkRequest_Disk              = messages.WorkRequest_Disk

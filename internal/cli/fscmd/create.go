@@ -54,7 +54,8 @@ With --type gfs2 it makes or adopts a GFS2. That may also be on a disk: write it
 	f.Var(&k.size, "size", "size of the volume, at least 300M")
 	f.Uint32Var(&k.mirrors, "mirrors", 0, "copies of the volume, each on another node where possible (default 1)")
 	f.StringVar(&k.point, "mount", "", "directory to mount it at; it must be empty or missing")
-	f.StringVar(&k.options, "options", "", "mount options: ro, nosuid, nodev, noexec, nosymfollow, sync")
+	f.StringVar(&k.options, "options", "",
+		"mount options: ro, nosuid, nodev, noexec, nosymfollow, sync, and context=LABEL for SELinux")
 	f.StringSliceVar(&k.nodes, "nodes", nil, "nodes that mount it (default: all)")
 	f.BoolVar(&k.adopt, "adopt", false, "use an existing file system")
 	f.BoolVar(&k.dryRun, "dry-run", false, "only check a new served file system, and show what would be made")

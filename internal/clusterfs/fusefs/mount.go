@@ -13,23 +13,24 @@ import (
 	"golang.org/x/sys/unix"
 
 	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 )
 
 // Mount makes a file system that no directory shows yet. It returns the kernel's device and the mount. flags are
-// those of mount(2).
-func Mount(source string, flags uintptr) (device, mount int, err error) {
+// those of mount(2). label is the SELinux context of all its files, or empty.
+func Mount(source string, flags uintptr, label string) (device, mount int, err error) {
 	device, err = unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
 		return -1, -1, fmt.Errorf("this node has no FUSE (%w): load the module fuse", err)
 	}
-	if mount, err = mountOn(device, source, flags); err != nil {
+	if mount, err = mountOn(device, source, flags, label); err != nil {
 		unix.Close(device)
 		return -1, -1, fmt.Errorf("mount FUSE: %w", err)
 	}
 	return device, mount, nil
 }
 
-func mountOn(device int, source string, flags uintptr) (int, error) {
+func mountOn(device int, source string, flags uintptr, label string) (int, error) {
 	config, err := unix.Fsopen("fuse", unix.FSOPEN_CLOEXEC)
 	if err != nil {
 		return -1, err
@@ -44,6 +45,11 @@ func mountOn(device int, source string, flags uintptr) (int, error) {
 	}
 	if flags&unix.MS_SYNCHRONOUS != 0 {
 		errs = append(errs, unix.FsconfigSetFlag(config, "sync"))
+	}
+	if label != "" && selinux.Enabled() { // as in mount(8), a node without SELinux ignores it
+		if err := unix.FsconfigSetString(config, "context", label); err != nil {
+			return -1, fmt.Errorf("SELinux does not take the context %q (%w): write one that its policy has", label, err)
+		}
 	}
 	if err := errors.Join(append(errs, unix.FsconfigCreate(config))...); err != nil {
 		return -1, err

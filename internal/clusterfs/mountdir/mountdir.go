@@ -59,6 +59,8 @@ type Order struct {
 	Point    string `json:"point"`
 	// Flags are those of mount(2).
 	Flags uintptr `json:"flags"`
+	// Label is the SELinux context of all files.
+	Label string `json:"label,omitempty"`
 }
 
 // Begin empties the directory, and leaves an order in it.

@@ -83,17 +83,14 @@ func (d *Disk) nameSpare(dir *openFile, c *fspb.Create) error {
 	return err
 }
 
-// bequeaths says whether a directory may give new files more than its group: an ACL, a label, a project or a hint.
+// bequeaths says whether a directory may give new files more than its group: an ACL, a project or a hint.
+// An SELinux label does not count, since programs see that of their mount.
 func bequeaths(dir int) bool {
 	const hasAttributes = 1 << 31
 	var a extended
 	if ioctl(dir, getExtended, unsafe.Pointer(&a)) != nil || a.flags&^hasAttributes != 0 {
 		return true
 	}
-	for _, name := range []string{"system.posix_acl_default", "security.selinux"} {
-		if _, err := unix.Fgetxattr(dir, name, nil); err == nil {
-			return true
-		}
-	}
-	return false
+	_, err := unix.Fgetxattr(dir, "system.posix_acl_default", nil)
+	return err == nil
 }

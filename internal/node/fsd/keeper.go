@@ -121,7 +121,8 @@ func (k *keeper) getFiles() (mount int, err error) {
 		}
 	}
 	var f files
-	if f.device, mount, err = fusefs.Mount(clusterfs.DeviceDir+k.Volume, k.order.Flags); err != nil {
+	f.device, mount, err = fusefs.Mount(clusterfs.DeviceDir+k.Volume, k.order.Flags, k.order.Label)
+	if err != nil {
 		return -1, err
 	}
 	if f.requests, err = sharedMemory("holdfs-requests", fusefs.Size); err != nil {

@@ -68,6 +68,7 @@ func (m Machine) Examine(ctx context.Context, stateDir string) []Finding {
 		return e.findings
 	}
 	e.check("clock", "synchronized", checkClock)
+	s.checkSecurityModule(e)
 	if keys, _ := filepath.Glob(filepath.Join(stateDir, "*.key")); len(keys) > 0 { // it is a node
 		e.check("files", stateDir+" has space, and its keys are private", func(e *examination) {
 			checkFiles(e, stateDir, keys)

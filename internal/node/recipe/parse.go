@@ -95,6 +95,11 @@ func check(r *v1.Recipe) []protoyaml.Fault {
 			return text
 		})
 	}
+	for dir, path := range r.GetLabelLike() {
+		c.uses("labelLike", dir, path)
+		c.must(strings.HasPrefix(dir, "${dir}") || strings.HasPrefix(dir, "${data}"), "labelLike",
+			"begin each directory with ${dir} or ${data}")
+	}
 	c.uses("addressRequires", r.GetAddressRequires()...)
 	for resource, value := range r.GetOnlyWith() {
 		c.uses("onlyWith", resource, "${"+value+"}")

@@ -49,6 +49,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	c.checkName()
 	c.surveyNodes(ctx)
 	c.checkNodes()
+	c.checkLabels()
 	c.checkDisks()
 	if c.existing == nil {
 		c.checkData()

@@ -119,7 +119,7 @@ func (d *deletion) addCleanup(ctx context.Context, r *v1.Recipe, origin *v1.Serv
 	if r == nil {
 		d.warn("", "this node lacks the recipe %s, so what that has prepared on the nodes stays", d.recipe)
 	}
-	if r.GetCleanup() == "" {
+	if r.GetCleanup() == "" && len(r.GetLabelLike()) == 0 {
 		return
 	}
 	// An administrator of the group may have changed these values, so they are checked again.
@@ -131,12 +131,15 @@ func (d *deletion) addCleanup(ctx context.Context, r *v1.Recipe, origin *v1.Serv
 	for _, node := range d.nodes {
 		if d.cluster.Running(ctx, node) {
 			nodes = append(nodes, node)
-		} else {
+		} else if r.GetCleanup() != "" {
 			d.warn(node, "it is not in the cluster now, so what the recipe has prepared there stays")
 		}
 	}
-	d.add("clean up on "+human.List(nodes), d.onEach(nodes, scriptWork(r.GetCleanup()), nil),
-		scriptCommand(nodes, r.GetCleanup(), d.values, nil))
+	d.addUnlabelling(ctx, r, nodes)
+	if r.GetCleanup() != "" {
+		d.add("clean up on "+human.List(nodes), d.onEach(nodes, scriptWork(r.GetCleanup()), nil),
+			scriptCommand(nodes, r.GetCleanup(), d.values, nil))
+	}
 }
 
 func (d *deletion) keepData() {

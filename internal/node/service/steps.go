@@ -29,6 +29,7 @@ func (c *creation) addSteps() {
 			c.addDisks()
 			c.addMirror()
 		}
+		c.addLabels()
 		c.addComparison() // before the original is stopped for nothing
 		c.addUnits()
 		c.addPreparation()

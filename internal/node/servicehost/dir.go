@@ -18,6 +18,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
+	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -172,7 +173,7 @@ func readOwn(dir string, names ...string) recipe.Values {
 	return values
 }
 
-func (j *job) keep(step *v1.WorkRequest_Keep) error {
+func (j *job) keep(ctx context.Context, step *v1.WorkRequest_Keep) error {
 	dir := step.GetDir()
 	if step.GetCreate() {
 		if service, _ := ownerOf(dir); service != j.service {
@@ -184,6 +185,9 @@ func (j *job) keep(step *v1.WorkRequest_Keep) error {
 			return err
 		}
 		if err := j.mark(dir, step.GetSecrets()); err != nil {
+			return err
+		}
+		if err := selinux.Relabel(ctx, dir); err != nil {
 			return err
 		}
 	}
@@ -234,6 +238,10 @@ func (j *job) fillDir(ctx context.Context, step *v1.WorkRequest_Fill) error {
 		return err
 	}
 	if err := makeDirs(fresh); err != nil {
+		return err
+	}
+	// A new file system has no labels. What the script makes inherits these.
+	if err := selinux.Relabel(ctx, dir); err != nil {
 		return err
 	}
 	values := readOwn(dir, step.GetSecrets()...)
@@ -308,6 +316,9 @@ func (j *job) copyIn(ctx context.Context, step *v1.WorkRequest_Fill, values reci
 				return &v1.WorkResponse{Progress: "copies " + from, Done: done, Total: size}
 			})
 		if err != nil {
+			return err
+		}
+		if err := labelCopy(ctx, from, dir, values["new"]); err != nil {
 			return err
 		}
 		return j.run(ctx, step.GetScript(), values)

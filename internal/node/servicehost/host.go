@@ -64,7 +64,9 @@ func (h Host) Work(ctx context.Context, q *v1.WorkRequest, report func(*v1.WorkR
 	defer unlock()
 	switch step := q.GetStep().(type) {
 	case *v1.WorkRequest_Keep_:
-		return j.keep(step.Keep)
+		return j.keep(ctx, step.Keep)
+	case *v1.WorkRequest_Label_:
+		return label(step.Label)
 	case *v1.WorkRequest_AwaitMirror:
 		return j.awaitMirror(ctx)
 	}

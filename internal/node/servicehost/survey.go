@@ -21,6 +21,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/network"
 	"github.com/holdfast-ha/holdfast/internal/linux/distro"
+	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -32,6 +33,7 @@ type survey struct {
 // Survey looks at all that a request names, and goes on after a problem.
 func (h Host) Survey(ctx context.Context, q *v1.SurveyRequest) *v1.SurveyResponse {
 	s := survey{&v1.SurveyResponse{Users: map[string]string{}, Values: map[string]string{}}, q}
+	s.Selinux = selinux.Enabled()
 	equipped := s.programs()
 	s.users(equipped)
 	s.disks(ctx)

@@ -417,6 +417,8 @@ type Recipe struct {
 	AppArmorProfiles []string `protobuf:"bytes,25,rep,name=app_armor_profiles,json=appArmorProfiles,proto3" json:"app_armor_profiles,omitempty"`
 	// Files that those programs must read and write, and directories with a / at their end.
 	AppArmorPaths []string `protobuf:"bytes,26,rep,name=app_armor_paths,json=appArmorPaths,proto3" json:"app_armor_paths,omitempty"`
+	// For SELinux: its directories, each with the path whose labels it gets, such as ${data}: /var/lib/mysql.
+	LabelLike     map[string]string `protobuf:"bytes,27,rep,name=label_like,json=labelLike,proto3" json:"label_like,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -629,6 +631,13 @@ func (x *Recipe) GetAppArmorProfiles() []string {
 func (x *Recipe) GetAppArmorPaths() []string {
 	if x != nil {
 		return x.AppArmorPaths
+	}
+	return nil
+}
+
+func (x *Recipe) GetLabelLike() map[string]string {
+	if x != nil {
+		return x.LabelLike
 	}
 	return nil
 }
@@ -2002,7 +2011,7 @@ var File_api_holdfast_v1_recipes_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/recipes.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1eapi/holdfast/v1/services.proto\x1a\x1egoogle/protobuf/duration.proto\"\xfe\a\n" +
+	"\x1dapi/holdfast/v1/recipes.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1eapi/holdfast/v1/services.proto\x1a\x1egoogle/protobuf/duration.proto\"\xff\b\n" +
 	"\x06Recipe\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x124\n" +
@@ -2035,8 +2044,13 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\n" +
 	"peer_ports\x18\x18 \x03(\tR\tpeerPorts\x12,\n" +
 	"\x12app_armor_profiles\x18\x19 \x03(\tR\x10appArmorProfiles\x12&\n" +
-	"\x0fapp_armor_paths\x18\x1a \x03(\tR\rappArmorPaths\x1a;\n" +
+	"\x0fapp_armor_paths\x18\x1a \x03(\tR\rappArmorPaths\x12A\n" +
+	"\n" +
+	"label_like\x18\x1b \x03(\v2\".holdfast.v1.Recipe.LabelLikeEntryR\tlabelLike\x1a;\n" +
 	"\rOnlyWithEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
+	"\x0eLabelLikeEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc7\x02\n" +
 	"\x0fRecipeParameter\x12\x12\n" +
@@ -2207,7 +2221,7 @@ func file_api_holdfast_v1_recipes_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_recipes_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_api_holdfast_v1_recipes_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_api_holdfast_v1_recipes_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_api_holdfast_v1_recipes_proto_goTypes = []any{
 	(RecipeStorage)(0),              // 0: holdfast.v1.RecipeStorage
 	(RecipeAddress)(0),              // 1: holdfast.v1.RecipeAddress
@@ -2237,11 +2251,12 @@ var file_api_holdfast_v1_recipes_proto_goTypes = []any{
 	(*ServiceStep)(nil),             // 25: holdfast.v1.ServiceStep
 	(*ServicePause)(nil),            // 26: holdfast.v1.ServicePause
 	nil,                             // 27: holdfast.v1.Recipe.OnlyWithEntry
-	nil,                             // 28: holdfast.v1.CreateServiceRequest.ParametersEntry
-	(*Group)(nil),                   // 29: holdfast.v1.Group
-	(*Source)(nil),                  // 30: holdfast.v1.Source
-	(GroupState)(0),                 // 31: holdfast.v1.GroupState
-	(*durationpb.Duration)(nil),     // 32: google.protobuf.Duration
+	nil,                             // 28: holdfast.v1.Recipe.LabelLikeEntry
+	nil,                             // 29: holdfast.v1.CreateServiceRequest.ParametersEntry
+	(*Group)(nil),                   // 30: holdfast.v1.Group
+	(*Source)(nil),                  // 31: holdfast.v1.Source
+	(GroupState)(0),                 // 32: holdfast.v1.GroupState
+	(*durationpb.Duration)(nil),     // 33: google.protobuf.Duration
 }
 var file_api_holdfast_v1_recipes_proto_depIdxs = []int32{
 	0,  // 0: holdfast.v1.Recipe.storage:type_name -> holdfast.v1.RecipeStorage
@@ -2249,44 +2264,45 @@ var file_api_holdfast_v1_recipes_proto_depIdxs = []int32{
 	7,  // 2: holdfast.v1.Recipe.parameters:type_name -> holdfast.v1.RecipeParameter
 	8,  // 3: holdfast.v1.Recipe.programs:type_name -> holdfast.v1.RecipeProgram
 	9,  // 4: holdfast.v1.Recipe.checks:type_name -> holdfast.v1.RecipeCheck
-	29, // 5: holdfast.v1.Recipe.groups:type_name -> holdfast.v1.Group
+	30, // 5: holdfast.v1.Recipe.groups:type_name -> holdfast.v1.Group
 	27, // 6: holdfast.v1.Recipe.only_with:type_name -> holdfast.v1.Recipe.OnlyWithEntry
-	2,  // 7: holdfast.v1.RecipeParameter.kind:type_name -> holdfast.v1.RecipeParameter.Kind
-	6,  // 8: holdfast.v1.ListRecipesResponse.recipes:type_name -> holdfast.v1.Recipe
-	30, // 9: holdfast.v1.ListServicesResponse.source:type_name -> holdfast.v1.Source
-	14, // 10: holdfast.v1.ListServicesResponse.services:type_name -> holdfast.v1.ServiceInfo
-	31, // 11: holdfast.v1.ServiceInfo.state:type_name -> holdfast.v1.GroupState
-	28, // 12: holdfast.v1.CreateServiceRequest.parameters:type_name -> holdfast.v1.CreateServiceRequest.ParametersEntry
-	23, // 13: holdfast.v1.ListServiceRunsResponse.runs:type_name -> holdfast.v1.ServiceRun
-	23, // 14: holdfast.v1.ServiceRunResponse.run:type_name -> holdfast.v1.ServiceRun
-	3,  // 15: holdfast.v1.ServiceRun.state:type_name -> holdfast.v1.ServiceRun.State
-	24, // 16: holdfast.v1.ServiceRun.checks:type_name -> holdfast.v1.ServiceCheck
-	25, // 17: holdfast.v1.ServiceRun.steps:type_name -> holdfast.v1.ServiceStep
-	26, // 18: holdfast.v1.ServiceRun.pauses:type_name -> holdfast.v1.ServicePause
-	4,  // 19: holdfast.v1.ServiceCheck.result:type_name -> holdfast.v1.ServiceCheck.Result
-	5,  // 20: holdfast.v1.ServiceStep.state:type_name -> holdfast.v1.ServiceStep.State
-	32, // 21: holdfast.v1.ServicePause.pause:type_name -> google.protobuf.Duration
-	10, // 22: holdfast.v1.RecipeService.List:input_type -> holdfast.v1.ListRecipesRequest
-	12, // 23: holdfast.v1.RecipeService.ListServices:input_type -> holdfast.v1.ListServicesRequest
-	15, // 24: holdfast.v1.RecipeService.Create:input_type -> holdfast.v1.CreateServiceRequest
-	16, // 25: holdfast.v1.RecipeService.Test:input_type -> holdfast.v1.TestServiceRequest
-	17, // 26: holdfast.v1.RecipeService.Delete:input_type -> holdfast.v1.DeleteServiceRequest
-	18, // 27: holdfast.v1.RecipeService.GetRun:input_type -> holdfast.v1.GetServiceRunRequest
-	20, // 28: holdfast.v1.RecipeService.ListRuns:input_type -> holdfast.v1.ListServiceRunsRequest
-	19, // 29: holdfast.v1.RecipeService.CancelRun:input_type -> holdfast.v1.CancelServiceRunRequest
-	11, // 30: holdfast.v1.RecipeService.List:output_type -> holdfast.v1.ListRecipesResponse
-	13, // 31: holdfast.v1.RecipeService.ListServices:output_type -> holdfast.v1.ListServicesResponse
-	22, // 32: holdfast.v1.RecipeService.Create:output_type -> holdfast.v1.ServiceRunResponse
-	22, // 33: holdfast.v1.RecipeService.Test:output_type -> holdfast.v1.ServiceRunResponse
-	22, // 34: holdfast.v1.RecipeService.Delete:output_type -> holdfast.v1.ServiceRunResponse
-	22, // 35: holdfast.v1.RecipeService.GetRun:output_type -> holdfast.v1.ServiceRunResponse
-	21, // 36: holdfast.v1.RecipeService.ListRuns:output_type -> holdfast.v1.ListServiceRunsResponse
-	22, // 37: holdfast.v1.RecipeService.CancelRun:output_type -> holdfast.v1.ServiceRunResponse
-	30, // [30:38] is the sub-list for method output_type
-	22, // [22:30] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	28, // 7: holdfast.v1.Recipe.label_like:type_name -> holdfast.v1.Recipe.LabelLikeEntry
+	2,  // 8: holdfast.v1.RecipeParameter.kind:type_name -> holdfast.v1.RecipeParameter.Kind
+	6,  // 9: holdfast.v1.ListRecipesResponse.recipes:type_name -> holdfast.v1.Recipe
+	31, // 10: holdfast.v1.ListServicesResponse.source:type_name -> holdfast.v1.Source
+	14, // 11: holdfast.v1.ListServicesResponse.services:type_name -> holdfast.v1.ServiceInfo
+	32, // 12: holdfast.v1.ServiceInfo.state:type_name -> holdfast.v1.GroupState
+	29, // 13: holdfast.v1.CreateServiceRequest.parameters:type_name -> holdfast.v1.CreateServiceRequest.ParametersEntry
+	23, // 14: holdfast.v1.ListServiceRunsResponse.runs:type_name -> holdfast.v1.ServiceRun
+	23, // 15: holdfast.v1.ServiceRunResponse.run:type_name -> holdfast.v1.ServiceRun
+	3,  // 16: holdfast.v1.ServiceRun.state:type_name -> holdfast.v1.ServiceRun.State
+	24, // 17: holdfast.v1.ServiceRun.checks:type_name -> holdfast.v1.ServiceCheck
+	25, // 18: holdfast.v1.ServiceRun.steps:type_name -> holdfast.v1.ServiceStep
+	26, // 19: holdfast.v1.ServiceRun.pauses:type_name -> holdfast.v1.ServicePause
+	4,  // 20: holdfast.v1.ServiceCheck.result:type_name -> holdfast.v1.ServiceCheck.Result
+	5,  // 21: holdfast.v1.ServiceStep.state:type_name -> holdfast.v1.ServiceStep.State
+	33, // 22: holdfast.v1.ServicePause.pause:type_name -> google.protobuf.Duration
+	10, // 23: holdfast.v1.RecipeService.List:input_type -> holdfast.v1.ListRecipesRequest
+	12, // 24: holdfast.v1.RecipeService.ListServices:input_type -> holdfast.v1.ListServicesRequest
+	15, // 25: holdfast.v1.RecipeService.Create:input_type -> holdfast.v1.CreateServiceRequest
+	16, // 26: holdfast.v1.RecipeService.Test:input_type -> holdfast.v1.TestServiceRequest
+	17, // 27: holdfast.v1.RecipeService.Delete:input_type -> holdfast.v1.DeleteServiceRequest
+	18, // 28: holdfast.v1.RecipeService.GetRun:input_type -> holdfast.v1.GetServiceRunRequest
+	20, // 29: holdfast.v1.RecipeService.ListRuns:input_type -> holdfast.v1.ListServiceRunsRequest
+	19, // 30: holdfast.v1.RecipeService.CancelRun:input_type -> holdfast.v1.CancelServiceRunRequest
+	11, // 31: holdfast.v1.RecipeService.List:output_type -> holdfast.v1.ListRecipesResponse
+	13, // 32: holdfast.v1.RecipeService.ListServices:output_type -> holdfast.v1.ListServicesResponse
+	22, // 33: holdfast.v1.RecipeService.Create:output_type -> holdfast.v1.ServiceRunResponse
+	22, // 34: holdfast.v1.RecipeService.Test:output_type -> holdfast.v1.ServiceRunResponse
+	22, // 35: holdfast.v1.RecipeService.Delete:output_type -> holdfast.v1.ServiceRunResponse
+	22, // 36: holdfast.v1.RecipeService.GetRun:output_type -> holdfast.v1.ServiceRunResponse
+	21, // 37: holdfast.v1.RecipeService.ListRuns:output_type -> holdfast.v1.ListServiceRunsResponse
+	22, // 38: holdfast.v1.RecipeService.CancelRun:output_type -> holdfast.v1.ServiceRunResponse
+	31, // [31:39] is the sub-list for method output_type
+	23, // [23:31] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_recipes_proto_init() }
@@ -2302,7 +2318,7 @@ func file_api_holdfast_v1_recipes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_recipes_proto_rawDesc), len(file_api_holdfast_v1_recipes_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   23,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

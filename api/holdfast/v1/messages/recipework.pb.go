@@ -324,6 +324,8 @@ type SurveyResponse struct {
 	// With allowed: the rules that the node has added to firewalld, and the files with its rules for AppArmor.
 	Opened        []*FirewallRule `protobuf:"bytes,26,rep,name=opened,proto3" json:"opened,omitempty"`
 	AppArmorFiles []string        `protobuf:"bytes,27,rep,name=app_armor_files,json=appArmorFiles,proto3" json:"app_armor_files,omitempty"`
+	// SELinux runs, enforcing or not.
+	Selinux       bool `protobuf:"varint,28,opt,name=selinux,proto3" json:"selinux,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -545,6 +547,13 @@ func (x *SurveyResponse) GetAppArmorFiles() []string {
 		return x.AppArmorFiles
 	}
 	return nil
+}
+
+func (x *SurveyResponse) GetSelinux() bool {
+	if x != nil {
+		return x.Selinux
+	}
+	return false
 }
 
 type SurveyedFirewall struct {
@@ -931,6 +940,7 @@ type WorkRequest struct {
 	//	*WorkRequest_Open_
 	//	*WorkRequest_Permit_
 	//	*WorkRequest_Revoke
+	//	*WorkRequest_Label_
 	Step          isWorkRequest_Step `protobuf_oneof:"step"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1111,6 +1121,15 @@ func (x *WorkRequest) GetRevoke() bool {
 	return false
 }
 
+func (x *WorkRequest) GetLabel() *WorkRequest_Label {
+	if x != nil {
+		if x, ok := x.Step.(*WorkRequest_Label_); ok {
+			return x.Label
+		}
+	}
+	return nil
+}
+
 type isWorkRequest_Step interface {
 	isWorkRequest_Step()
 }
@@ -1174,6 +1193,10 @@ type WorkRequest_Revoke struct {
 	Revoke bool `protobuf:"varint,16,opt,name=revoke,proto3,oneof"`
 }
 
+type WorkRequest_Label_ struct {
+	Label *WorkRequest_Label `protobuf:"bytes,17,opt,name=label,proto3,oneof"`
+}
+
 func (*WorkRequest_Disk_) isWorkRequest_Step() {}
 
 func (*WorkRequest_Mirror_) isWorkRequest_Step() {}
@@ -1199,6 +1222,8 @@ func (*WorkRequest_Open_) isWorkRequest_Step() {}
 func (*WorkRequest_Permit_) isWorkRequest_Step() {}
 
 func (*WorkRequest_Revoke) isWorkRequest_Step() {}
+
+func (*WorkRequest_Label_) isWorkRequest_Step() {}
 
 type WorkResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
@@ -1270,6 +1295,61 @@ func (x *WorkResponse) GetValues() map[string]string {
 	return nil
 }
 
+// Label tells SELinux to label some directories like others.
+type WorkRequest_Label struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in Recipe.
+	LabelLike map[string]string `protobuf:"bytes,1,rep,name=label_like,json=labelLike,proto3" json:"label_like,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Take that back.
+	Remove        bool `protobuf:"varint,2,opt,name=remove,proto3" json:"remove,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkRequest_Label) Reset() {
+	*x = WorkRequest_Label{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkRequest_Label) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkRequest_Label) ProtoMessage() {}
+
+func (x *WorkRequest_Label) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkRequest_Label.ProtoReflect.Descriptor instead.
+func (*WorkRequest_Label) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 1}
+}
+
+func (x *WorkRequest_Label) GetLabelLike() map[string]string {
+	if x != nil {
+		return x.LabelLike
+	}
+	return nil
+}
+
+func (x *WorkRequest_Label) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
 // Open adds the rules that firewalld lacks.
 type WorkRequest_Open struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1280,7 +1360,7 @@ type WorkRequest_Open struct {
 
 func (x *WorkRequest_Open) Reset() {
 	*x = WorkRequest_Open{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1372,7 @@ func (x *WorkRequest_Open) String() string {
 func (*WorkRequest_Open) ProtoMessage() {}
 
 func (x *WorkRequest_Open) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1385,7 @@ func (x *WorkRequest_Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Open.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Open) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 1}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 2}
 }
 
 func (x *WorkRequest_Open) GetOpenings() []*Opening {
@@ -1326,7 +1406,7 @@ type WorkRequest_Permit struct {
 
 func (x *WorkRequest_Permit) Reset() {
 	*x = WorkRequest_Permit{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1338,7 +1418,7 @@ func (x *WorkRequest_Permit) String() string {
 func (*WorkRequest_Permit) ProtoMessage() {}
 
 func (x *WorkRequest_Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1351,7 +1431,7 @@ func (x *WorkRequest_Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Permit.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Permit) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 2}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 3}
 }
 
 func (x *WorkRequest_Permit) GetProfiles() []string {
@@ -1380,7 +1460,7 @@ type WorkRequest_Disk struct {
 
 func (x *WorkRequest_Disk) Reset() {
 	*x = WorkRequest_Disk{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1392,7 +1472,7 @@ func (x *WorkRequest_Disk) String() string {
 func (*WorkRequest_Disk) ProtoMessage() {}
 
 func (x *WorkRequest_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1405,7 +1485,7 @@ func (x *WorkRequest_Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Disk.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Disk) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 3}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 4}
 }
 
 func (x *WorkRequest_Disk) GetPath() string {
@@ -1436,7 +1516,7 @@ type WorkRequest_Mirror struct {
 
 func (x *WorkRequest_Mirror) Reset() {
 	*x = WorkRequest_Mirror{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1448,7 +1528,7 @@ func (x *WorkRequest_Mirror) String() string {
 func (*WorkRequest_Mirror) ProtoMessage() {}
 
 func (x *WorkRequest_Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1461,7 +1541,7 @@ func (x *WorkRequest_Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Mirror.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Mirror) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 4}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 5}
 }
 
 func (x *WorkRequest_Mirror) GetDisks() []string {
@@ -1508,7 +1588,7 @@ type WorkRequest_Fill struct {
 
 func (x *WorkRequest_Fill) Reset() {
 	*x = WorkRequest_Fill{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1520,7 +1600,7 @@ func (x *WorkRequest_Fill) String() string {
 func (*WorkRequest_Fill) ProtoMessage() {}
 
 func (x *WorkRequest_Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1533,7 +1613,7 @@ func (x *WorkRequest_Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Fill.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Fill) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 5}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 6}
 }
 
 func (x *WorkRequest_Fill) GetStorage() RecipeStorage {
@@ -1590,7 +1670,7 @@ type WorkRequest_Keep struct {
 
 func (x *WorkRequest_Keep) Reset() {
 	*x = WorkRequest_Keep{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +1682,7 @@ func (x *WorkRequest_Keep) String() string {
 func (*WorkRequest_Keep) ProtoMessage() {}
 
 func (x *WorkRequest_Keep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +1695,7 @@ func (x *WorkRequest_Keep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Keep.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Keep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 6}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 7}
 }
 
 func (x *WorkRequest_Keep) GetDir() string {
@@ -1671,7 +1751,7 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\tonly_from\x18\x03 \x01(\bR\bonlyFrom\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x1f\n" +
 	"\vany_address\x18\x05 \x01(\bR\n" +
-	"anyAddress\"\x82\t\n" +
+	"anyAddress\"\x9c\t\n" +
 	"\x0eSurveyResponse\x12\x1a\n" +
 	"\bproblems\x18\x01 \x03(\tR\bproblems\x12/\n" +
 	"\x05disks\x18\x02 \x03(\v2\x19.holdfast.v1.SurveyedDiskR\x05disks\x12<\n" +
@@ -1705,7 +1785,8 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\vconnections\x18\x18 \x03(\v2\x1f.holdfast.v1.SurveyedConnectionR\vconnections\x12,\n" +
 	"\x12app_armor_profiles\x18\x19 \x03(\tR\x10appArmorProfiles\x121\n" +
 	"\x06opened\x18\x1a \x03(\v2\x19.holdfast.v1.FirewallRuleR\x06opened\x12&\n" +
-	"\x0fapp_armor_files\x18\x1b \x03(\tR\rappArmorFiles\x1a8\n" +
+	"\x0fapp_armor_files\x18\x1b \x03(\tR\rappArmorFiles\x12\x18\n" +
+	"\aselinux\x18\x1c \x01(\bR\aselinux\x1a8\n" +
 	"\n" +
 	"UsersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1741,7 +1822,7 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xe6\t\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcc\v\n" +
 	"\vWorkRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12<\n" +
@@ -1759,8 +1840,16 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\terase_dir\x18\r \x01(\tH\x00R\beraseDir\x123\n" +
 	"\x04open\x18\x0e \x01(\v2\x1d.holdfast.v1.WorkRequest.OpenH\x00R\x04open\x129\n" +
 	"\x06permit\x18\x0f \x01(\v2\x1f.holdfast.v1.WorkRequest.PermitH\x00R\x06permit\x12\x18\n" +
-	"\x06revoke\x18\x10 \x01(\bH\x00R\x06revoke\x1a9\n" +
+	"\x06revoke\x18\x10 \x01(\bH\x00R\x06revoke\x126\n" +
+	"\x05label\x18\x11 \x01(\v2\x1e.holdfast.v1.WorkRequest.LabelH\x00R\x05label\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a\xab\x01\n" +
+	"\x05Label\x12L\n" +
+	"\n" +
+	"label_like\x18\x01 \x03(\v2-.holdfast.v1.WorkRequest.Label.LabelLikeEntryR\tlabelLike\x12\x16\n" +
+	"\x06remove\x18\x02 \x01(\bR\x06remove\x1a<\n" +
+	"\x0eLabelLikeEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
 	"\x04Open\x120\n" +
@@ -1812,7 +1901,7 @@ func file_api_holdfast_v1_recipework_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_recipework_proto_rawDescData
 }
 
-var file_api_holdfast_v1_recipework_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_api_holdfast_v1_recipework_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
 var file_api_holdfast_v1_recipework_proto_goTypes = []any{
 	(*SurveyRequest)(nil),      // 0: holdfast.v1.SurveyRequest
 	(*Opening)(nil),            // 1: holdfast.v1.Opening
@@ -1829,22 +1918,24 @@ var file_api_holdfast_v1_recipework_proto_goTypes = []any{
 	nil,                        // 12: holdfast.v1.SurveyResponse.ValuesEntry
 	nil,                        // 13: holdfast.v1.SurveyedVolume.TagsEntry
 	nil,                        // 14: holdfast.v1.WorkRequest.ValuesEntry
-	(*WorkRequest_Open)(nil),   // 15: holdfast.v1.WorkRequest.Open
-	(*WorkRequest_Permit)(nil), // 16: holdfast.v1.WorkRequest.Permit
-	(*WorkRequest_Disk)(nil),   // 17: holdfast.v1.WorkRequest.Disk
-	(*WorkRequest_Mirror)(nil), // 18: holdfast.v1.WorkRequest.Mirror
-	(*WorkRequest_Fill)(nil),   // 19: holdfast.v1.WorkRequest.Fill
-	(*WorkRequest_Keep)(nil),   // 20: holdfast.v1.WorkRequest.Keep
-	nil,                        // 21: holdfast.v1.WorkResponse.ValuesEntry
-	(*RecipeProgram)(nil),      // 22: holdfast.v1.RecipeProgram
-	(*RecipeCheck)(nil),        // 23: holdfast.v1.RecipeCheck
-	(RecipeStorage)(0),         // 24: holdfast.v1.RecipeStorage
+	(*WorkRequest_Label)(nil),  // 15: holdfast.v1.WorkRequest.Label
+	(*WorkRequest_Open)(nil),   // 16: holdfast.v1.WorkRequest.Open
+	(*WorkRequest_Permit)(nil), // 17: holdfast.v1.WorkRequest.Permit
+	(*WorkRequest_Disk)(nil),   // 18: holdfast.v1.WorkRequest.Disk
+	(*WorkRequest_Mirror)(nil), // 19: holdfast.v1.WorkRequest.Mirror
+	(*WorkRequest_Fill)(nil),   // 20: holdfast.v1.WorkRequest.Fill
+	(*WorkRequest_Keep)(nil),   // 21: holdfast.v1.WorkRequest.Keep
+	nil,                        // 22: holdfast.v1.WorkRequest.Label.LabelLikeEntry
+	nil,                        // 23: holdfast.v1.WorkResponse.ValuesEntry
+	(*RecipeProgram)(nil),      // 24: holdfast.v1.RecipeProgram
+	(*RecipeCheck)(nil),        // 25: holdfast.v1.RecipeCheck
+	(RecipeStorage)(0),         // 26: holdfast.v1.RecipeStorage
 }
 var file_api_holdfast_v1_recipework_proto_depIdxs = []int32{
-	22, // 0: holdfast.v1.SurveyRequest.programs:type_name -> holdfast.v1.RecipeProgram
-	23, // 1: holdfast.v1.SurveyRequest.checks:type_name -> holdfast.v1.RecipeCheck
+	24, // 0: holdfast.v1.SurveyRequest.programs:type_name -> holdfast.v1.RecipeProgram
+	25, // 1: holdfast.v1.SurveyRequest.checks:type_name -> holdfast.v1.RecipeCheck
 	10, // 2: holdfast.v1.SurveyRequest.values:type_name -> holdfast.v1.SurveyRequest.ValuesEntry
-	24, // 3: holdfast.v1.SurveyRequest.storage:type_name -> holdfast.v1.RecipeStorage
+	26, // 3: holdfast.v1.SurveyRequest.storage:type_name -> holdfast.v1.RecipeStorage
 	1,  // 4: holdfast.v1.SurveyRequest.openings:type_name -> holdfast.v1.Opening
 	6,  // 5: holdfast.v1.SurveyResponse.disks:type_name -> holdfast.v1.SurveyedDisk
 	11, // 6: holdfast.v1.SurveyResponse.users:type_name -> holdfast.v1.SurveyResponse.UsersEntry
@@ -1857,24 +1948,26 @@ var file_api_holdfast_v1_recipework_proto_depIdxs = []int32{
 	7,  // 13: holdfast.v1.SurveyedDisk.volumes:type_name -> holdfast.v1.SurveyedVolume
 	13, // 14: holdfast.v1.SurveyedVolume.tags:type_name -> holdfast.v1.SurveyedVolume.TagsEntry
 	14, // 15: holdfast.v1.WorkRequest.values:type_name -> holdfast.v1.WorkRequest.ValuesEntry
-	17, // 16: holdfast.v1.WorkRequest.disk:type_name -> holdfast.v1.WorkRequest.Disk
-	18, // 17: holdfast.v1.WorkRequest.mirror:type_name -> holdfast.v1.WorkRequest.Mirror
-	19, // 18: holdfast.v1.WorkRequest.fill:type_name -> holdfast.v1.WorkRequest.Fill
-	20, // 19: holdfast.v1.WorkRequest.keep:type_name -> holdfast.v1.WorkRequest.Keep
-	15, // 20: holdfast.v1.WorkRequest.open:type_name -> holdfast.v1.WorkRequest.Open
-	16, // 21: holdfast.v1.WorkRequest.permit:type_name -> holdfast.v1.WorkRequest.Permit
-	21, // 22: holdfast.v1.WorkResponse.values:type_name -> holdfast.v1.WorkResponse.ValuesEntry
-	1,  // 23: holdfast.v1.WorkRequest.Open.openings:type_name -> holdfast.v1.Opening
-	24, // 24: holdfast.v1.WorkRequest.Fill.storage:type_name -> holdfast.v1.RecipeStorage
-	0,  // 25: holdfast.v1.RecipeWorkService.Survey:input_type -> holdfast.v1.SurveyRequest
-	8,  // 26: holdfast.v1.RecipeWorkService.Work:input_type -> holdfast.v1.WorkRequest
-	2,  // 27: holdfast.v1.RecipeWorkService.Survey:output_type -> holdfast.v1.SurveyResponse
-	9,  // 28: holdfast.v1.RecipeWorkService.Work:output_type -> holdfast.v1.WorkResponse
-	27, // [27:29] is the sub-list for method output_type
-	25, // [25:27] is the sub-list for method input_type
-	25, // [25:25] is the sub-list for extension type_name
-	25, // [25:25] is the sub-list for extension extendee
-	0,  // [0:25] is the sub-list for field type_name
+	18, // 16: holdfast.v1.WorkRequest.disk:type_name -> holdfast.v1.WorkRequest.Disk
+	19, // 17: holdfast.v1.WorkRequest.mirror:type_name -> holdfast.v1.WorkRequest.Mirror
+	20, // 18: holdfast.v1.WorkRequest.fill:type_name -> holdfast.v1.WorkRequest.Fill
+	21, // 19: holdfast.v1.WorkRequest.keep:type_name -> holdfast.v1.WorkRequest.Keep
+	16, // 20: holdfast.v1.WorkRequest.open:type_name -> holdfast.v1.WorkRequest.Open
+	17, // 21: holdfast.v1.WorkRequest.permit:type_name -> holdfast.v1.WorkRequest.Permit
+	15, // 22: holdfast.v1.WorkRequest.label:type_name -> holdfast.v1.WorkRequest.Label
+	23, // 23: holdfast.v1.WorkResponse.values:type_name -> holdfast.v1.WorkResponse.ValuesEntry
+	22, // 24: holdfast.v1.WorkRequest.Label.label_like:type_name -> holdfast.v1.WorkRequest.Label.LabelLikeEntry
+	1,  // 25: holdfast.v1.WorkRequest.Open.openings:type_name -> holdfast.v1.Opening
+	26, // 26: holdfast.v1.WorkRequest.Fill.storage:type_name -> holdfast.v1.RecipeStorage
+	0,  // 27: holdfast.v1.RecipeWorkService.Survey:input_type -> holdfast.v1.SurveyRequest
+	8,  // 28: holdfast.v1.RecipeWorkService.Work:input_type -> holdfast.v1.WorkRequest
+	2,  // 29: holdfast.v1.RecipeWorkService.Survey:output_type -> holdfast.v1.SurveyResponse
+	9,  // 30: holdfast.v1.RecipeWorkService.Work:output_type -> holdfast.v1.WorkResponse
+	29, // [29:31] is the sub-list for method output_type
+	27, // [27:29] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_recipework_proto_init() }
@@ -1897,6 +1990,7 @@ func file_api_holdfast_v1_recipework_proto_init() {
 		(*WorkRequest_Open_)(nil),
 		(*WorkRequest_Permit_)(nil),
 		(*WorkRequest_Revoke)(nil),
+		(*WorkRequest_Label_)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1904,7 +1998,7 @@ func file_api_holdfast_v1_recipework_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_recipework_proto_rawDesc), len(file_api_holdfast_v1_recipework_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   22,
+			NumMessages:   24,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

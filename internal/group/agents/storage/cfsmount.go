@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -33,7 +34,8 @@ var cfsMountKind = host.Kind{
 			{Name: "BlockDevice", Kind: attr.Text, Required: true,
 				Description: "The volume: /dev/holdfast/GROUP/VOLUME. Nothing else may attach it."},
 			{Name: "MountOpt", Kind: attr.Text,
-				Description: "Options, separated by commas: ro, nosuid, nodev, noexec, nosymfollow, sync, dirsync."},
+				Description: "Options, separated by commas: ro, nosuid, nodev, noexec, nosymfollow, sync, dirsync, " +
+					"and context=LABEL, which is the SELinux label of all its files."},
 		},
 		Limits: &v1.Limits{CleanTimeout: attr.Seconds(60), RestartLimit: proto.Uint32(2)},
 	}),
@@ -54,21 +56,29 @@ func checkCFSMount(a map[string]string) []error {
 		errs = append(errs, attr.FaultOf("BlockDevice", "%q is no volume; write %sGROUP/VOLUME", a["BlockDevice"],
 			clusterfs.DeviceDir))
 	}
-	if _, err := cfsFlags(a["MountOpt"]); err != nil {
+	if _, _, err := cfsOptions(a["MountOpt"]); err != nil {
 		errs = append(errs, attr.FaultOf("MountOpt", "%w", err))
 	}
 	return errs
 }
 
-func cfsFlags(text string) (uintptr, error) {
+// contextOption is user:role:type[:level]. It has quotes if the level has a comma.
+var contextOption = regexp.MustCompile(`(?:^|,)context=(?:"(\w+:\w+:[\w.:,-]+)"|(\w+:\w+:[\w.:-]+))(,|$)`)
+
+// cfsOptions returns the flags of mount(2), and the SELinux label.
+func cfsOptions(text string) (flags uintptr, label string, _ error) {
 	const known = unix.MS_RDONLY | unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC | unix.MS_NOSYMFOLLOW |
 		unix.MS_SYNCHRONOUS | unix.MS_DIRSYNC | unix.MS_NOATIME | unix.MS_NODIRATIME
-	o, err := parseMountOptions(text)
+	others := text
+	if found := contextOption.FindStringSubmatch(text); found != nil {
+		label, others = found[1]+found[2], strings.Replace(text, found[0], ",", 1)
+	}
+	o, err := parseMountOptions(others)
 	if err == nil && (o.flags&^known != 0 || o.data != "" && o.data != "cluster") {
 		err = fmt.Errorf("%q has an option that a cluster file system lacks; it knows ro, nosuid, nodev, noexec, "+
-			"nosymfollow, sync and dirsync", text)
+			"nosymfollow, sync, dirsync and one context=USER:ROLE:TYPE:LEVEL", text)
 	}
-	return o.flags, err
+	return o.flags, label, err
 }
 
 // cfsMount is a resource of type CFSMount.
@@ -140,9 +150,9 @@ func (m cfsMount) online(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	flags, _ := cfsFlags(m.a["MountOpt"])
+	flags, label, _ := cfsOptions(m.a["MountOpt"])
 	err = m.dir.Begin(mountdir.Order{
-		Volume: m.volume, Resource: m.Resource, Session: session, Point: m.point, Flags: flags,
+		Volume: m.volume, Resource: m.Resource, Session: session, Point: m.point, Flags: flags, Label: label,
 	})
 	if err == nil {
 		err = m.startKeeper()

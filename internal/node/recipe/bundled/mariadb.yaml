@@ -13,6 +13,7 @@ programs:
 users: [mysql]
 ports: ["${port}"]
 units: [mariadb.service, mariadb.socket]
+labelLike: {"${data}": /var/lib/mysql}
 checks:
 - name: version
   title: the version of MariaDB is supported

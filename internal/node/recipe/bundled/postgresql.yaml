@@ -15,6 +15,7 @@ programs:
 users: [postgres]
 ports: ["${port}"]
 units: [postgresql.service, postgresql@*.service, postgresql-*.service]
+labelLike: {"${dir}": /var/lib/postgresql}
 checks:
 - name: major
   title: the version of PostgreSQL is supported

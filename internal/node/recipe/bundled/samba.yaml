@@ -13,6 +13,7 @@ programs:
 users: ["${user}"]
 ports: ["445"]
 units: [smbd.service, smb.service]
+labelLike: {"${dir}": "/var/lib/samba/holdfast"}
 checks:
 - title: no server of the distribution is in use
   script: |

@@ -11,6 +11,7 @@ parameters:
 programs:
 - {name: systemctl, package: systemd}
 units: ["${unit}"]
+labelLike: {"${data}": "${datadir}"}
 checks:
 - name: id
   title: the unit is installed
@@ -53,6 +54,7 @@ prepare: |
 initialize: |
   chown "$owner" "$new"
   [ ! -d "$datadir" ] || chmod --reference "$datadir" "$new"
+  [ ! -d "$datadir" ] || [ ! -e /sys/fs/selinux/enforce ] || chcon --reference "$datadir" "$new"
 cleanup: |
   rm -f "/etc/systemd/system/$(systemctl show -P Id -- "$unit").d/zz-holdfast-$name.conf"
   systemctl daemon-reload
