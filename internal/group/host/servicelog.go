@@ -47,8 +47,11 @@ func makeLogDir(runDir, lasting string) (string, error) {
 }
 
 func (p Place) LogFile() string {
-	return filepath.Join(p.Host.LogDir, FileName(p.Group)+"."+FileName(p.Resource)+".log")
+	return LogPrefix(p.Host.LogDir, p.Group) + FileName(p.Resource) + ".log"
 }
+
+// LogPrefix begins the paths of a group's logs.
+func LogPrefix(logDir, group string) string { return filepath.Join(logDir, FileName(group)+".") }
 
 // OpenLog opens the service's log for appending: several processes write to it, and trimLog may shorten it meanwhile.
 func (p Place) OpenLog() (*os.File, error) {

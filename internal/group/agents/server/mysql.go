@@ -21,7 +21,7 @@ var mysqlServer = Server{
 	Name: "MySQL", Description: "A MariaDB or MySQL server. It is online once it has recovered and answers a ping " +
 		"on its socket.",
 	Notes: "The ping needs no account. Add an [sql check](configuration.md#check) to read data. The agent does not " +
-		"manage replication: keep `DataDir` on a shared or replicated volume.",
+		"manage replication: keep `DataDir` on a shared or replicated volume. " + appArmorNote,
 	Attributes: []*v1.Attribute{
 		{Name: "DataDir", Kind: attr.Path, Required: true, Description: "Its data directory."},
 		{Name: "ConfigFile", Kind: attr.Path,
@@ -51,7 +51,7 @@ var mysqlServer = Server{
 		}
 		return host.OwnDirectory(filepath.Dir(s.Attributes["Socket"]), s.Attributes["User"])
 	},
-	logs: mysqlLogs, complaint: regexp.MustCompile(`\[ERROR\]`),
+	confinement: mysqlConfinement, logs: mysqlLogs, complaint: regexp.MustCompile(`\[ERROR\]`),
 	Ask: func(ctx context.Context, s Served) error {
 		admin, err := host.Installed(filepath.Join(filepath.Dir(s.Program), "mysqladmin"), "mariadb-admin",
 			"mysqladmin")

@@ -20,7 +20,7 @@ var namedServer = Server{
 	Name: "Named", Description: "The name server BIND. Each monitor sends it a query. To change records on a " +
 		"server, use [DNS](#dns).",
 	Notes: "The agent cannot read syslog. It learns why a start has failed, or that a reload was refused, only if " +
-		"named logs to a file, or with `-g` in `Options`.",
+		"named logs to a file, or with `-g` in `Options`. " + appArmorNote,
 	Attributes: []*v1.Attribute{
 		configFileAttribute,
 		{Name: "User", Kind: attr.Text, Description: "User to which it changes: `bind` on Debian, `named` on Red Hat."},
@@ -34,7 +34,7 @@ var namedServer = Server{
 		r.Must("Address", attr.IsEndpoint(r.Attributes["Address"]), attr.AnEndpoint)
 		r.Matches("Query", dnsquery.DomainName, "a domain name")
 	},
-	programs: []string{"named"}, Stop: unix.SIGTERM, Reload: unix.SIGHUP,
+	programs: []string{"named"}, Stop: unix.SIGTERM, Reload: unix.SIGHUP, confinement: namedConfinement,
 	Command: func(program string, a map[string]string) []string {
 		argv := []string{program, "-f", "-c", a["ConfigFile"]}
 		if a["User"] != "" {

@@ -21,7 +21,8 @@ var sambaServer = Server{
 	Name: "SambaServer", Description: "Samba's file server with the shares of its configuration. Each monitor " +
 		"negotiates SMB with it.",
 	Notes: "Put `private dir` and `state directory` on the shared file system, so that users and the server's " +
-		"identity move with it. Clients connect again after a move; open files and locks are lost.",
+		"identity move with it. Clients connect again after a move; open files and locks are lost. " +
+		appArmorNote,
 	Attributes: []*v1.Attribute{
 		configFileAttribute,
 		{Name: "Address", Kind: attr.Text, Default: "127.0.0.1",
@@ -32,7 +33,7 @@ var sambaServer = Server{
 	Command: func(program string, a map[string]string) []string {
 		return []string{program, "--foreground", "--no-process-group", "--configfile=" + a["ConfigFile"]}
 	},
-	verify: testparm, logs: sambaLogs, full: sambaIsFull,
+	verify: testparm, logs: sambaLogs, full: sambaIsFull, confinement: sambaConfinement,
 	// Its messages have no level; they are indented below a line with the time.
 	complaint: regexp.MustCompile(`(?i)^[^\[].*(fail|error|can't|cannot|could not|unable|invalid|already|no sockets)`),
 	Ask: func(ctx context.Context, s Served) error {

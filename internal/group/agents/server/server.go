@@ -39,6 +39,8 @@ type Server struct {
 	Patience int
 	// Prepare runs before each start, and may be nil.
 	Prepare func(s Served) error
+	// confinement is nil if no distribution gives it a profile of AppArmor.
+	confinement *confinement
 	// Ask does what a client does.
 	Ask func(ctx context.Context, s Served) error
 	// full says why a question has failed with err, if that is for lack of room. It may ask again, and may be nil.
@@ -250,6 +252,15 @@ func (s Served) Online(ctx context.Context) error {
 			return err
 		}
 	}
+	unpermitted := s.permit(ctx) // the administrator's own rules may do, so it starts anyway
+	err := s.start(ctx)
+	if err != nil && unpermitted != nil {
+		return fmt.Errorf("%w; AppArmor may be the cause: %w", err, unpermitted)
+	}
+	return err
+}
+
+func (s Served) start(ctx context.Context) error {
 	marks := markLogs(s.startLogs(ctx))
 	if err := s.Begin(ctx); err != nil {
 		return err

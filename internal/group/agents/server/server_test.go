@@ -111,6 +111,7 @@ func TestSamba(t *testing.T) {
 	a := map[string]string{"ConfigFile": agenttest.WriteIn(t, dir, "conf",
 		config+"[files]\npath = DIR\nguest ok = yes\n")}
 	agenttest.WriteIn(t, dir, "letter", "dear reader")
+	defer enforce(t, "usr.sbin.smbd")(`"` + dir + `/{,**}" rwkl, # holdfast: `)
 	r.Serves("SambaServer", a, func() {
 		got := agenttest.RunAs(t, "root", "smbclient", "-s", a["ConfigFile"], "-U%", "//127.0.0.1/files", "-c",
 			"get letter -")
@@ -133,6 +134,7 @@ func TestMySQL(t *testing.T) {
 	agenttest.RunAs(t, "root", "mariadb-install-db", "--defaults-file="+a["ConfigFile"], "--datadir="+a["DataDir"],
 		"--user=mysql",
 		"--skip-name-resolve", "--innodb-flush-method=nosync")
+	defer enforce(t, "usr.sbin.mysqld")(`/data/{,**}" rwkl`, `/run/socket" rwkl`, `/run/socket.pid" rwkl`)
 	rows := 0
 	r.Serves("MySQL", a, func() { // each row outlives a kill
 		rows++
@@ -183,6 +185,7 @@ func TestNamed(t *testing.T) {
 		return
 	}
 	a, _ := startableNamed(t, dir)
+	defer enforce(t, "usr.sbin.named")(`"` + dir + `/{,**}" rwkl`)
 	r.Serves("Named", a, func() {
 		if got := dig(t, "ns.example.test", "A"); got != "127.0.0.1" {
 			t.Fatal(got)

@@ -53,6 +53,9 @@ func (s Served) reload(ctx context.Context) error {
 	if err := s.verified(ctx); err != nil {
 		return err
 	}
+	if err := s.permit(ctx); err != nil { // the configuration may name further directories
+		s.Host.Log.Warn("AppArmor may refuse a server its files", "resource", s.Resource, "err", err)
+	}
 	main, how := procs[0], s.server.reloading
 	if state := runState(main.Pid); state == 'T' || state == 't' {
 		return fmt.Errorf("process %d is stopped and can't reload", main.Pid)

@@ -1,0 +1,103 @@
+package server
+
+import (
+	"context"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/linux/apparmor"
+)
+
+// A confinement is what AppArmor does to a server. Its profile knows only the places of the distribution's unit.
+type confinement struct {
+	// profiles are patterns of their files.
+	profiles []string
+	// usual are the directories in which they allow enough.
+	usual []string
+	// needs are the files and directories that a resource uses.
+	needs func(ctx context.Context, s Served) []apparmor.Grant
+}
+
+const appArmorNote = "The agent adds its directories to an enforced [AppArmor profile](../tasks/guards.md#apparmor)."
+
+// appArmor is a variable for tests.
+var appArmor = apparmor.Machine
+
+// permit adds the rules that enforced profiles lack. They stay, so only the first start on a node waits for that.
+func (s Served) permit(ctx context.Context) error {
+	c := s.server.confinement
+	if c == nil || s.Inside != "" {
+		return nil
+	}
+	profiles := slices.DeleteFunc(appArmor.Profiles(c.profiles), func(p apparmor.Profile) bool { return !p.Enforced })
+	if len(profiles) == 0 {
+		return nil
+	}
+	grants := slices.DeleteFunc(c.needs(ctx, s), func(g apparmor.Grant) bool {
+		return slices.ContainsFunc(c.usual, func(dir string) bool { return strings.HasPrefix(g.Path, dir) })
+	})
+	logs := apparmor.Grant{Path: host.LogPrefix(s.Host.LogDir, s.Group), Access: apparmor.Log}
+	return appArmor.Permit(ctx, s.Group, profiles, append(grants, logs))
+}
+
+// configGrant has the directory of a configuration, for the files that it includes, unless that is one like /etc.
+func configGrant(file string) apparmor.Grant {
+	if dir := filepath.Dir(file); strings.Count(dir, "/") > 1 {
+		return apparmor.Grant{Path: dir + "/", Access: apparmor.Read}
+	}
+	return apparmor.Grant{Path: file, Access: apparmor.Read}
+}
+
+// directoryGrants are for the directories that a shell command prints, one in each line. All of a configuration may
+// be longer than the output that is kept, so the command picks them.
+func directoryGrants(ctx context.Context, s Served, script string, args ...string) (all []apparmor.Grant) {
+	out, _ := s.Output(ctx, host.Launch{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...)})
+	for line := range strings.Lines(out) {
+		// Samba replaces what follows a % for each client.
+		if dir := filepath.Clean(strings.TrimSpace(line)); filepath.IsAbs(dir) && !strings.Contains(dir, "%") {
+			all = append(all, apparmor.Grant{Path: dir + "/", Access: apparmor.ReadWrite})
+		}
+	}
+	return all
+}
+
+var sambaConfinement = &confinement{
+	profiles: []string{"usr.sbin.smbd", "samba-*"}, // its helpers read the configuration too
+	usual: []string{"/etc/samba/", "/var/lib/samba/", "/var/cache/samba/", "/var/log/samba/", "/run/samba/",
+		"/var/run/samba/", "/run/lock/samba/", "/var/spool/samba/", "/var/tmp/"},
+	needs: func(ctx context.Context, s Served) []apparmor.Grant {
+		// Without --verbose it leaves out the defaults, which the profile knows.
+		const script = `"$@" 2>/dev/null | sed -nE -e 's,^\s*log file = (/[^%]*)/[^/]*$,\1,p' ` +
+			`-e 's/^\s*(path|(private|ncalrpc) dir|(state|cache|lock|pid) directory) = //p'`
+		return append(directoryGrants(ctx, s, script, testparm(s.Program, s.Attributes)...),
+			configGrant(s.Attributes["ConfigFile"]))
+	},
+}
+
+var mysqlConfinement = &confinement{
+	profiles: []string{"mariadbd", "usr.sbin.mariadbd", "usr.sbin.mysqld"},
+	usual:    []string{"/etc/mysql/", "/var/lib/mysql/", "/run/mysqld/mysqld."},
+	needs: func(_ context.Context, s Served) []apparmor.Grant {
+		a := s.Attributes
+		var all []apparmor.Grant
+		for _, path := range []string{a["DataDir"] + "/", a["Socket"], a["Socket"] + ".lock", mysqlStem(a) + ".pid"} {
+			all = append(all, apparmor.Grant{Path: path, Access: apparmor.ReadWrite})
+		}
+		if a["ConfigFile"] != "" {
+			all = append(all, configGrant(a["ConfigFile"]))
+		}
+		return all
+	},
+}
+
+var namedConfinement = &confinement{
+	profiles: []string{"usr.sbin.named"},
+	usual:    []string{"/etc/bind/", "/var/cache/bind/", "/var/lib/bind/"},
+	needs: func(ctx context.Context, s Served) []apparmor.Grant {
+		const script = `named-checkconf -p "$1" 2>/dev/null | sed -nE 's/^\s*([a-z-]+-)?directory "(.*)";/\2/p'`
+		file := s.Attributes["ConfigFile"]
+		return append(directoryGrants(ctx, s, script, file), configGrant(file))
+	},
+}
