@@ -1,4 +1,4 @@
-// Package distro knows what this machine's Linux distribution calls its packages, for hints that say what to install.
+// Package distro knows what differs between Linux distributions, for hints that say what to install or to change.
 package distro
 
 import (
@@ -10,6 +10,7 @@ import (
 // otherNames of the packages that Debian names differently, by Debian's name. Empty: the same.
 var otherNames = map[string]struct{ rhel, suse string }{
 	"btrfs-progs":       {suse: "btrfsprogs"},
+	"crun":              {suse: "runc"}, // SLES 16 lacks crun, and either will do
 	"fence-agents":      {rhel: "fence-agents-all"},
 	"mariadb-client":    {rhel: "mariadb"},
 	"mariadb-server":    {suse: "mariadb"},
@@ -22,24 +23,43 @@ var otherNames = map[string]struct{ rhel, suse string }{
 }
 
 // Package returns this machine's name for a package of Debian. An unknown package or system keeps Debian's name.
-func Package(debian string) string {
+func Package(debian string) string { return packageOn(osRelease(), debian) }
+
+func packageOn(release, debian string) string {
+	switch familyOf(release) {
+	case rhel:
+		return cmp.Or(otherNames[debian].rhel, debian)
+	case suse:
+		return cmp.Or(otherNames[debian].suse, debian)
+	}
+	return debian
+}
+
+func osRelease() string {
 	release, err := os.ReadFile("/etc/os-release")
 	if err != nil {
 		release, _ = os.ReadFile("/usr/lib/os-release") // without both, the system is unknown
 	}
-	return packageOn(string(release), debian)
+	return string(release)
 }
 
-func packageOn(release, debian string) string {
+// The families of systems that differ from Debian.
+const (
+	rhel = "rhel"
+	suse = "suse"
+)
+
+// familyOf a system is empty for Debian, and for one that is unknown.
+func familyOf(release string) string {
 	for _, id := range identifiers(release) {
 		switch id {
 		case "rhel", "fedora", "centos":
-			return cmp.Or(otherNames[debian].rhel, debian)
+			return rhel
 		case "suse", "sles", "opensuse":
-			return cmp.Or(otherNames[debian].suse, debian)
+			return suse
 		}
 	}
-	return debian
+	return ""
 }
 
 // identifiers of a system and of those that it is like, from its os-release(5).

@@ -84,8 +84,9 @@ func locatePostgres(a map[string]string) (string, error) {
 		attr.Number(strings.TrimSpace(string(b))) > 0 {
 		version = strings.TrimSpace(string(b))
 	}
-	for _, pattern := range []string{"/usr/lib/postgresql/%s/bin/postgres", "/usr/pgsql-%s/bin/postgres"} {
-		if all, _ := filepath.Glob(fmt.Sprintf(pattern, version)); len(all) > 0 {
+	// Those of Debian, of SUSE, and of PostgreSQL's own packages. RHEL has one version, in /usr/bin.
+	for _, dir := range []string{"/usr/lib/postgresql/%s", "/usr/lib/postgresql%s", "/usr/pgsql-%s"} {
+		if all, _ := filepath.Glob(fmt.Sprintf(dir, version) + "/bin/postgres"); len(all) > 0 {
 			return all[len(all)-1], nil
 		}
 	}
