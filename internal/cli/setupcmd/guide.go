@@ -32,6 +32,7 @@ func guideSetup(ctx context.Context, a *kit.App, o setupOptions) error {
 		fmt.Fprintln(a.Err, "warning: you are not root, so the checks will fail")
 	}
 	talk := setup.NewInterview(a.In, a.Out, a.Terminal)
+	o.talk = talk
 	draft, err := draft(ctx, a, talk, o.join)
 	if err != nil {
 		return unanswered(err)
@@ -123,8 +124,9 @@ func (s *setupRun) checkMachine(ctx context.Context) error {
 		fmt.Fprintf(s.Err, "  %-8s%s\n", f.Level, f.Text)
 	})
 	if failed && s.preflight == "stop" && ctx.Err() == nil {
-		return &kit.Failure{Code: errcode.Conflict, Message: "a check has failed; nothing was changed",
-			Next: "repair that and repeat the command, or go on in spite of it with --preflight warn"}
+		return &kit.Failure{Code: errcode.Conflict,
+			Message: "a check has failed; nothing " + kit.Either(s.changes > 0, "else ", "") + "was changed",
+			Next:    "repair that and repeat the command, or go on in spite of it with --preflight warn"}
 	}
 	return ctx.Err()
 }

@@ -23,6 +23,9 @@ import (
 type setupOptions struct {
 	file, join, preflight string
 	check, noWait         bool
+	openFirewall          bool
+	// talk asks a person; nil: there is none.
+	talk *setup.Interview
 }
 
 // guided: a person runs the command, and it makes the response file itself.
@@ -73,6 +76,7 @@ command again.`,
 	f.BoolVar(&o.check, "check", false, "only report faults, and what there is to do")
 	f.BoolVar(&example, "example", false, "print a response file with comments")
 	f.BoolVar(&o.noWait, "no-wait", false, "do not wait for other nodes: leave what needs them to the next run")
+	f.BoolVar(&o.openFirewall, "open-firewall", false, "open the cluster's ports in firewalld without a question")
 	kit.Must(c.MarkFlagFilename("response", "yaml", "yml"))
 	return c
 }
@@ -146,6 +150,11 @@ func planSetup(ctx context.Context, a *kit.App, f *setup.File, o setupOptions) (
 		return nil, kit.BadConfig(faults)
 	}
 	s := &setupRun{App: &local, Plan: plan, setupOptions: o, c: c}
+	if s.GetJoin() != nil || o.check { // the members connect to a joining machine during the checks
+		if err := s.offerFirewall(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return s, s.checkMachine(ctx)
 }
 
@@ -210,6 +219,11 @@ func (s *setupRun) tell() error {
 }
 
 func (s *setupRun) run(ctx context.Context) error {
+	if s.GetJoin() == nil {
+		if err := s.offerFirewall(ctx); err != nil {
+			return err
+		}
+	}
 	all := s.steps()
 	for i, step := range all {
 		s.step = i + 1

@@ -141,7 +141,12 @@ func (v *Interview) line(ctx context.Context) (string, error) {
 
 // Confirm asks for yes or no.
 func (v *Interview) Confirm(ctx context.Context, question string) (yes bool, err error) {
-	err = v.Ask(ctx, question, "no", func(answer string) error {
+	return v.Offer(ctx, question, "no")
+}
+
+// Offer asks for yes or no, and proposes one of them.
+func (v *Interview) Offer(ctx context.Context, question, proposal string) (yes bool, err error) {
+	err = v.Ask(ctx, question, proposal, func(answer string) error {
 		answer = strings.ToLower(answer)
 		if yes = answer == "y" || answer == "yes"; !yes && answer != "n" && answer != "no" {
 			return errors.New("answer yes or no")

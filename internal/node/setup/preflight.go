@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/lockdisk/device"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
+	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 )
 
 const (
@@ -66,6 +67,7 @@ func (p *Plan) Preflight(ctx context.Context, report func(Finding)) {
 		c.stateDisk()
 		c.leftovers()
 		c.clock()
+		c.cgroups()
 		if inv, err := peer.ParseToken(p.JoinToken); err == nil {
 			c.members(ctx, inv)
 		} else {
@@ -129,6 +131,12 @@ func (c *preflight) clock() {
 	if state, err := unix.Adjtimex(&unix.Timex{}); err == nil && state == unix.TIME_ERROR {
 		c.found(Warning,
 			"the clock is not synchronized; run chrony or systemd-timesyncd, so that the nodes' logs agree")
+	}
+}
+
+func (c *preflight) cgroups() {
+	if problem, fix := distro.OldCgroups(); problem != "" {
+		c.found(Warning, "%s; %s", problem, fix)
 	}
 }
 
