@@ -162,7 +162,7 @@ test-agents: ## the OCF agents for Redis, MariaDB, Galera, PAF and pgsql
 	$(TESTRUN) -only ocf-databases
 
 test-recipes: ## a service by each recipe that needs no systemd loses its node
-	$(TESTRUN) -only recipes,vm-nfs
+	$(TESTRUN) -only recipes,firewalls,vm-nfs
 
 test-import: ## imports nine sample clusters, runs each in a lab, and kills a node
 	$(TESTRUN) -only imported

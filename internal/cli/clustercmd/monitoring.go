@@ -72,8 +72,8 @@ func doctorCommand(a *kit.App) *cobra.Command {
 	var stateDir string
 	c := a.WithOutput(&cobra.Command{
 		Use: "doctor", Short: "Check this machine and its cluster, and say what to do", Args: kit.Args(0, 0),
-		Long: `Check daemons, quorum, links, groups, storage, replicas, configuration, clock and
-files. It changes nothing, and works while the daemons are down.
+		Long: `Check daemons, quorum, links, groups, storage, replicas, configuration, clock,
+files and firewalld. It changes nothing, and works while the daemons are down.
 
 The exit status is 1 if a check has failed. Warnings alone give 0.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {

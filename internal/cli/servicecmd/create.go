@@ -53,6 +53,7 @@ slash is a file.`,
 	f.StringVar(&q.From, "from", "", "copy existing data in from [NODE:]PATH, and keep the original")
 	f.StringArrayVar(&settings, "set", nil, "a parameter of the recipe, as NAME=VALUE")
 	f.StringArrayVar(&q.Erase, "erase", nil, "one of the disks that may be erased although it has data")
+	f.BoolVar(&q.NoFirewall, "no-firewall", false, "neither open its ports nor check that clients get through")
 	r.dryRunFlag(c)
 	r.yesFlag(c)
 	return a.WithOutput(c)

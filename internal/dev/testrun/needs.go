@@ -62,6 +62,7 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"named", "bind9"},
 	{"nsupdate", "bind9-dnsutils"},
 	{"dbus-daemon", "dbus-daemon"},
+	{"firewall-cmd", "firewalld"},
 	{"/lib/systemd/system/dbus.service", "dbus"},
 	{"crun", "crun"},
 	{"podman", "podman"},

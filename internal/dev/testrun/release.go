@@ -150,6 +150,8 @@ func clusterSuites() []suite {
 			named(labDir, "TestRedisAgent", "TestMySQLAgent", "TestGaleraAgent", "TestPAFAgent", "TestPgsqlAgent")),
 		lab("recipes", "services", "a service by each recipe that needs no systemd loses its node", "long",
 			containing(labDir, "TestRecipes")),
+		lab("firewalls", "services", "set-up and services behind firewalld, and behind another firewall", "long",
+			named(labDir, "TestFirewalldAtSetup", "TestFirewalldLetsClientsIn", "TestFirewallOfAnotherKind")),
 		lab("imported", "import", "each sample of another product's cluster runs, and loses a node", "long",
 			either(named(labDir, "TestImportedClusters", "TestDRBDMovesToAMirror"),
 				containing(labDir, "TestPacemaker")), "-samples=."),

@@ -97,6 +97,9 @@ type Condition struct {
 // DiskFull is the code of the condition that a node's state directory or run directory has too little room.
 const DiskFull = "disk-full"
 
+// PortClosed is the condition of a node whose firewalld keeps the clients or peers of a service out.
+const PortClosed = "port-closed"
+
 // Refusal is the answer no: nothing was changed.
 type Refusal struct {
 	// Code is "HFnnnn", from the table in docs/reference/codes.md.

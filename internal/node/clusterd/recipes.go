@@ -5,8 +5,11 @@ package clusterd
 import (
 	"context"
 	"net/http"
+	"path/filepath"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/servicehost"
 )
@@ -18,7 +21,8 @@ func (b *backend) serviceHost() servicehost.Host {
 		s, err := b.State(ctx)
 		return s.GetGroups()[name] != nil, err
 	}
-	return servicehost.Host{RunDir: b.n.o.RunDir, Vold: b.Vold(), HasGroup: hasGroup}
+	return servicehost.Host{RunDir: b.n.o.RunDir, Vold: b.Vold(), HasGroup: hasGroup,
+		LogDir: filepath.Join(b.n.o.StateDir, identity.DirServiceLogs), Firewall: firewall.Ledger{StateDir: b.n.id.Dir}}
 }
 
 func (b *backend) Survey(ctx context.Context, q *v1.SurveyRequest) *v1.SurveyResponse {

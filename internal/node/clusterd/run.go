@@ -209,7 +209,8 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	n.background(n.notices)
 	n.background(n.measure)
 	go n.keepHistory(ctx) // nobody waits for it: it may hang in a file system, or at vold
-	go n.inspect()        // nobody waits for it: it may hang in a file system
+	go n.inspectFirewall()
+	go n.inspect() // nobody waits for it: it may hang in a file system
 	stops = append(stops, func() {
 		if n.givenUp {
 			time.Sleep(lastWordsFor)

@@ -58,6 +58,7 @@ func (e *examination) found(result, next, format string, args ...any) {
 // Examine checks the machine and its cluster. stateDir is empty if the machine is not this one.
 func (m Machine) Examine(ctx context.Context, stateDir string) []Finding {
 	s, e := m.survey(ctx), &examination{}
+	patient := ctx // firewalld has a limit of its own
 	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
 	defer cancel()
 	s.examine(e)
@@ -84,6 +85,7 @@ func (m Machine) Examine(ctx context.Context, stateDir string) []Finding {
 			})
 		}
 	}
+	m.examineGuards(patient, e, s)
 	return e.findings
 }
 

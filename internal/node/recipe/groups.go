@@ -27,7 +27,7 @@ func (o *Order) Origin() *v1.ServiceOrigin {
 		names = append(names, p.GetName())
 	}
 	origin := &v1.ServiceOrigin{Name: o.Name, Recipe: o.Recipe.GetName(), Ports: o.Ports(),
-		Parameters: map[string]string{}}
+		ClientPorts: o.ClientPorts, PeerPorts: o.PeerPorts, Parameters: map[string]string{}}
 	for _, name := range names {
 		if o.Values[name] != "" {
 			origin.Parameters[name] = o.Values[name]

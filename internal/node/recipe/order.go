@@ -16,7 +16,6 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
-	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 )
 
 // VolumeName is that of a service's mirror. Its disk group has the name of the service.
@@ -39,6 +38,8 @@ type Order struct {
 	Address   netip.Prefix
 	Dir, From string
 	Values    Values
+	// ClientPorts and PeerPorts are those that the nodes' firewalls must open.
+	ClientPorts, PeerPorts []string
 	// Problems say what was wrong, and what to type instead.
 	Problems []string
 }
@@ -72,6 +73,10 @@ func Read(r *v1.Recipe, q *v1.CreateServiceRequest, nodes []*v1.Node) *Order {
 	o.readFrom(q.GetFrom())
 	o.readAddress(q.GetAddress())
 	o.readParameters(q.GetParameters())
+	o.ClientPorts, o.PeerPorts = o.readPorts(r.GetClientPorts()), o.readPorts(r.GetPeerPorts())
+	if q.GetNoFirewall() {
+		o.ClientPorts, o.PeerPorts = nil, nil
+	}
 	return o
 }
 
@@ -164,11 +169,8 @@ func (o *Order) readNodes(q *v1.CreateServiceRequest, nodes []*v1.Node) {
 	}
 	var hosts []string
 	for _, n := range nodes {
-		if !slices.Contains(o.Nodes, n.GetName()) || len(n.GetLinks()) == 0 {
-			continue
-		}
-		if a, err := link.Parse(n.GetLinks()[0].GetAddress()); err == nil {
-			hosts = append(hosts, a.Addr().String())
+		if host := firstLink(n); host.IsValid() && slices.Contains(o.Nodes, n.GetName()) {
+			hosts = append(hosts, host.String())
 		}
 	}
 	o.Values["hosts"] = strings.Join(hosts, " ")

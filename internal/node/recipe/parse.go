@@ -82,6 +82,8 @@ func check(r *v1.Recipe) []protoyaml.Fault {
 	}
 	c.uses("users", r.GetUsers()...)
 	c.uses("ports", r.GetPorts()...)
+	c.uses("clientPorts", r.GetClientPorts()...)
+	c.uses("peerPorts", r.GetPeerPorts()...)
 	c.uses("units", r.GetUnits()...)
 	for _, k := range r.GetChecks() {
 		c.must(k.GetTitle() != "" && k.GetScript() != "", "checks", "give each a title and a script")
@@ -100,6 +102,7 @@ func check(r *v1.Recipe) []protoyaml.Fault {
 		c.must(strings.HasPrefix(dir, "${dir}") || strings.HasPrefix(dir, "${data}"), "labelLike",
 			"begin each directory with ${dir} or ${data}")
 	}
+	c.uses("appArmorPaths", r.GetAppArmorPaths()...)
 	c.uses("addressRequires", r.GetAddressRequires()...)
 	for resource, value := range r.GetOnlyWith() {
 		c.uses("onlyWith", resource, "${"+value+"}")

@@ -30,6 +30,10 @@ type creation struct {
 	// cvm is the group of the volume daemons as it should be, and groups are those of the service.
 	cvm    *v1.Group
 	groups []*v1.Group
+	// guards has what each node has said of its firewall and of AppArmor.
+	guards map[string]*v1.SurveyResponse
+	// noFirewall: its ports are neither opened nor checked.
+	noFirewall bool
 }
 
 // Create plans what a service still lacks.
@@ -42,7 +46,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	p := newPlan(cluster, "create", q.GetName())
 	p.run.Command = printable(createCommand(r, q))
 	p.afterFailure = "The same command checks everything again, and goes on from there if it can"
-	c := &creation{site: site{p, o.Name, r.GetName(), o.Values}, Order: o, cfg: cfg}
+	c := &creation{site: site{p, o.Name, r.GetName(), o.Values}, Order: o, cfg: cfg, noFirewall: q.GetNoFirewall()}
 	for _, problem := range o.Problems {
 		c.fail("", "%s", problem)
 	}
@@ -58,6 +62,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 		c.checkNeighbours()
 		c.checkGroups(ctx)
 	}
+	c.checkGuards(ctx)
 	if len(c.Failures()) == 0 {
 		c.addSteps()
 	}
@@ -86,6 +91,9 @@ func createCommand(r *v1.Recipe, q *v1.CreateServiceRequest) string {
 	for _, name := range slices.Sorted(maps.Keys(q.GetParameters())) {
 		flag("--set", name+"="+q.GetParameters()[name])
 	}
+	if q.GetNoFirewall() {
+		words = append(words, "--no-firewall")
+	}
 	return shellwords.Join(words...)
 }
 
@@ -110,6 +118,7 @@ func (c *creation) checkName() {
 		c.pass("service %s exists; its groups, size and data stay as they are", c.Name)
 		c.existing = groups
 	}
+	c.groups = c.existing
 }
 
 // difference names something that a service was made with, and this order does not have.

@@ -48,6 +48,7 @@ func Delete(ctx context.Context, cluster Cluster, groups []*v1.Group, r *v1.Reci
 	d.checkGroups(cfg)
 	d.addRemoval()
 	d.addCleanup(ctx, r, origin, cfg)
+	d.addRevocation(ctx, cfg, namesPorts(origin) || len(r.GetAppArmorPaths()) > 0)
 	if erase && (d.onMirror || d.dir != "") {
 		p.run.Command += " --erase"
 		d.addErasure(ctx, cfg)
@@ -70,6 +71,7 @@ func EraseLeftovers(ctx context.Context, cluster Cluster, name string) (*Plan, e
 	for _, n := range cfg.GetNodes() {
 		d.nodes = append(d.nodes, n.GetName())
 	}
+	d.addRevocation(ctx, cfg, false)
 	d.addErasure(ctx, cfg)
 	return p, ctx.Err()
 }
@@ -215,6 +217,9 @@ func (d *deletion) findDiskGroup(found map[string]*v1.SurveyResponse) (id string
 func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
 	id, nodes := d.findDiskGroup(found)
 	switch {
+	case id == "" && d.groups == nil && len(d.steps) > 0: // a run has failed after it had opened ports
+		d.run.Message = "what the nodes have allowed for " + d.name + " is taken back. No disk group has its name"
+		return
 	case id == "" && d.groups == nil:
 		d.fail("", "there is no service %s, and no disk group with its data: holdfast service list", d.name)
 		return

@@ -211,7 +211,11 @@ func (p *Plan) drill(ctx context.Context, g *v1.Group, node string) error {
 		return err
 	case !r.GetWould():
 		return errors.New(r.GetVerdict())
-	case hasType(g, "Leader"): // its own copy listens there
+	}
+	if err := p.portsAreOpen(ctx, g, node); err != nil {
+		return err
+	}
+	if hasType(g, "Leader") { // its own copy listens there
 		return nil
 	}
 	return p.portsAreFree(ctx, g.GetService(), node)

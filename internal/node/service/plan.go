@@ -7,6 +7,7 @@
 //	V4  nothing about a run is stored: the next plan finds what is done on the machines
 //	V5  no group that exists is replaced, and none is removed that the plan has not named
 //	V6  a service is called ready only when it runs, its copies are complete, and each other node has passed a drill
+//	V7  clients are said to get through only if another node has connected, and a refusal fails the run
 package service
 
 import (

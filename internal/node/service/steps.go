@@ -22,7 +22,8 @@ import (
 // addSteps needs checks that have all passed.
 func (c *creation) addSteps() {
 	if c.existing != nil {
-		c.groups = c.existing
+		c.addGuards()
+		c.addPortsToGroup()
 	} else {
 		if recipe.OnMirror(c.Storage) {
 			c.addVolumeDaemons()
@@ -30,6 +31,7 @@ func (c *creation) addSteps() {
 			c.addMirror()
 		}
 		c.addLabels()
+		c.addGuards()
 		c.addComparison() // before the original is stopped for nothing
 		c.addUnits()
 		c.addPreparation()
@@ -311,6 +313,7 @@ func (c *creation) addStart() {
 		drills = append(drills, command(c.first(), "holdfast", "group", "drill", c.Name, "--node", node))
 	}
 	c.add("check that the other nodes could take it over", inTurn(c.drillStandbys, c.conclude), drills...)
+	c.addConnection()
 }
 
 // active is the node on which the service is online.
@@ -342,7 +345,7 @@ func (c *creation) drillStandbys(ctx context.Context, _ func(*v1.WorkResponse)) 
 		return err
 	}
 	for _, node := range c.standbys(active) {
-		err = errors.Join(err, c.drill(ctx, c.mainGroup(), node))
+		err = errors.Join(err, c.drill(ctx, c.mainWithPorts(), node))
 	}
 	return err
 }

@@ -68,12 +68,16 @@ func (p *Plan) addSwitches(g *v1.Group, home, away string) {
 	p.add(fmt.Sprintf("check that %s could run %s", away, name),
 		func(ctx context.Context, _ func(*v1.WorkResponse)) error { return p.drill(ctx, g, away) },
 		command(home, "holdfast", "group", "drill", name, "--node", away))
+	visits := &visits{Plan: p, group: g}
 	for _, way := range [][2]string{{home, away}, {away, home}} {
-		p.add(fmt.Sprintf("switch %s to %s", name, way[1]), p.move(name, way[0], way[1]),
+		p.add(fmt.Sprintf("switch %s to %s", name, way[1]), inTurn(p.move(name, way[0], way[1]), visits.at(way[1])),
 			command(home, "holdfast", "group", "switch", name, "--to", way[1]))
 		if hasType(g, "Leader") {
 			p.add("wait until the copy on "+way[0]+" follows", p.awaitFollowers(g, way[:1]))
 		}
+	}
+	if len(g.GetService().GetClientPorts()) > 0 { // last: a refusal must not leave it away from home
+		p.add("confirm that clients got through to both nodes", visits.verdict)
 	}
 }
 

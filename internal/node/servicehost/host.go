@@ -25,6 +25,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -35,6 +36,10 @@ const pollEvery = 100 * time.Millisecond
 type Host struct {
 	// RunDir gets the locks.
 	RunDir string
+	// LogDir has what services print.
+	LogDir string
+	// Firewall knows what was opened for each service.
+	Firewall firewall.Ledger
 	// Vold reaches the volume manager at any address.
 	Vold *http.Client
 	// HasGroup says whether the cluster has a group of this name.
@@ -69,14 +74,21 @@ func (h Host) Work(ctx context.Context, q *v1.WorkRequest, report func(*v1.WorkR
 		return label(step.Label)
 	case *v1.WorkRequest_AwaitMirror:
 		return j.awaitMirror(ctx)
+	case *v1.WorkRequest_Open_:
+		return h.Firewall.Open(ctx, j.service, step.Open.GetOpenings())
+	case *v1.WorkRequest_Permit_:
+		return h.permit(ctx, j.service, step.Permit)
 	}
 	// A deletion's steps follow the removal of the group at once, and this node may not have heard of that yet.
 	var patience time.Duration
-	if q.GetScript() != "" || q.GetDestroy() != "" || q.GetRelease() != "" || q.GetEraseDir() != "" {
+	if q.GetScript() != "" || q.GetDestroy() != "" || q.GetRelease() != "" || q.GetEraseDir() != "" || q.GetRevoke() {
 		patience = lagPatience
 	}
 	if err := h.withoutGroup(ctx, j.service, patience); err != nil {
 		return err
+	}
+	if q.GetRevoke() {
+		return h.revoke(ctx, j.service)
 	}
 	return j.change(ctx, q)
 }

@@ -44,6 +44,8 @@ func (h Host) Survey(ctx context.Context, q *v1.SurveyRequest) *v1.SurveyRespons
 	s.from(ctx)
 	s.address(ctx)
 	s.units(ctx)
+	s.guards(ctx, h.Firewall)
+	s.connect(ctx)
 	if equipped { // else they would only say the same again
 		s.checks(ctx)
 	}

@@ -14,6 +14,8 @@ parameters:
 - {name: memory, description: "Limit of its memory, such as 512M."}
 - {name: health, kind: text, description: Command in it that must exit with 0.}
 - {name: stop_wait, default: 30s, description: Time between the request to end and the kill.}
+- {name: ports, kind: text, description: "Ports to open for clients, as in 80 443 53/udp 8000-8010."}
+clientPorts: ["${ports}"]
 programs:
 - {name: podman, package: podman}
 - {name: runc crun, package: crun}

@@ -12,6 +12,9 @@ programs:
 - {name: mariadb-admin, package: mariadb-client}
 users: [mysql]
 ports: ["${port}"]
+clientPorts: ["${port}"]
+appArmorProfiles: [mariadbd, usr.sbin.mariadbd, usr.sbin.mysqld]
+appArmorPaths: ["${data}/", "${dir}/unfinished/", /run/mysqld/]
 units: [mariadb.service, mariadb.socket]
 labelLike: {"${data}": /var/lib/mysql}
 checks:

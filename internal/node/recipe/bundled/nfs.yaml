@@ -13,6 +13,7 @@ programs:
 - {name: exportfs, package: nfs-kernel-server}
 - {name: rpc.mountd, package: nfs-kernel-server}
 ports: ["2049"]
+clientPorts: ["2049"]
 units: [nfs-server.service]
 checks:
 - title: the kernel has an NFS server

@@ -15,10 +15,13 @@ parameters:
   default: synchronous
   description: When a commit is acknowledged.
 programs:
-- {name: /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb initdb, package: postgresql}
+- name: /usr/lib/postgresql/*/bin/initdb /usr/lib/postgresql?*/bin/initdb /usr/pgsql-*/bin/initdb initdb
+  package: postgresql
 - {name: setpriv, package: util-linux}
 users: [postgres]
 ports: ["${port}"]
+clientPorts: ["${port}"]
+peerPorts: ["${port}"]
 units: [postgresql.service, postgresql@*.service, postgresql-*.service]
 labelLike: {"${dir}": /var/lib/postgresql}
 checks:
@@ -30,7 +33,8 @@ checks:
       major=$(cat "$from/PG_VERSION" 2>/dev/null) || { echo "$from is no data directory of PostgreSQL"; exit 1; }
       [ "${version:-$major}" = "$major" ] || { echo "$from has data of version $major: leave out version"; exit 1; }
     else
-      major=${version:-$(for p in /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb initdb; do
+      major=${version:-$(for p in /usr/lib/postgresql/*/bin/initdb /usr/lib/postgresql?*/bin/initdb \
+        /usr/pgsql-*/bin/initdb initdb; do
         "$p" --version 2>/dev/null | grep -oE '[0-9]+' | head -1; done | sort -n | tail -1)}
     fi
     [ "${major%%.*}" -ge 13 ] || { echo "PostgreSQL $major is not supported: use version 13 or later"; exit 1; }
@@ -38,7 +42,8 @@ checks:
 - name: bin
   title: that version is installed
   script: |
-    for p in "/usr/lib/postgresql/$major/bin/initdb" "/usr/pgsql-$major/bin/initdb" "$(command -v initdb)"; do
+    for p in "/usr/lib/postgresql/$major/bin/initdb" "/usr/lib/postgresql$major/bin/initdb" \
+      "/usr/pgsql-$major/bin/initdb" "$(command -v initdb)"; do
       if "$p" --version 2>/dev/null | grep -qE "\) $major\b"; then dirname "$p"; exit; fi
     done
     echo "PostgreSQL $major is not installed: install it, or choose another with --set version=NUMBER"; exit 1

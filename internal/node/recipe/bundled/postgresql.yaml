@@ -10,10 +10,12 @@ parameters:
 - {name: clients, kind: network, default: "${network}", description: Network from which clients may log in.}
 - {name: locale, default: C.UTF-8, description: Locale of a new database. Each node needs it.}
 programs:
-- {name: /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb initdb, package: postgresql}
+- name: /usr/lib/postgresql/*/bin/initdb /usr/lib/postgresql?*/bin/initdb /usr/pgsql-*/bin/initdb initdb
+  package: postgresql
 - {name: setpriv, package: util-linux}
 users: [postgres]
 ports: ["${port}"]
+clientPorts: ["${port}"]
 units: [postgresql.service, postgresql@*.service, postgresql-*.service]
 labelLike: {"${dir}": /var/lib/postgresql}
 checks:
@@ -25,7 +27,8 @@ checks:
       major=$(cat "$from/PG_VERSION" 2>/dev/null) || { echo "$from is no data directory of PostgreSQL"; exit 1; }
       [ "${version:-$major}" = "$major" ] || { echo "$from has data of version $major: leave out version"; exit 1; }
     else
-      major=${version:-$(for p in /usr/lib/postgresql/*/bin/initdb /usr/pgsql-*/bin/initdb initdb; do
+      major=${version:-$(for p in /usr/lib/postgresql/*/bin/initdb /usr/lib/postgresql?*/bin/initdb \
+        /usr/pgsql-*/bin/initdb initdb; do
         "$p" --version 2>/dev/null | grep -oE '[0-9]+' | head -1; done | sort -n | tail -1)}
     fi
     [ "${major%%.*}" -ge 13 ] || { echo "PostgreSQL $major is not supported: use version 13 or later"; exit 1; }
@@ -33,7 +36,8 @@ checks:
 - name: bin
   title: that version is installed
   script: |
-    for p in "/usr/lib/postgresql/$major/bin/initdb" "/usr/pgsql-$major/bin/initdb" "$(command -v initdb)"; do
+    for p in "/usr/lib/postgresql/$major/bin/initdb" "/usr/lib/postgresql$major/bin/initdb" \
+      "/usr/pgsql-$major/bin/initdb" "$(command -v initdb)"; do
       if "$p" --version 2>/dev/null | grep -qE "\) $major\b"; then dirname "$p"; exit; fi
     done
     echo "PostgreSQL $major is not installed: install it, or choose another with --set version=NUMBER"; exit 1

@@ -8,10 +8,13 @@ parameters:
 - {name: user, required: true, description: User of the nodes who owns the files and logs in.}
 programs:
 - {name: smbd, package: samba}
-- {name: pdbedit, package: samba}
 - {name: testparm, package: samba-common-bin}
+- {name: pdbedit, package: samba-common-bin} # on Debian it comes with smbd
 users: ["${user}"]
 ports: ["445"]
+clientPorts: ["445"]
+appArmorProfiles: [usr.sbin.smbd, samba-*]
+appArmorPaths: ["${dir}/samba/", "${data}/"]
 units: [smbd.service, smb.service]
 labelLike: {"${dir}": "/var/lib/samba/holdfast"}
 checks:

@@ -8,6 +8,8 @@ from: a directory with the unit's data
 parameters:
 - {name: unit, required: true, description: "The unit, such as wiki.service."}
 - {name: datadir, kind: path, description: "Where the unit keeps its data, such as /var/lib/wiki. It needs disks."}
+- {name: ports, kind: text, description: "Ports to open for clients, as in 80 443 53/udp 8000-8010."}
+clientPorts: ["${ports}"]
 programs:
 - {name: systemctl, package: systemd}
 units: ["${unit}"]

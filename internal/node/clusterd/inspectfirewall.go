@@ -1,0 +1,56 @@
+//go:build linux
+
+package clusterd
+
+import (
+	"context"
+	"time"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/recipe"
+)
+
+// inspectFirewallEvery is rare, since each look wakes firewalld and polkit.
+const inspectFirewallEvery = time.Minute
+
+// inspectFirewall lets status warn of a closed port before a failover needs it. It has a goroutine of its own, since
+// firewalld may hang.
+func (n *node) inspectFirewall() {
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() { <-n.done; cancel() }()
+	for {
+		select {
+		case <-n.done:
+			return
+		case <-time.After(inspectFirewallEvery):
+		}
+		s, err := (&backend{n}).State(ctx)
+		if err != nil { // it has not joined yet
+			continue
+		}
+		var groups []*v1.Group
+		for _, name := range state.SortedKeys(s.GetGroups()) {
+			groups = append(groups, s.GetGroups()[name])
+		}
+		var nodes []*v1.Node
+		for _, node := range s.GetNodes() {
+			nodes = append(nodes, node)
+		}
+		trouble := closedPorts(ctx, recipe.OpeningsOn(n.id.Node, groups, nodes))
+		n.post(func() { n.setTrouble(api.PortClosed, trouble) })
+	}
+}
+
+// closedPorts is short, since the commands that open them would not fit into a line of status.
+func closedPorts(ctx context.Context, openings []*v1.Opening) string {
+	switch closed, err := firewall.Closed(ctx, openings); {
+	case err != nil:
+		return "its firewall can't be checked: " + err.Error()
+	case closed != "":
+		return "firewalld closes a port of a service, now or at its next reload: run holdfast doctor there"
+	}
+	return ""
+}
