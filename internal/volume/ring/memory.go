@@ -43,6 +43,8 @@ type region struct {
 	pages  []pageState
 	heads  [orders]int32 // first free block of each order, -1: none
 	kept   [orders][]int32
+	// registered with io_uring, which has pinned it.
+	registered bool
 }
 
 // pageState of the first page of a block.

@@ -117,8 +117,7 @@ type uring struct {
 	idle                bool // nothing has come for a while
 
 	memory  *arena
-	fixed   bool // memory is registered
-	event   int  // wakes the loop
+	event   int // wakes the loop
 	counter []byte
 	waking  op
 
@@ -210,7 +209,9 @@ func (u *uring) registerMemory() {
 			data, tags uint64
 			count, _   uint32
 		}{offset: uint32(n), data: uint64(uintptr(unsafe.Pointer(&iov))), count: 1}
-		u.fixed = n < most && u.register(registerBuffersUpdate, unsafe.Pointer(&update), unsafe.Sizeof(update)) == nil
+		// A limit on locked memory may refuse a large region, and allow a later small one.
+		u.memory.regions[n].registered = n < most &&
+			u.register(registerBuffersUpdate, unsafe.Pointer(&update), unsafe.Sizeof(update)) == nil
 	}
 	for i, r := range u.memory.regions {
 		u.memory.grown(i, r.mem)
@@ -316,10 +317,8 @@ func (u *uring) start(o *op) {
 			e.code, fixed = codeWrite, codeWriteFixed
 		}
 		e.address, e.length = uint64(uintptr(unsafe.Pointer(&o.data[0]))), uint32(len(o.data))
-		if u.fixed {
-			if _, n := u.memory.find(uintptr(e.address)); n >= 0 {
-				e.code, e.buffer, o.pinned = fixed, uint16(n), true
-			}
+		if r, n := u.memory.find(uintptr(e.address)); r != nil && r.registered {
+			e.code, e.buffer, o.pinned = fixed, uint16(n), true
 		}
 	case opSync:
 		e.code, e.opFlags = codeFsync, fsyncDataSync
