@@ -62,7 +62,11 @@ func daemons() []*cobra.Command {
 			protect()
 			ctx, stop := supervise.Signals(context.WithoutCancel(ctx))
 			defer stop()
-			return keeper.Run(ctx, keeper.Options{StateDir: stateDir, RunDir: runDir})
+			drain := func(ctx context.Context) error {
+				_, err := iod.Drain(ctx, runDir) // the next iod releases the requests
+				return err
+			}
+			return keeper.Run(ctx, keeper.Options{StateDir: stateDir, RunDir: runDir, Drain: drain})
 		})
 	helper := &cobra.Command{
 		Use: attach.HelperCommand, Short: "What iod has done to block devices by another process", Hidden: true, DisableFlagParsing: true,

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/linux/systemctl"
+	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/node/upgrade"
 )
@@ -123,6 +124,9 @@ func (u *upgradeRun) steps(ctx context.Context) error {
 	if err := u.checkUnits(ctx); err != nil {
 		return err
 	}
+	if err := u.checkDevices(ctx); err != nil {
+		return err
+	}
 	version := kit.Version()
 	if u.back {
 		version = u.record.Version
@@ -153,7 +157,9 @@ func (u *upgradeRun) steps(ctx context.Context) error {
 	}
 	if err := u.replace(ctx, leaves, stranded); err != nil {
 		f := *kit.FailureOf(err)
-		f.Next = "holdfast status and journalctl -u 'holdfast*' show the cause; repair it and repeat this command"
+		if keeper.Refusal(runDir) == "" {
+			f.Next = "holdfast status and journalctl -u 'holdfast*' show the cause; repair it and repeat this command"
+		}
 		return &f
 	}
 	u.say("all daemons of this machine run %s", version)
@@ -172,7 +178,7 @@ func daemonProcess(daemon string) int {
 	if daemon == "arbiter" {
 		return listener(arbiterSocket)
 	}
-	return supervise.Holder(filepath.Join(filepath.Dir(kit.DefaultAPI), daemon+".lock"))
+	return supervise.Holder(filepath.Join(runDir, daemon+".lock"))
 }
 
 // listener returns the number of the process that serves a unix socket, or 0.
@@ -417,6 +423,10 @@ func (u *upgradeRun) replace(ctx context.Context, leaves, stranded bool) error {
 			return err
 		}
 	}
+	// The node is back in its cluster also if volumed has refused.
+	if why := keeper.Refusal(runDir); why != "" && len(u.outdated("iod")) > 0 {
+		return notDrained(why)
+	}
 	if old := u.outdated(allDaemons...); len(old) > 0 {
 		return &kit.Failure{Code: errcode.Failed, Message: "still on the old program: " + strings.Join(old, ", ")}
 	}
@@ -472,6 +482,7 @@ func (u *upgradeRun) restartVolumes(ctx context.Context) error {
 		return nil
 	}
 	u.say("restarting volumed, iod and vold")
+	keeper.ForgetRefusal(runDir)
 	if pid := daemonProcess("volumed"); pid != 0 && pid != mainProcess(ctx, systemctl.Volumes) {
 		// It runs outside of its unit, whose volumed waits for the lock.
 		if err := unix.Kill(pid, unix.SIGTERM); err != nil {
@@ -482,6 +493,9 @@ func (u *upgradeRun) restartVolumes(ctx context.Context) error {
 		return err
 	}
 	return u.until(ctx, u.timeout, func() (why []string) {
+		if keeper.Refusal(runDir) != "" {
+			return nil
+		}
 		for _, d := range volumeDaemons {
 			if len(u.outdated(d)) > 0 || daemonProcess(d) == 0 {
 				why = append(why, d+" has not restarted yet")

@@ -3,7 +3,9 @@
 package attach
 
 import (
+	"context"
 	"os"
+	"os/exec"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -32,7 +34,7 @@ func TestDrain(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer device.Close()
-	if err := DrainPredecessor(t.Context(), n.dir); err != nil {
+	if _, err := DrainPredecessor(t.Context(), n.dir); err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 2)
@@ -60,5 +62,26 @@ func TestDrain(t *testing.T) {
 		if err := <-ended; err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// A drain that fails says so, and its iod serves on.
+func TestFailedDrain(t *testing.T) {
+	t.Setenv(oldKernelVariable, "1")
+	n := startNode(t, 16, "")
+	before := mayLackResend
+	mayLackResend = func() bool { return true }
+	defer func() { mayLackResend = before }()
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	held, err := DrainPredecessor(ctx, n.dir)
+	if err == nil || len(held.Volumes) != 1 {
+		t.Fatalf("%d devices are held back: %v", len(held.Volumes), err)
+	}
+	if err := held.Release(); err != nil {
+		t.Fatal(err)
+	}
+	if err := exec.Command("dd", "if=/dev/zero", "of="+n.device, "count=8", "conv=fsync").Run(); err != nil {
+		t.Error(err)
 	}
 }

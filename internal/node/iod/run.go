@@ -185,7 +185,8 @@ func predecessor(ctx context.Context, o Options) (lock *os.File, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, stopPatience) // the predecessor waits no longer
 	defer cancel()
-	if err := attach.DrainPredecessor(ctx, o.RunDir); err != nil {
+	// volumed has done this, and could refuse. Who sends SIGTERM by hand has not, and the predecessor ends in any case.
+	if _, err := attach.DrainPredecessor(ctx, o.RunDir); err != nil {
 		o.Log.Warn("requests that the former iod leaves unanswered will fail", "error", err)
 	}
 	_ = unix.Close(3)

@@ -21,6 +21,8 @@ type Options struct {
 	StateDir, RunDir string
 	// Iod and Vold are their command lines. Empty: this program's own.
 	Iod, Vold []string
+	// Drain, unless nil, readies an iod that runs an older program for its end. After an error that iod serves on.
+	Drain func(context.Context) error
 	// Log, nil: slog.Default.
 	Log *slog.Logger
 }
@@ -52,9 +54,12 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return fmt.Errorf("volumed: %w", err)
 	}
+	renew := mayRenew(ctx, o, command(o.Iod, "iod")[0])
 	daemon := func(name, lock string, given []string) *supervise.Supervisor {
-		return supervise.New(supervise.Daemon{Name: name, Argv: command(given, name), Lock: filepath.Join(o.RunDir, lock), Eager: true, Renew: true,
-			EndSignal: unix.SIGINT, Log: o.Log})
+		return supervise.New(supervise.Daemon{
+			Name: name, Argv: command(given, name), Lock: filepath.Join(o.RunDir, lock), Eager: true, Renew: renew,
+			EndSignal: unix.SIGINT, Log: o.Log,
+		})
 	}
 	iod, vold := daemon("iod", IodLockName, o.Iod), daemon("vold", VoldLockName, o.Vold)
 	iod.Start()

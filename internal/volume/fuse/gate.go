@@ -46,10 +46,12 @@ const lockTime = 100 * time.Millisecond
 // keeps that while it is held back. This one is shorter than a block, so whichever server gets it refuses it.
 // The process must live until released is closed, which follows Release.
 func Drain(f *os.File) (released <-chan struct{}, err error) {
-	submitted := make(chan struct{})
+	submitted, failed := make(chan struct{}), make(chan error, 1)
 	go func() {
 		defer close(submitted)
-		writeInBackground(f)
+		if err := writeInBackground(f); err != nil {
+			failed <- fmt.Errorf("fuse: flushes can't be held back: %w", err)
+		}
 	}()
 	// Requests are read in order: when one is answered, the server has all earlier ones.
 	for range 2 {
@@ -58,7 +60,11 @@ func Drain(f *os.File) (released <-chan struct{}, err error) {
 			return submitted, err
 		}
 	}
-	return submitted, nil
+	select {
+	case err = <-failed:
+	default:
+	}
+	return submitted, err
 }
 
 // iocb is that of linux/aio_abi.h.
@@ -71,20 +77,24 @@ type iocb struct {
 	_                      [2]uint64
 }
 
-// writeInBackground writes one byte as a loop device would. If that fails, flushes are not held back.
-func writeInBackground(f *os.File) {
+// writeInBackground writes one byte as a loop device would.
+func writeInBackground(f *os.File) error {
 	const commandWrite = 1
 	var context uintptr
 	if _, _, e := unix.Syscall(unix.SYS_IO_SETUP, 1, uintptr(unsafe.Pointer(&context)), 0); e != 0 {
-		return
+		return os.NewSyscallError("io_setup", e)
 	}
 	page, err := unix.Mmap(-1, 0, pageSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		return
+		return err
 	}
 	request := (*iocb)(unsafe.Pointer(&page[0])) // there it does not move
 	*request = iocb{opcode: commandWrite, file: uint32(f.Fd()), length: 1}
 	request.buffer = uint64(uintptr(unsafe.Pointer(request))) // any byte will do
-	_, _, _ = unix.Syscall(unix.SYS_IO_SUBMIT, context, 1, uintptr(unsafe.Pointer(&request)))
+	_, _, e := unix.Syscall(unix.SYS_IO_SUBMIT, context, 1, uintptr(unsafe.Pointer(&request)))
 	runtime.KeepAlive(f)
+	if e != 0 {
+		return os.NewSyscallError("io_submit", e)
+	}
+	return nil
 }
