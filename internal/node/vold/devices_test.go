@@ -115,3 +115,25 @@ func TestSecondSetOfDaemons(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A device that can't be made at a start is not shown as healthy, and comes when the cause has gone.
+func TestDeviceThatCanNotBeMade(t *testing.T) {
+	h := newHost(t)
+	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: h.files("a")})
+	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "v", Size: 4 << 20})
+	links := filepath.Dir(do(h, h.volumes.Attach, &v1.AttachVolumeRequest{Volume: "v"}).Device)
+	h.restart(func() {
+		if err := errors.Join(os.RemoveAll(links), os.WriteFile(links, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	})
+	h.until("the volume says why it has no device", func() bool {
+		v := h.volume("v")
+		return v.GetState() == v1.VolumeState_VOLUME_STATE_FAILED &&
+			strings.Contains(strings.Join(v.Conditions, ""), "block device can't be made")
+	})
+	if err := os.Remove(links); err != nil {
+		t.Fatal(err)
+	}
+	h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
+}

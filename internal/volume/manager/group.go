@@ -36,6 +36,8 @@ type group struct {
 	zeroings []*zeroing
 	// zeroFaults say why zeroing in the background has failed, by the names of volumes.
 	zeroFaults map[string]error
+	// unpresented say why a socket, a block device or a listener could not be made, by the identities of volumes.
+	unpresented map[string]string
 	// usages are those of the volumes that somebody has asked about, by identity.
 	usages map[string]*usage
 

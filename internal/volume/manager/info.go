@@ -183,8 +183,16 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 			deviceFault(live))
 	case failure != "":
 		j.say("%s", failure)
+	case info.DevicePending && g.unpresented[string(v.Id)] != "":
+		j.say("its block device can't be made, which is tried again and again: %s", g.unpresented[string(v.Id)])
+	case g.unpresented[string(v.Id)] != "":
+		info.State = v1.VolumeState_VOLUME_STATE_DEGRADED
+		j.say("a way to it can't be made, which is tried again and again: %s", g.unpresented[string(v.Id)])
 	case j.degraded:
 		info.State = v1.VolumeState_VOLUME_STATE_DEGRADED
+	case info.DevicePending:
+		info.State = v1.VolumeState_VOLUME_STATE_SYNCING
+		j.say("its block device is not there; if that lasts, run holdfast volume attach %s/%s", c.Name, v.Name)
 	case j.syncing:
 		info.State = v1.VolumeState_VOLUME_STATE_SYNCING
 	case !sameTable(live.Table, decided):

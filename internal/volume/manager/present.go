@@ -34,6 +34,7 @@ func (g *group) present(ctx context.Context) error {
 		return err
 	}
 	var faults []error
+	unpresented := map[string]string{}
 	fiber.Each(g.m.Scheduler, g.Config().Volumes, presentAtOnce, func(v *recordpb.Volume) {
 		if volumeState(state, v.Id) == nil || g.life.Err() != nil {
 			return
@@ -45,9 +46,11 @@ func (g *group) present(ctx context.Context) error {
 			return // V15
 		}
 		if err := g.presentOne(ctx, v, state); err != nil {
+			unpresented[string(v.Id)] = strings.ReplaceAll(err.Error(), "\n", "; ")
 			faults = append(faults, fmt.Errorf("volume %s can't be presented: %v", v.Name, err))
 		}
 	})
+	g.unpresented = unpresented
 	_ = g.replicas.protectHere(ctx) // keepDevices repeats what fails
 	return errors.Join(faults...)
 }
