@@ -331,7 +331,13 @@ func volumeStart(a *kit.App) *cobra.Command {
 	return forced(a, "start", "Serve a volume that was stopped",
 		"use the best available copy; writes that it lacks are lost", "is started",
 		func(ctx context.Context, v *kit.VolumeClient, volume string, force bool) error {
-			_, err := kit.Call(ctx, v.Client, v.Volumes.Start, &v1.StartVolumeRequest{Volume: volume, Force: force})
+			q := &v1.StartVolumeRequest{Volume: volume, Force: force}
+			if !force {
+				_, err := kit.Call(ctx, v.Client, v.Volumes.Start, q)
+				return err
+			}
+			defer a.WhileZeroing(ctx, v, volume)()
+			_, err := kit.CallUnlimited(ctx, v.Client, v.Volumes.Start, q)
 			return err
 		})
 }

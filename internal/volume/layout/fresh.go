@@ -36,9 +36,7 @@ func Filled(v *recordpb.Volume) (places []*recordpb.Subdisk) {
 			if p.State == temp {
 				continue
 			}
-			for _, column := range p.Columns {
-				places = append(places, cut(column, 0, columnLength(column))...)
-			}
+			places = append(places, dataOf(p)...)
 		}
 	}
 	return places
@@ -78,8 +76,8 @@ func eachGrowth(old, next *recordpb.Volume, f func(column *recordpb.Column, had,
 			}
 			for c, column := range p.Columns {
 				had := int64(0)
-				if was != nil {
-					had = columnLength(was.Columns[c])
+				if was != nil { // a copy has left out the slack behind a stripe's end
+					had = min(columnLength(was.Columns[c]), shareOf(was, c, before[i].Length))
 				}
 				f(column, had, columnLength(column))
 			}

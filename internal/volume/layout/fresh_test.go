@@ -57,3 +57,20 @@ func TestFresh(t *testing.T) {
 		}
 	}
 }
+
+// A stripe may reach beyond the volume's end, and a copy of it leaves that out.
+func TestGrowthZeroesTheSlackOfAStripe(t *testing.T) {
+	const mib = 1 << 20
+	rules := &recordpb.Rules{Columns: 2, StripeUnit: mib}
+	grown, err := Create(group("a:1", "b:1"), Spec{Name: "v", Length: 4 * mib, Rules: rules}, ids())
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := proto.CloneOf(grown)
+	v.Length = 3 * mib
+	second := grown.Plexes[0].Columns[1].Pieces[0].GetSubdisk()
+	want := &recordpb.Subdisk{Disk: second.Disk, Offset: second.Offset + mib, Length: mib}
+	if got := Fresh(v, grown); len(got) != 1 || !proto.Equal(got[0], want) {
+		t.Errorf("zeroed: %v, want %v", got, want)
+	}
+}

@@ -3,6 +3,7 @@ package manager
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -191,16 +192,30 @@ func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1
 	if err != nil {
 		return nil, err
 	}
-	info, err := s.change(ctx, q.Volume, "start", false,
-		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			return v, g.snapshots.startVolume(ctx, next, v, q.Force)
-		})
+	info, err := s.start(ctx, g, q)
 	// A volume that was not stopped gets no new table, so iod has had no chance to refuse it.
 	if why := g.unservable[string(found.Id)]; err == nil && info.GetState() == v1.VolumeState_VOLUME_STATE_FAILED &&
 		why != "" && q.Force {
 		return nil, refused("volume %s still fails: %s", found.Name, why)
 	}
 	return &v1.StartVolumeResponse{Volume: info}, err
+}
+
+// start a volume, after zeroing what its copies must not show.
+func (s volumeService) start(ctx context.Context, g *group, q *v1.StartVolumeRequest) (*v1.VolumeInfo, error) {
+	for {
+		info, err := s.change(ctx, q.Volume, "start", false,
+			func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+				return v, g.snapshots.startVolume(ctx, next, v, q.Force)
+			})
+		u, ok := errors.AsType[*unfilled](err)
+		if !ok {
+			return info, err
+		}
+		if err := g.zeroUnfilled(ctx, u); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // startVolume: each of its parts needs a complete copy whose disks are here; force makes one where there is none.
@@ -219,24 +234,29 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 		case !force:
 			return refused("volume %s has no complete copy here: the remaining copies may lack acknowledged writes. "+
 				"Bring back the disks that are missing (holdfast disk list), or start from an incomplete copy "+
-				"with --force. A copy that was never complete shows old contents of its disks", v.Name)
+				"with --force. What was never copied there then reads as zeroes", v.Name)
+		case len(newest(part, away).Unfilled) > 0:
+			return &unfilled{volume: v, mirror: part.Id, plex: newest(part, away).Number}
 		default:
-			halfCopied := takeNewest(part, away) == plexReturning
+			halfCopied := takeForComplete(part, newest(part, away), away) == plexReturning
 			v.Torn = v.Torn || halfCopied && checkUsable(next, v) == nil
 		}
 	}
 	return nil
 }
 
-// takeNewest copy for complete: the one that went out of service last is not known, so one that was returning goes
-// first, then one with an error, then one whose disk was missing. What the others have beyond it is given up: they lack
-// everything. It returns the state that the copy had.
-func takeNewest(part *recordpb.Volume, away func(*recordpb.Plex) bool) recordpb.PlexState {
-	order := []recordpb.PlexState{plexActive, plexReturning, plexIOFail,
-		plexStale, plexOffline, plexTemp}
-	best := slices.MinFunc(slices.DeleteFunc(slices.Clone(part.Plexes), away), func(a, b *recordpb.Plex) int {
+// newest copy that is here: the one that went out of service last is not known, so one that was returning goes first,
+// then one with an error, then one whose disk was missing.
+func newest(part *recordpb.Volume, away func(*recordpb.Plex) bool) *recordpb.Plex {
+	order := []recordpb.PlexState{plexActive, plexReturning, plexIOFail, plexStale, plexOffline, plexTemp}
+	return slices.MinFunc(slices.DeleteFunc(slices.Clone(part.Plexes), away), func(a, b *recordpb.Plex) int {
 		return slices.Index(order, a.State) - slices.Index(order, b.State)
 	})
+}
+
+// takeForComplete one copy. What the others have beyond it is given up: they lack everything. It returns the state that
+// the copy had.
+func takeForComplete(part *recordpb.Volume, best *recordpb.Plex, away func(*recordpb.Plex) bool) recordpb.PlexState {
 	was := best.State
 	best.State = plexActive
 	best.Reason = ""
@@ -499,7 +519,7 @@ func (s volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.S
 					}
 					// The last complete copy stays that while its disk is away, or the volume would need force.
 					if name := g.unopenedDiskOf(next, p); name != "" && otherActive(part, p) {
-						detachPlex(p, plexStale, missingDisk(name))
+						detachPlex(p, plexStale, g.whyMissing(name))
 					}
 				}
 			}
