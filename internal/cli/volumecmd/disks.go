@@ -114,7 +114,7 @@ called NODE:PATH. A disk group over disks of several nodes survives the loss of 
 	})
 	share.Flags().BoolVar(&stop, "stop", false, "no longer")
 	return kit.Grouped(&cobra.Command{Use: "disk", Short: "Prepare and share the disks that hold volumes"}, list, init,
-		clearDisk, identify, share, diskEvacuate(a), diskResize(a))
+		clearDisk, identify, share, diskEvacuate(a), diskResize(a), diskUnblock(a))
 }
 
 // paths completes names of files.

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/datapath"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 	"github.com/holdfast-ha/holdfast/internal/volume/serve"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
@@ -39,8 +40,8 @@ type daemon struct {
 	keeping *keeper.Client
 	// stamps of disks with several paths. Not of the loop.
 	stamps *stamps
-	// copies of such disks that were seen. Not of the loop.
-	copies *knownCopies
+	// notes of the connections to NBD servers. Not of the loop.
+	notes *remote.Notes
 	// lease of this node. Not of the loop.
 	lease guardclient.Lease
 	// deadlines of the tickets of global groups. Only the loop reads them.

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
-	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
 // OpenDisks implements iodpb.IodServiceHandler.
@@ -81,8 +80,23 @@ func (d *daemon) CloseDisks(
 		return nil, coded(err)
 	}
 	for _, id := range q.Msg.Ids {
-		d.stamps.forget(target.ID(ondisk.IDOf(id)))
-		d.copies.forget(ondisk.IDOf(id))
+		d.stamps.forget(ondisk.IDOf(id))
 	}
 	return connect.NewResponse(&iodpb.CloseDisksResponse{}), nil
+}
+
+// retireDisks before the process ends, so that the next iod need not wait for their connections: F10 of package remote.
+func (d *daemon) retireDisks() {
+	var all []*away
+	_ = d.in(func() error {
+		for _, disk := range d.Disks {
+			if a, ok := disk.(*away); ok {
+				all = append(all, a)
+			}
+		}
+		return nil
+	})
+	for _, a := range all {
+		a.Retire()
+	}
 }

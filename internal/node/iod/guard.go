@@ -38,7 +38,7 @@ func (d *daemon) guard(ctx context.Context) {
 		}
 		_ = d.in(func() error {
 			d.ReportFull()
-			d.stamps.forgetClosed(func(id target.ID) bool { return d.Disks[id] != nil })
+			d.stamps.forgetClosed(func(id ondisk.ID) bool { return d.Disks[target.ID(id)] != nil })
 			for _, disk := range d.Disks {
 				if own := owned(disk); own != nil && !own.looking {
 					own.looking = true // one that hangs is not asked again

@@ -4,13 +4,14 @@ package iod
 
 import (
 	"context"
+	"encoding/hex"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,17 +19,14 @@ import (
 	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 )
 
-// isKept says whether the keeper has an item whose name begins so.
-func (b *bench) isKept(prefix string) bool {
-	items, _ := keeper.List(b.dir)
-	for _, i := range items {
-		_ = i.Close()
-	}
-	return slices.ContainsFunc(items, func(i keeper.Item) bool { return strings.HasPrefix(i.Name, prefix) })
+// hasStamp says whether a disk's stamp is in a file that ends so.
+func (b *bench) hasStamp(end string) bool {
+	text, _ := os.ReadFile(filepath.Join(b.dir, "volumes", "stamps", hex.EncodeToString(b.disks[0].Id)))
+	return strings.HasSuffix(string(text), end+"\n")
 }
 
 func TestCopyIsRefusedAfterAKill(t *testing.T) {
@@ -44,7 +42,7 @@ func TestCopyIsRefusedAfterAKill(t *testing.T) {
 	b.disks[0].Paths = &iodpb.Paths{Paths: []*iodpb.Path{{Device: disk}, {Device: second}}}
 	b.serve(1)
 	b.io(b.export(), "write 0 4k", "flush")
-	b.until(func() bool { return b.isKept(stampItem) })
+	b.until(func() bool { return b.hasStamp("") })
 
 	b.signal(unix.SIGKILL)
 	if err := errors.Join(os.Rename(disk, away), os.Rename(snapshot, second)); err != nil {
@@ -54,7 +52,7 @@ func TestCopyIsRefusedAfterAKill(t *testing.T) {
 	if said := open(); !strings.Contains(said, "older copy") {
 		t.Fatalf("with only the copy in reach: %q", said)
 	}
-	b.until(func() bool { known, _ := filepath.Glob(b.dir + "/volumes/copies/[0-9a-f]*"); return len(known) > 0 })
+	b.until(func() bool { return b.hasStamp(anyBoot) })
 	end(nil)
 	end = b.keep()
 	b.wait()
@@ -69,11 +67,17 @@ func TestCopyIsRefusedAfterAKill(t *testing.T) {
 }
 
 func TestConnectionIsOutwaitedAfterAKill(t *testing.T) {
-	b, server := newBench(t, 1), newBench(t, 1)
-	server.run()
-	server.open()
-	server.load(server.table(1, 0, 32<<20))
-	server.io(server.export(), "write -s "+b.disks[0].Path+" 0 8M")
+	b := newBench(t, 1)
+	server := filepath.Join(b.dir, "server")
+	qemu := exec.Command("qemu-nbd", "--persistent", "--shared=0", "--format=raw", "--socket="+server, b.disks[0].Path)
+	if err := qemu.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = qemu.Process.Kill(); _ = qemu.Wait() }()
+	b.until(func() bool {
+		c, err := net.Dial("unix", server)
+		return err == nil && c.Close() == nil
+	})
 
 	// The relay stands for a server that is slow to end what came over the first connection.
 	relay, err := net.Listen("unix", filepath.Join(b.dir, "relay"))
@@ -85,7 +89,7 @@ func TestConnectionIsOutwaitedAfterAKill(t *testing.T) {
 	go func() {
 		for c, err := relay.Accept(); err == nil; c, err = relay.Accept() {
 			connections <- c
-			if s, err := net.Dial("unix", filepath.Join(server.dir, "nbd")); err == nil {
+			if s, err := net.Dial("unix", server); err == nil {
 				go func() { _, _ = io.Copy(c, s) }()
 				go func() { _, _ = io.Copy(s, c); s.Close() }()
 			}
@@ -96,10 +100,15 @@ func TestConnectionIsOutwaitedAfterAKill(t *testing.T) {
 	b.wait()
 	b.disks[0].Path = "nbd+unix:///?socket=" + relay.Addr().String()
 	open := connect.NewRequest(&iodpb.OpenDisksRequest{Disks: b.disks})
-	do(b, b.OpenDisks, open.Msg)
+	if said := do(b, b.OpenDisks, open.Msg).Disks[0].Error; said != "" {
+		t.Fatal(said)
+	}
 	first := <-connections
 
 	b.signal(unix.SIGKILL)
+	end(nil) // nor does it need the keeper
+	end = b.keep()
+	b.wait()
 	ctx, cancel := context.WithTimeout(b.ctx, 300*time.Millisecond)
 	defer cancel()
 	if _, err := b.OpenDisks(ctx, open); err == nil || len(connections) > 0 {
@@ -107,4 +116,17 @@ func TestConnectionIsOutwaitedAfterAKill(t *testing.T) {
 	}
 	first.Close()
 	b.until(func() bool { return len(connections) > 0 })
+}
+
+// After a reboot a disk may have been restored, unless a copy of it is known.
+func TestStampsAfterAReboot(t *testing.T) {
+	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	plain, copied := ondisk.ID{1}, ondisk.ID{2}
+	before := loadStamps(dir, log)
+	before.boot, before.known = "earlier", map[ondisk.ID]stamp{plain: {number: 5}, copied: {number: 6, copySeen: true}}
+	before.save(plain)
+	before.save(copied)
+	if after := loadStamps(dir, log); after.of(plain).number != 0 || after.of(copied).number != 6 {
+		t.Errorf("known: %v", after.known)
+	}
 }

@@ -55,14 +55,13 @@ func (d *daemon) openLocal(ctx context.Context, asked *iodpb.Disk) (device, erro
 	if err != nil {
 		return nil, err
 	}
-	aboveCopies := d.copies.above(ondisk.IDOf(asked.Id))
 	var disk *multipath.Disk
 	ready := make(chan error, 1)
 	err = d.in(func() error {
 		c := multipath.Config{Loop: d.loop, ID: ondisk.IDOf(asked.Id), Name: asked.Path, Open: d.reopenPath}
-		c.Stamp = max(d.stamps.of(target.ID(c.ID)), aboveCopies)
-		c.CopySeen = func(stamp uint64) { go d.copies.note(c.ID, stamp) }
-		c.Stamped = func(stamp uint64) { d.stamps.raise(target.ID(c.ID), stamp) }
+		c.Stamp = d.stamps.of(c.ID).number
+		c.CopySeen = func(uint64) { d.stamps.noteCopy(c.ID) }
+		c.Stamped = func(stamp uint64) { d.stamps.raise(c.ID, stamp) }
 		disk = multipath.New(c, s, open, func(err error) { ready <- err })
 		return nil
 	})

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 )
 
@@ -100,9 +101,9 @@ func Run(ctx context.Context, o Options) error {
 	}
 	d := newDaemon(loop, devices, memory, o.Log)
 	d.keeping, d.lease.RunDir = keeping, o.RunDir
-	d.copies = &knownCopies{dir: filepath.Join(cmp.Or(o.StateDir, o.RunDir), "volumes", "copies"), log: o.Log}
-	d.stamps = newStamps(keeping, o.Log)
-	d.left = d.stamps.inherit(d.inheritConnections(left))
+	stateDir := cmp.Or(o.StateDir, o.RunDir)
+	d.stamps, d.notes = loadStamps(stateDir, o.Log), remote.NewNotes(stateDir, "iod")
+	d.left = left
 	d.deadlines.RunDir = o.RunDir
 	defer time.AfterFunc(movedPatience, d.forgo).Stop()
 	server, err := listen(context.WithoutCancel(ctx), filepath.Join(o.RunDir, Socket), d)
@@ -122,10 +123,11 @@ func Run(ctx context.Context, o Options) error {
 	}
 	_ = server.Close()
 	d.stop(successor)
+	d.retireDisks()
 	if successor {
 		last = append(last, lock)
 	} else {
-		d.stamps.forgetAll()
+		d.stamps.stop()
 		_ = lock.Close()
 	}
 	o.Log.Info("iod stopped")

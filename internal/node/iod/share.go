@@ -89,7 +89,7 @@ type device interface {
 
 func (d *daemon) openDevice(ctx context.Context, asked *iodpb.Disk, stateDir string) (device, error) {
 	if remote.IsURI(asked.Path) {
-		disk, err := remote.OpenURI(ctx, d.loop, asked.Path, remote.DiskOptions{Log: d.log, Keep: d.keepConnection})
+		disk, err := remote.OpenURI(ctx, d.loop, asked.Path, remote.DiskOptions{Log: d.log, Notes: d.notes})
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", asked.Path, err)
 		}

@@ -3,66 +3,89 @@
 package iod
 
 import (
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
+	"io/fs"
 	"log/slog"
-	"maps"
-	"slices"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 
-	"github.com/holdfast-ha/holdfast/internal/node/keeper"
+	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
-	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
-// stampItem begins the keeper's name for the stamp of a disk.
-const stampItem = "stamp of disk "
-
-// stamps has the newest stamp of each disk with several paths: a path that shows an older one leads to a copy. The
-// keeper has them too, since the next iod may find only that path.
+// stamps has the newest stamp of each disk with several paths: a path that shows an older one leads to a copy. Each is
+// in a file, too, since the next iod may find only that path.
 //
-// A stamp is forgotten when its disk is closed. An administrator can then restore the disk in its array.
+// A stamp is forgotten when its disk is closed, and with a stop or a reboot. An administrator can then restore the disk
+// in its array. Once a copy was seen, the stamp lasts until vold closes the disk, as at a deport.
 type stamps struct {
-	keeping *keeper.Client
-	log     *slog.Logger
+	dir, boot string
+	log       *slog.Logger
 
 	mu    sync.Mutex
-	known map[target.ID]stamp
-	// saving orders the calls to the keeper, which the loop must not wait for.
+	known map[ondisk.ID]stamp
+	// saving orders the writes of files, which the loop must not wait for.
 	saving sync.Mutex
 }
 
 type stamp struct {
 	number uint64
+	// copySeen: a path has shown an older copy.
+	copySeen bool
 	// wasOpen: this iod has had the disk open. Until then it only waits for a path.
 	wasOpen bool
 }
 
-func newStamps(keeping *keeper.Client, log *slog.Logger) *stamps {
-	return &stamps{keeping: keeping, log: log, known: map[target.ID]stamp{}}
-}
+// anyBoot stands in a file in place of the boot for which it holds.
+const anyBoot = "always"
 
-// inherit the stamps among the items of a former iod, and return the other items.
-func (s *stamps) inherit(items []keeper.Item) []keeper.Item {
-	return slices.DeleteFunc(items, func(i keeper.Item) bool {
-		digits, isStamp := strings.CutPrefix(i.Name, stampItem)
-		if id, err := hex.DecodeString(digits); isStamp && err == nil && len(i.Data) == 8 {
-			s.known[target.ID(ondisk.IDOf(id))] = stamp{number: binary.BigEndian.Uint64(i.Data)}
+// loadStamps from a state directory.
+func loadStamps(stateDir string, log *slog.Logger) *stamps {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, only stamps of known copies are kept
+	s := &stamps{
+		dir: filepath.Join(stateDir, "volumes", "stamps"), boot: strings.TrimSpace(string(boot)), log: log,
+		known: map[ondisk.ID]stamp{},
+	}
+	files, _ := os.ReadDir(s.dir) // it is made with the first one
+	for _, f := range files {
+		if id, err := hex.DecodeString(f.Name()); err == nil && len(id) == len(ondisk.ID{}) {
+			s.load(ondisk.ID(id))
 		}
-		return isStamp
-	})
+	}
+	return s
 }
 
-// of a disk; 0: none is known.
-func (s *stamps) of(id target.ID) uint64 {
+func (s *stamps) file(id ondisk.ID) string { return filepath.Join(s.dir, hex.EncodeToString(id[:])) }
+
+func (s *stamps) load(id ondisk.ID) {
+	var number uint64
+	var boot string
+	text, err := os.ReadFile(s.file(id))
+	if err == nil && len(text) > 0 { // a power cut may leave it empty
+		_, err = fmt.Sscan(string(text), &number, &boot)
+	}
+	switch {
+	case err != nil:
+		s.log.Warn("an older copy may be taken for a disk", "file", s.file(id), "error", err)
+	case boot == s.boot, boot == anyBoot:
+		s.known[id] = stamp{number: number, copySeen: boot == anyBoot}
+	default:
+		_ = os.Remove(s.file(id))
+	}
+}
+
+// of a disk. Its number is 0 if none is known.
+func (s *stamps) of(id ondisk.ID) stamp {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.known[id].number
+	return s.known[id]
 }
 
-func (s *stamps) raise(id target.ID, number uint64) {
+func (s *stamps) raise(id ondisk.ID, number uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if known := s.known[id]; number > known.number {
@@ -72,7 +95,19 @@ func (s *stamps) raise(id target.ID, number uint64) {
 	}
 }
 
-func (s *stamps) forget(id target.ID) {
+// noteCopy: a path has shown an older copy of the disk.
+func (s *stamps) noteCopy(id ondisk.ID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if known, ok := s.known[id]; ok && !known.copySeen {
+		known.copySeen = true
+		s.known[id] = known
+		go s.save(id)
+	}
+}
+
+// forget a disk that vold has closed.
+func (s *stamps) forget(id ondisk.ID) {
 	s.mu.Lock()
 	_, known := s.known[id]
 	delete(s.known, id)
@@ -83,7 +118,7 @@ func (s *stamps) forget(id target.ID) {
 }
 
 // forgetClosed finds the disks that were closed without a request for that, as when the lease has ended.
-func (s *stamps) forgetClosed(isOpen func(target.ID) bool) {
+func (s *stamps) forgetClosed(isOpen func(ondisk.ID) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, known := range s.known {
@@ -91,34 +126,49 @@ func (s *stamps) forgetClosed(isOpen func(target.ID) bool) {
 		case isOpen(id):
 			known.wasOpen = true
 			s.known[id] = known
-		case known.wasOpen:
+		case known.wasOpen && !known.copySeen:
 			delete(s.known, id)
 			go s.save(id)
 		}
 	}
 }
 
-func (s *stamps) forgetAll() {
+// stop forgets all that does not outlast a stop.
+func (s *stamps) stop() {
 	s.mu.Lock()
-	all := slices.Collect(maps.Keys(s.known))
+	var all []ondisk.ID
+	for id, known := range s.known {
+		all = append(all, id)
+		if !known.copySeen {
+			delete(s.known, id)
+		}
+	}
 	s.mu.Unlock()
 	for _, id := range all {
-		s.forget(id)
+		s.save(id)
 	}
 }
 
-// save tells the keeper what is known of a disk now.
-func (s *stamps) save(id target.ID) {
+// save what is known of a disk now.
+func (s *stamps) save(id ondisk.ID) {
 	s.saving.Lock()
 	defer s.saving.Unlock()
-	name := stampItem + hex.EncodeToString(id[:])
-	var err error
-	if number := s.of(id); number == 0 {
-		err = s.keeping.Drop(name)
-	} else {
-		err = s.keeping.Keep(keeper.Item{Name: name, Data: binary.BigEndian.AppendUint64(nil, number)})
+	known := s.of(id)
+	if known.number == 0 {
+		if err := os.Remove(s.file(id)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.log.Warn("a restored disk may be refused as an older copy", "error", err)
+		}
+		return
 	}
-	if err != nil && !errors.Is(err, keeper.ErrAlone) {
+	write, boot := atomicfile.WriteVolatile, s.boot // stamps rise every few seconds, and most end with the boot
+	if known.copySeen {
+		write, boot = atomicfile.Write, anyBoot
+	}
+	err := os.MkdirAll(s.dir, 0o700)
+	if err == nil {
+		err = write(s.file(id), fmt.Appendln(nil, known.number, boot), 0o600)
+	}
+	if err != nil {
 		s.log.Warn("the next iod may take an older copy for a disk", "disk", id, "error", err)
 	}
 }

@@ -59,6 +59,7 @@ func (v *vold) openMachine(host diskgroup.Host) (*machine, error) {
 	devices, err := disks.Open(v.loop, disks.Options{
 		HostName: host.Name, Directory: v.statePath("groups"),
 		Named: files, OnlyNamed: v.OnlyFiles, OnlyBelow: lab, Skip: v.presents,
+		Notes: remote.NewNotes(v.StateDir, "vold"),
 	})
 	return &machine{Devices: devices, reservations: newReservations(v.loop, v.Log, host, devices.Routes), vold: v}, err
 }
@@ -134,7 +135,8 @@ func (m *machine) Init(path string, force bool, create, private int64) (d *sessi
 				return
 			}
 		}
-		d, err = disks.Init(path, disks.InitOptions{Force: force, Private: private, Time: timestamppb.Now()})
+		o := disks.InitOptions{Force: force, Private: private, Time: timestamppb.Now(), Notes: m.Notes}
+		d, err = disks.Init(path, o)
 		if err == nil {
 			m.Routes.Call(d.Disk, path)
 		} else if create != 0 {
@@ -165,13 +167,13 @@ func createFile(path string, size int64) error {
 }
 
 func (m *machine) Clear(path string, force bool) (err error) {
-	m.loop.Outside(func() { err = disks.Clear(path, force) })
+	m.loop.Outside(func() { err = disks.Clear(path, force, m.Notes) })
 	return err
 }
 
 func (m *machine) Identify(path string) (d *session.Device, err error) {
 	candidates := m.Survey(true)
-	m.loop.Outside(func() { d, err = disks.Identify(path, candidates) })
+	m.loop.Outside(func() { d, err = disks.Identify(path, candidates, m.Notes) })
 	return d, err
 }
 

@@ -4,13 +4,16 @@ package vold
 
 import (
 	"errors"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
 
 // nbdServer is QEMU's, with a disk that is a file.
@@ -116,4 +119,47 @@ func (h *host) writes() (n int64) {
 		}
 	}
 	return n
+}
+
+// While a server may still have a write of a lost connection, its disk is not used, and everything says why.
+func TestDiskWaitsForAnOldConnection(t *testing.T) {
+	s := &nbdServer{}
+	t.Cleanup(s.kill)
+	h := newHost(t)
+	file := filepath.Join(h.dir, "served")
+	if err := errors.Join(os.WriteFile(file, nil, 0o600), os.Truncate(file, 64<<20)); err != nil {
+		t.Fatal(err)
+	}
+	s.h, s.socket = h, filepath.Join(h.dir, "server")
+	s.args = []string{"--persistent", "--shared=0", "--format=raw", "--socket=" + s.socket, file}
+	s.start()
+	uri := "nbd+unix:///?socket=" + s.socket
+	do(h, h.disks.Init, &v1.InitDiskRequest{Paths: []string{uri}})
+	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "g", Disks: []string{uri}})
+	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "g", Name: "v", Size: 4 << 20})
+
+	// An empty note tells nothing of its connection.
+	var notes []string
+	h.until("only iod has a note", func() bool {
+		notes, _ = filepath.Glob(filepath.Join(h.dir, "state", "volumes", "connections", "*"))
+		return len(notes) == 1
+	})
+	h.restart(func() {
+		if err := os.WriteFile(notes[0], nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	})
+	const advice = "holdfast disk unblock"
+	refuses(h, advice, h.groups.Import, &v1.ImportDiskGroupRequest{Group: "g"})
+	groups := do(h, h.groups.List, &v1.ListDiskGroupsRequest{}).Groups
+	if len(groups) != 1 || groups[0].Name != "g" || !strings.Contains(fmt.Sprint(groups[0].Conditions), advice) {
+		t.Errorf("groups: %v", groups)
+	}
+	if n, err := remote.NewNotes(filepath.Join(h.dir, "state"), "test").Unblock(uri); n != 1 || err != nil {
+		t.Fatal(n, err)
+	}
+	h.until("the group is imported", func() bool {
+		return len(do(h, h.groups.List, &v1.ListDiskGroupsRequest{Imported: true}).Groups) == 1
+	})
+	h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
 }

@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGTERM)
 	defer stop()
-	if err := iod.Run(ctx, iod.Options{RunDir: dir}); err != nil {
+	if err := iod.Run(ctx, iod.Options{RunDir: dir, StateDir: filepath.Join(dir, "..", "state")}); err != nil {
 		panic(err)
 	}
 }

@@ -46,7 +46,7 @@ func (m *Manager) autoimport(ctx context.Context) (again bool) {
 	m.survey(ctx)
 	scan := m.set.Scan(ctx) // imports for commands do not wait for this one
 	for _, d := range scan.Devices {
-		again = again || errors.Is(d.Err, session.ErrHangs)
+		again = again || errors.Is(d.Err, session.ErrHangs) || d.Withheld() != nil
 	}
 	for _, f := range scan.Groups {
 		if m.lookup(f.Group.String()) != nil {

@@ -34,7 +34,11 @@ func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
 			continue
 		}
 		x := m.deviceInfo(d, d.Err == nil && seen[d.Disk] > 1)
-		if h := d.Shrunk(); h != nil && seen[h.Disk] == 0 {
+		h := d.Shrunk()
+		if w := d.Withheld(); w != nil {
+			h = w.Header
+		}
+		if h != nil && seen[h.Disk] == 0 {
 			x.Id, x.Name, x.Group = h.Disk.String(), h.GetDiskName(), h.GetGroupName()
 		}
 		list = append(list, x)

@@ -19,7 +19,8 @@ func (s groupService) List(ctx context.Context, q *v1.ListDiskGroupsRequest) (*v
 		return s.listImported(ctx)
 	}
 	m := &v1.ListDiskGroupsResponse{MaxLevel: diskgroup.MaxLevel}
-	for _, f := range s.set.Scan(ctx).Groups {
+	scan := s.set.Scan(ctx)
+	for _, f := range scan.Groups {
 		if g, err := s.group(f.Group.String()); err == nil {
 			m.Groups = append(m.Groups, g.info())
 			continue
@@ -39,6 +40,12 @@ func (s groupService) List(ctx context.Context, q *v1.ListDiskGroupsRequest) (*v
 		}
 		m.Groups = append(m.Groups, x)
 	}
+	for _, g := range s.imported() { // none of its disks may be usable now
+		if !slices.ContainsFunc(scan.Groups, func(f *diskgroup.Finding) bool { return f.Group == g.ID() }) {
+			m.Groups = append(m.Groups, g.info())
+		}
+	}
+	m.Groups = withWithheld(scan, m.Groups)
 	slices.SortFunc(m.Groups, func(a, b *v1.DiskGroupInfo) int { return strings.Compare(a.Name, b.Name) })
 	return m, nil
 }

@@ -23,7 +23,7 @@ func (s groupService) Import(ctx context.Context, q *v1.ImportDiskGroupRequest) 
 	}
 	s.awaitEnded(ctx)
 	if g := s.lookup(q.Group); g != nil && !requestOf(ctx).Peer {
-		return nil, refused("disk group %s is imported here already", g.Config().Name)
+		return nil, g.errImported()
 	}
 	var g *group
 	err := s.retryTransient(ctx, func() (err error) {
@@ -103,7 +103,10 @@ func (s groupService) importFound(
 		name, after = shared.ID.String(), shared.Lock // disks of other machines may have a group of the same name
 	}
 	found, err := scan.Find(name)
+	withheld := withheldDisks(scan, name)
 	switch {
+	case errors.Is(err, session.ErrNoGroup) && withheld != "" && after == nil:
+		return nil, refused("disk group %s can't be imported yet: %s", q.Group, withheld)
 	case errors.Is(err, session.ErrNoGroup) && after != nil:
 		return nil, transient{notFound("%v: %s; holdfast disk list shows what this node sees",
 			session.ErrNoGroup, q.Group)}
@@ -134,6 +137,8 @@ func (s groupService) importFound(
 		return nil, lateRecord{transient{refused("%v", err)}}
 	case err != nil && after != nil && importMayHeal(err):
 		return nil, transient{refused("%v", err)}
+	case errors.Is(err, diskgroup.ErrMissing) && withheld != "":
+		return nil, refused("disk group %s can't be imported yet: %s", q.Group, withheld)
 	case err != nil:
 		return nil, refused("%v", err)
 	case q.Adopt:

@@ -28,12 +28,16 @@ type disk struct {
 	missingSince time.Duration
 	// hangsAt is its former path, if the device there does not answer.
 	hangsAt string
+	// obstacle is why it counts as missing although its device is here.
+	obstacle string
 	// openedBy is the incarnation of iod that has the disk open, or 0: V6.
 	openedBy uint64
 	// opening is true while iod is being asked to open it. There is only one such request at a time.
 	opening bool
 	// openFailedBy is the incarnation of iod that has failed to open it at the last try, or 0.
 	openFailedBy uint64
+	// openFault is the error of that try.
+	openFault string
 	// noticed is true once the manager has reacted to the session's failure on the disk.
 	noticed bool
 	// excusedUntil is set when the whole device has failed. Until then, requests that have waited for it may still end
@@ -64,12 +68,14 @@ func (g *group) applyScan(ctx context.Context, scan *session.Scan, config *recor
 			!g.m.cluster.left(found.Path) {
 			d.path = found.Path
 			d.hangsAt = ""
+			d.obstacle = ""
 			d.shrunk = false
 			continue
 		}
 		was := cmp.Or(d.path, d.hangsAt)
 		g.markMissing(d)
 		g.noteShrunk(scan, r)
+		g.noteObstacle(scan, r)
 		for _, x := range scan.Devices {
 			if x.Path == was && errors.Is(x.Err, session.ErrHangs) {
 				d.hangsAt = was
@@ -86,8 +92,9 @@ func (g *group) markMissing(d *disk) {
 	}
 	d.path = ""
 	d.hangsAt = ""
+	d.obstacle = ""
 	d.openedBy = 0
-	d.openFailedBy = 0
+	d.openFailedBy, d.openFault = 0, ""
 	d.suspicion = suspicion{failed: d.failed}
 	g.acquit(d)
 }
@@ -153,9 +160,9 @@ func (g *group) openDisk(r *recordpb.Disk, d *disk) {
 		err = m.warnOnce(m.iod.open(g.life, q), "the data path can't use a disk", "group", g.Config().Name, "disk",
 			r.Name)
 	}
-	d.openFailedBy = 0
+	d.openFailedBy, d.openFault = 0, ""
 	if err != nil {
-		d.openFailedBy = life
+		d.openFailedBy, d.openFault = life, err.Error()
 	}
 	if err != nil || d.path != q.Path {
 		life = 0

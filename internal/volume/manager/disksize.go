@@ -1,6 +1,7 @@
 package manager
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -79,10 +80,14 @@ func (g *group) judgeSpace(j *verdict, v *recordpb.Volume) {
 	}
 }
 
-// whyMissing says why a disk is not there.
+// whyMissing says why a disk is not there, or is not used.
 func (g *group) whyMissing(name string) string {
-	if r, err := diskNamed(g.Config(), name); err == nil && g.disk(r.Id).shrunk {
+	r, err := diskNamed(g.Config(), name)
+	switch {
+	case err != nil:
+		return missingDisk(name)
+	case g.disk(r.Id).shrunk:
 		return fmt.Sprintf("disk %s has shrunk (holdfast disk list)", name)
 	}
-	return missingDisk(name)
+	return cmp.Or(g.obstacleOf(r), missingDisk(name))
 }

@@ -380,6 +380,8 @@ func (g *group) info() *v1.DiskGroupInfo {
 			m.DisksMissing++
 			m.Free -= free[d.Name]
 			m.Conditions = append(m.Conditions, g.whyMissing(d.Name))
+		} else if why := g.obstacleOf(d); why != "" {
+			m.Conditions = append(m.Conditions, why)
 		} else if g.full(d) {
 			m.Conditions = append(m.Conditions, fullDisk(d.Name))
 		}

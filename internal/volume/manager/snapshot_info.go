@@ -168,7 +168,7 @@ func (g *group) absence(v *recordpb.Volume, live *iodpb.VolumeState) string {
 		return fmt.Sprintf("%s, and with it %s", g.whyMissing(g.missingSoleDisk(c, v)), v.Name)
 	case v.Tracking != nil && g.missingSoleDisk(c, volumeByID(c, v.Tracking.Log)) != "":
 		disk := g.missingSoleDisk(c, volumeByID(c, v.Tracking.Log))
-		return fmt.Sprintf("%s, and with it the log of %s", missingDisk(disk), v.Name)
+		return fmt.Sprintf("%s, and with it the log of %s", g.whyMissing(disk), v.Name)
 	}
 	return ""
 }

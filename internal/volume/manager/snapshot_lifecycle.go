@@ -304,7 +304,7 @@ func (g *group) abandonIfLost(ctx context.Context, v *recordpb.Volume) error {
 	if disk == "" {
 		return nil
 	}
-	g.unservable[string(v.Id)] = missingDisk(disk)
+	g.unservable[string(v.Id)] = g.whyMissing(disk)
 	return g.abandon(ctx, []*recordpb.Volume{v})
 }
 

@@ -152,7 +152,7 @@ func (g *group) rejoin(next *recordpb.Group, v *recordpb.Volume) error {
 	for _, p := range layout.Borrowed(next, v) {
 		returnPlex(p)
 		if g.unopenedDiskOf(next, p) != "" {
-			detachPlex(p, plexStale, missingDisk(g.unopenedDiskOf(next, p)))
+			detachPlex(p, plexStale, g.whyMissing(g.unopenedDiskOf(next, p)))
 		}
 	}
 	dropVolume(next, v)

@@ -14,7 +14,8 @@ import (
 // wrongDisk is the fault of a path that works, and leads elsewhere.
 type wrongDisk struct{ error }
 
-var errOlder = wrongDisk{errors.New("it leads to an older copy of the disk")}
+// ErrOlder is the fault of a path that shows an older stamp than the disk has had.
+var ErrOlder error = wrongDisk{errors.New("it leads to an older copy of the disk")}
 
 // An Age tells a disk from older copies of it.
 type Age struct {
@@ -131,7 +132,7 @@ func (d *Disk) judge(p *path, newest uint64, strayed bool) error {
 		if d.c.CopySeen != nil {
 			d.c.CopySeen(p.seen.Stamp)
 		}
-		return errOlder
+		return ErrOlder
 	case p.needs == 0:
 		p.needs = d.stamps.highest + 1
 	case newest >= p.needs:

@@ -14,6 +14,8 @@ const (
 	mostAsked = 128
 	// mostZeroed bytes go into one request.
 	mostZeroed = 1 << 30
+	// simpleReply is the length of an answer without its data.
+	simpleReply = 16
 )
 
 // A Client is the other side of a [Session]: it is the device that a server has. Its caller moves bytes as for a
@@ -36,6 +38,8 @@ type Client struct {
 	MayGrow bool
 	// AsksHoles of a server that is no other node, too. Servers that lack the extension ignore the question.
 	AsksHoles bool
+	// Paused: further requests wait for the next connection.
+	Paused bool
 
 	phase       clientPhase
 	secure      bool // the server is a node of the cluster
@@ -246,6 +250,31 @@ func (c *Client) Unflushed() bool { return c.flushed < c.cached }
 // Busy: there are requests without an answer.
 func (c *Client) Busy() bool { return c.waiting != nil || len(c.free) < len(c.slots) }
 
+// Writing: a write or a zeroing of this connection has no answer.
+func (c *Client) Writing() bool {
+	return slices.ContainsFunc(c.slots, func(a asked) bool {
+		return a.r != nil && (a.r.Op == block.Write || a.r.Op == block.Zero)
+	})
+}
+
+// Owed is how many more bytes the server sends if it carries out all requests of this connection. It sends fewer while
+// one has no answer. Answers about holes have no known length, so none must have been asked for.
+func (c *Client) Owed() int64 {
+	owed := -int64(c.end - c.begin)
+	for i := range c.slots {
+		switch a := &c.slots[i]; {
+		case a.r == nil:
+		case a == c.reading:
+			owed += int64(len(a.r.Data) - a.filled)
+		case a.r.Op == block.Read:
+			owed += simpleReply + a.r.Length
+		default:
+			owed += simpleReply
+		}
+	}
+	return owed
+}
+
 // Submit implements [block.Device].
 func (c *Client) Submit(r *block.Request) {
 	switch {
@@ -278,7 +307,7 @@ func (c *Client) queue(r *block.Request) {
 
 // send what waits, as far as there is room.
 func (c *Client) send() {
-	for c.phase == clientServed && c.waiting != nil {
+	for c.phase == clientServed && c.waiting != nil && !c.Paused {
 		if len(c.free) == 0 {
 			if len(c.slots) == mostAsked {
 				return
@@ -503,7 +532,7 @@ func (c *Client) opened() error {
 
 // reply to a request.
 func (c *Client) reply(b []byte) (int, error) {
-	const header = 16
+	const header = simpleReply
 	if len(b) < header {
 		return 0, nil
 	}

@@ -32,9 +32,8 @@ type DiskOptions struct {
 	Log      *slog.Logger
 	// MayGrow: the server may come back with a larger disk. Its name must prove that it is the same.
 	MayGrow bool
-	// Keep, if set, gets the socket of each connection to a server that is no node, before anything is written there.
-	// The next process passes those that were not dropped to [GiveUp].
-	Keep func(uri string, socket int) (drop func())
+	// Notes of the connections to a server that is no node: F10.
+	Notes *Notes
 	// network and uri of a server that is no node of the cluster: it has no TLS.
 	network, uri string
 }
@@ -51,14 +50,15 @@ type Disk struct {
 	cancel context.CancelFunc
 	// link is the address that has answered last.
 	link atomic.Pointer[string]
+	// outwaiting: a server that is no node is there, and can't be used yet. obstacle is why the last try has failed.
+	outwaiting atomic.Bool
+	obstacle   atomic.Pointer[error]
 
 	// Of the loop.
 	stream             serve.Stream
 	receiving, sending bool
 	ending             bool   // the stream: what is on its way is still answered, and nothing else begins
-	left               *stray // the stream's connection, while the stream ends
-	drop               func() // what Keep has returned for it
-	outwaiting         bool   // for the server to close the last connection
+	noted              *noted // the stream's connection, if its server is no node
 	flush, patience    block.Timer
 	silence            block.Timer   // fires testLink
 	testing            bool          // the link
@@ -93,8 +93,8 @@ func Open(ctx context.Context, loop *ring.Loop, o DiskOptions) (*Disk, error) {
 	case err = <-opened:
 	case <-ctx.Done():
 		err = fmt.Errorf("%v: %w", o.Addresses, context.Cause(ctx))
-		if strayOf(o.uri) != nil {
-			err = errStray
+		if obstacle := d.obstacle.Load(); obstacle != nil && *obstacle != nil {
+			err = *obstacle
 		}
 	}
 	if err != nil {
@@ -141,7 +141,7 @@ func (d *Disk) look() {
 	if !d.awaited() {
 		return
 	}
-	if d.o.network != "" && (d.stream != nil || d.outwaiting) {
+	if d.o.network != "" && (d.stream != nil || d.outwaiting.Load()) {
 		d.heard = d.loop.Now() // it is slow, as disks may be: of a dead one the socket tells
 	}
 	if d.client.Overdue() {
@@ -176,7 +176,11 @@ func (d *Disk) AskSize(done func(error)) {
 	}
 	d.measured = append(d.measured, done)
 	d.client.MayGrow = true
-	if d.stream != nil && !d.ending {
+	switch {
+	case d.stream == nil || d.ending:
+	case d.noted != nil && d.client.Writing(): // they would become strays: Received hangs up after their answers
+		d.client.Paused = true
+	default:
 		d.hangUp()
 	}
 }
@@ -187,17 +191,6 @@ func (d *Disk) answerMeasured(err error) {
 	d.measured, d.client.MayGrow = nil, d.o.MayGrow
 	for _, done := range waiting {
 		done(err)
-	}
-}
-
-// outwait earlier connections. A node orders its connections itself (N6); of another server F10 holds.
-func (d *Disk) outwait() {
-	if d.o.network != "" && outwaitStrays(d.ctx, d.o.uri) == nil {
-		_ = d.loop.Do(func() {
-			if d.outwaiting {
-				d.outwaiting, d.heard = false, d.loop.Now()
-			}
-		})
 	}
 }
 
@@ -257,7 +250,6 @@ const (
 
 // connect after a pause, until a server answers.
 func (d *Disk) connect(pause time.Duration) {
-	d.outwait()
 	for ; ; pause = min(max(2*pause, pauseFirst), pauseMost) {
 		select {
 		case <-d.ctx.Done():
@@ -276,18 +268,7 @@ func (d *Disk) dial() error {
 	ctx, cancel := context.WithTimeout(d.ctx, d.o.Patience)
 	defer cancel()
 	if d.o.network != "" {
-		socket, err := dialPlain(ctx, d.o.network, d.o.Addresses[0])
-		if err != nil {
-			return err
-		}
-		drop := func() {}
-		if d.o.Keep != nil {
-			drop = d.o.Keep(d.o.uri, socket)
-		}
-		if d.loop.Do(func() { d.attachPlain(socket, drop) }) != nil {
-			_ = unix.Close(socket) // everything has ended
-		}
-		return nil
+		return d.dialNoted(ctx)
 	}
 	addresses := d.addresses()
 	t, link, err := dialNode(ctx, addresses, d.linkIn(addresses), d.o.TLS())
@@ -300,11 +281,6 @@ func (d *Disk) dial() error {
 		_ = unix.Close(socket) // everything has ended
 	}
 	return err
-}
-
-func (d *Disk) attachPlain(socket int, drop func()) {
-	d.drop = drop
-	d.attach(d.loop.Stream(socket, d))
 }
 
 func (d *Disk) attach(stream serve.Stream) {
@@ -347,7 +323,7 @@ func (d *Disk) hangUp() {
 		d.stream.Close()
 		return
 	}
-	d.stream.(*ring.Stream).Leave(func(socket int) { d.left = addStray(d.o.uri, socket) })
+	d.hangUpNoted()
 }
 
 func (d *Disk) soon() { d.loop.Set(&d.flush, d.loop.Now()) }
@@ -378,6 +354,7 @@ func (d *Disk) move() {
 func (d *Disk) Received(n int, err error) {
 	d.receiving = false
 	d.heard = d.loop.Now()
+	d.broke(err)
 	if broken := d.client.Received(n); broken != nil {
 		err = broken
 	}
@@ -385,7 +362,7 @@ func (d *Disk) Received(n int, err error) {
 		d.over, err = block.ErrFenced, block.ErrFenced
 		d.cancel()
 	}
-	if err != nil {
+	if err != nil || len(d.measured) > 0 && d.client.Paused && !d.client.Writing() {
 		d.hangUp()
 		return
 	}
@@ -397,6 +374,7 @@ func (d *Disk) Sent(err error) {
 	d.sending = false
 	d.client.Sent()
 	if err != nil {
+		d.broke(err)
 		d.hangUp()
 		return
 	}
@@ -405,15 +383,14 @@ func (d *Disk) Sent(err error) {
 
 // Closed implements [ring.StreamOwner].
 func (d *Disk) Closed() {
+	if d.noted != nil {
+		d.endNoted()
+	}
 	d.stream, d.receiving, d.sending, d.ending = nil, false, false, false
 	d.client.Lost()
 	d.giveBack()
 	if d.o.network != "" {
 		d.heard = d.loop.Now()
-	}
-	if d.left != nil {
-		go d.left.drain(d.drop)
-		d.left, d.outwaiting = nil, true
 	}
 	switch {
 	case d.closed != nil:

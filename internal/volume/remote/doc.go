@@ -29,6 +29,6 @@
 //
 // [OpenURI] is for disks that some other NBD server has for this machine alone: nobody there knows of imports.
 //
-//	F10 However a connection to such a server was given up, nothing more is written there until the server has
-//	    closed it.
+//	F10 A connection to such a server is noted durably before it writes. Once nobody uses it, the disk is not used until
+//	    its writes are known to have ended: see [Notes].
 package remote

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -95,6 +96,9 @@ func socketOf(c net.Conn) (int, error) {
 
 // A Conn reads and writes a disk of an NBD server, one request after the other, without a loop. After an error it is of no use.
 type Conn struct {
+	// Notes get each write while it has no answer: F10. They are set before the first one.
+	Notes *Notes
+
 	mu       sync.Mutex
 	uri      string
 	conn     net.Conn
@@ -245,30 +249,48 @@ func (c *Conn) perform(r *direct) error {
 	if err := c.client.Info().Check(&r.Request); err != nil {
 		return err
 	}
-	changes := r.Op == block.Write || r.Op == block.Zero
-	if changes {
-		ctx, cancel := context.WithTimeout(context.Background(), c.patience)
-		defer cancel()
-		if err := outwaitStrays(ctx, c.uri); err != nil {
+	var noted *note
+	if r.Op == block.Write || r.Op == block.Zero {
+		var err error
+		if noted, err = c.note(); err != nil {
 			return err
 		}
 	}
 	c.client.Submit(&r.Request)
 	if err := c.move(&r.done); err != nil {
-		c.giveUp(changes)
+		c.giveUp(noted, err)
 		return err
 	}
+	noted.clear()
 	return r.Err
 }
 
-// giveUp the connection. One that has brought a write becomes a stray.
-func (c *Conn) giveUp(wrote bool) {
-	socket := -1
-	if wrote {
-		socket, _ = socketOf(c.conn) // it may be closed already
+// note one write, when no earlier one can land any more. They are rare, so a process that is killed leaves mostly none.
+func (c *Conn) note() (noted *note, err error) {
+	if c.Notes == nil {
+		return nil, nil
 	}
-	_ = c.conn.Close()
-	if socket >= 0 {
-		GiveUp(c.uri, socket, func() {})
+	if err := c.Notes.Await(context.Background(), c.uri); err != nil {
+		return nil, err
 	}
+	raw, err := c.conn.(syscall.Conn).SyscallConn()
+	if err != nil {
+		return nil, err
+	}
+	closed := raw.Control(func(socket uintptr) { noted, err = c.Notes.begin(c.uri, int(socket)) })
+	return noted, errors.Join(closed, err)
+}
+
+// giveUp the connection after an error. noted is nil unless a write has no answer.
+func (c *Conn) giveUp(noted *note, why error) {
+	defer c.conn.Close()
+	if noted == nil {
+		return
+	}
+	noted.giveUp()
+	r := remains{owed: c.client.Owed(), byServer: endedByServer(why), socket: -1}
+	if socket, err := socketOf(c.conn); err == nil {
+		r.socket = socket
+	}
+	go noted.end(r)
 }

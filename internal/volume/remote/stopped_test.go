@@ -62,7 +62,8 @@ func plainServer(t *testing.T) (d *Disk, l *ring.Loop, b *balky) {
 		s.Close(ctx)
 	})
 	t.Cleanup(b.end)
-	if d, err = OpenURI(t.Context(), l, "nbd+unix:///disk?socket="+socket, DiskOptions{}); err != nil {
+	o := DiskOptions{Notes: NewNotes(t.TempDir(), "test")}
+	if d, err = OpenURI(t.Context(), l, "nbd+unix:///disk?socket="+socket, o); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(d.Shut)

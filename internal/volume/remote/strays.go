@@ -4,78 +4,113 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"slices"
-	"sync"
+	"time"
 
-	"golang.org/x/sys/unix"
+	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
-// A stray is a connection to a server that is no node, which was given up and which that server has not closed yet.
-// It may still carry out a write from there, on top of a newer one: F10.
-type stray struct {
-	uri    string
-	socket int
-	closed chan struct{}
+const (
+	// Quarantine is how long a server must answer before the writes of a connection that nobody can see count as
+	// ended. Linux gives a command to a SCSI disk up after six tries of 30 s.
+	Quarantine = 3 * time.Minute
+	// probePatience with such a server.
+	probePatience = 5 * time.Second
+	// closePatience is enough for a server that works to end a connection.
+	closePatience = 200 * time.Millisecond
+)
+
+// A StrayError says that a disk is not used, because a write of an earlier connection may still land: F10.
+type StrayError struct {
+	Disk string
+	// Open: the server is seen to have that connection still.
+	Open bool
 }
 
-// strays of this process, whichever [Disk] or [Conn] has left them.
-var strays struct {
-	sync.Mutex
-	all []*stray
+func (e *StrayError) Error() string {
+	if e.Open {
+		return "its NBD server still has an earlier connection, and may write what came over that. " +
+			"The disk returns when the server has ended that connection; restart the server if it hangs"
+	}
+	return fmt.Sprintf("its NBD server may still write what came over a connection that was lost. "+
+		"The disk returns when the server has answered for %d minutes; if you have restarted the server since, "+
+		"run holdfast disk unblock '%s'", Quarantine/time.Minute, e.Disk)
 }
 
-// GiveUp a connection to the disk at uri, and take over its socket. ended is called when its server has closed it.
-func GiveUp(uri string, socket int, ended func()) {
-	s := addStray(uri, socket)
-	go s.drain(ended)
-}
-
-func addStray(uri string, socket int) *stray {
-	s := &stray{uri: uri, socket: socket, closed: make(chan struct{})}
-	strays.Lock()
-	defer strays.Unlock()
-	strays.all = append(strays.all, s)
-	return s
-}
-
-// drain returns when the server has closed the connection. Nobody else may read it any more.
-func (s *stray) drain(ended func()) {
-	_ = unix.Shutdown(s.socket, unix.SHUT_WR)
-	_ = unix.SetNonblock(s.socket, true) // so that waiting takes no thread
-	f := os.NewFile(uintptr(s.socket), s.uri)
-	_, _ = io.Copy(io.Discard, f) // an error is an end, too
-	_ = f.Close()
-	strays.Lock()
-	strays.all = slices.DeleteFunc(strays.all, func(other *stray) bool { return other == s })
-	strays.Unlock()
-	close(s.closed)
-	ended()
-}
-
-// outwaitStrays returns nil when a disk has none.
-func outwaitStrays(ctx context.Context, uri string) error {
-	for {
-		s := strayOf(uri)
-		if s == nil {
-			return nil
+// Check returns nil if no write of an earlier connection can reach a disk any more, and clears the notes of those.
+// Otherwise it returns a [StrayError], or why the server does not answer.
+func (n *Notes) Check(ctx context.Context, uri string) error {
+	if n == nil {
+		return nil
+	}
+	all, err := n.strays(uri)
+	if err != nil {
+		return err
+	}
+	var unseen []stray
+	for _, s := range all {
+		switch end := s.Local.look(); {
+		case end == endClosed:
+			_ = n.remove(s) // else the next check finds the same
+		case end == endOpen, s.watched:
+			return &StrayError{Disk: uri, Open: true}
+		default:
+			unseen = append(unseen, s)
 		}
-		select {
-		case <-s.closed:
-		case <-ctx.Done():
-			return fmt.Errorf("%s: %w", uri, errStray)
+	}
+	return n.outwait(ctx, uri, unseen)
+}
+
+// Await is Check, and gives a server a moment to end a connection.
+func (n *Notes) Await(ctx context.Context, uri string) error {
+	for end := time.Now().Add(closePatience); ; time.Sleep(closePatience / 10) {
+		err := n.Check(ctx, uri)
+		if stray, ok := errors.AsType[*StrayError](err); !ok || !stray.Open || time.Now().After(end) {
+			return err
 		}
 	}
 }
 
-var errStray = errors.New("its server has not closed an earlier connection, and may still write what came over that")
-
-func strayOf(uri string) *stray {
-	strays.Lock()
-	defer strays.Unlock()
-	if i := slices.IndexFunc(strays.all, func(s *stray) bool { return s.uri == uri }); i >= 0 {
-		return strays.all[i]
+// outwait connections that nobody can see. Time counts only while the server answers: one that is paused or cut off
+// may have their writes still.
+func (n *Notes) outwait(ctx context.Context, uri string, unseen []stray) error {
+	if len(unseen) == 0 {
+		return nil
 	}
-	return nil
+	silent := probe(ctx, uri)
+	err := silent
+	for _, s := range unseen {
+		answered := n.answeredFor(s, silent == nil)
+		switch {
+		case silent != nil:
+		case answered >= n.quarantine:
+			_ = n.remove(s) // else the quarantine begins again
+		default:
+			err = &StrayError{Disk: uri}
+		}
+	}
+	return err
+}
+
+// answeredFor records whether the server of a stray answers now, and returns for how long it has.
+func (n *Notes) answeredFor(s stray, answers bool) time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !answers {
+		delete(n.answering, s.path)
+		return 0
+	}
+	if n.answering[s.path].IsZero() {
+		n.answering[s.path] = time.Now()
+	}
+	return time.Since(n.answering[s.path])
+}
+
+// probe a server with a flush, which hangs if its storage does.
+func probe(ctx context.Context, uri string) error {
+	c, err := DialURI(ctx, uri, probePatience)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return c.exchange(block.Request{Op: block.Flush})
 }

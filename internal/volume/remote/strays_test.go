@@ -3,7 +3,11 @@ package remote
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
+	"os"
+	"path/filepath"
+	"runtime"
 	"testing"
 	"time"
 
@@ -13,86 +17,288 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 )
 
-// However a write is given up, the disk opens again only when its server has ended that write: F10.
-func TestNoWriteOvertakesAStray(t *testing.T) {
-	submit := func(l *ring.Loop, d *Disk) {
-		r := &one{Request: block.Request{Op: block.Write, Data: memory(l, "x"), Length: 4096}, done: func() {}}
-		r.Owner = r
-		do(l)(func(done func()) { d.Submit(&r.Request); done() })
+// A scene has a server, and a disk of it that is open.
+type scene struct {
+	*testing.T
+	*balky
+	l     *ring.Loop
+	d     *Disk
+	uri   string
+	notes *Notes
+	// relayed are the server's ends of the connections over TCP.
+	relayed  chan *net.TCPConn
+	listener net.Listener
+}
+
+// Kinds of servers. The hasty one hangs up as soon as its client does, as QEMU's does.
+const local, overTCP, hasty = "local", "TCP", "hasty TCP"
+
+func newScene(t *testing.T, kind string, o ring.Options) *scene {
+	first, _, b := plainServer(t)
+	first.Shut()
+	s := &scene{T: t, balky: b, uri: first.o.uri, notes: NewNotes(t.TempDir(), "test")}
+	if kind != local {
+		s.relay(first.o.Addresses[0], kind == hasty)
 	}
-	for name, c := range map[string]struct {
-		plain  bool
-		giveUp func(*Disk)
-	}{
-		"closed":                  {false, func(d *Disk) { d.Close(func() {}) }},
-		"closed without io_uring": {true, func(d *Disk) { d.Close(func() {}) }},
-		"revoked":                 {false, (*Disk).Revoke},
-		"abandoned":               {false, func(d *Disk) { d.Abandon(net.ErrClosed) }},
-	} {
-		t.Run(name, func(t *testing.T) {
-			first, _, b := plainServer(t)
-			first.Shut()
-			l, err := ring.Start(ring.Options{Memory: 16 << 20, Plain: c.plain})
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer l.Close()
-			dropped := make(chan struct{})
-			keep := func(string, int) func() { return func() { close(dropped) } }
-			d, err := OpenURI(t.Context(), l, first.o.uri, DiskOptions{Keep: keep})
-			if err != nil {
-				t.Fatal(err)
-			}
-			b.stop(nil)
-			submit(l, d)
-			<-b.asked
-			do(l)(func(done func()) { c.giveUp(d); done() })
-			opensAfterTheWrite(t, l, first.o.uri, b)
-			<-dropped
-		})
+	var err error
+	o.Memory = 4 << 20
+	if s.l, err = ring.Start(o); err != nil {
+		t.Fatal(err)
 	}
-	t.Run("by a Conn", func(t *testing.T) {
-		first, l, b := plainServer(t)
-		conn, err := DialURI(t.Context(), first.o.uri, time.Minute)
-		if err != nil {
-			t.Fatal(err)
+	t.Cleanup(s.l.Close)
+	s.d = s.open()
+	return s
+}
+
+func (s *scene) relay(socket string, hasty bool) {
+	var err error
+	if s.listener, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+		s.Fatal(err)
+	}
+	s.Cleanup(func() { s.listener.Close() })
+	s.uri, s.relayed = "nbd://"+s.listener.Addr().String()+"/disk", make(chan *net.TCPConn, 1000)
+	go func() {
+		for c, err := s.listener.Accept(); err == nil; c, err = s.listener.Accept() {
+			s.relayed <- c.(*net.TCPConn)
+			server, err := net.Dial("unix", socket)
+			if err != nil {
+				return
+			}
+			go func() { _, _ = io.Copy(c, server); c.Close(); server.Close() }()
+			go func() {
+				if _, _ = io.Copy(server, c); hasty {
+					c.Close()
+				}
+			}()
 		}
-		b.stop(nil)
-		go func() { <-b.asked; _ = conn.conn.SetDeadline(time.Now()) }()
-		if _, err := conn.WriteAt(make([]byte, 4096), 0); err == nil {
-			t.Fatal("the write has ended")
-		}
-		opensAfterTheWrite(t, l, first.o.uri, b)
-	})
-	t.Run("by a former process", func(t *testing.T) {
-		first, l, b := plainServer(t)
-		conn, err := DialURI(t.Context(), first.o.uri, time.Minute)
-		if err != nil {
-			t.Fatal(err)
-		}
-		kept, err := socketOf(conn.conn)
-		if err = errors.Join(err, unix.SetNonblock(kept, true)); err != nil {
-			t.Fatal(err)
-		}
-		b.stop(nil)
-		go func() { <-b.asked; conn.Close() }()
-		_, _ = conn.WriteAt(make([]byte, 4096), 0)
-		GiveUp(first.o.uri, kept, func() {})
-		opensAfterTheWrite(t, l, first.o.uri, b)
+	}()
+}
+
+func (s *scene) open() *Disk {
+	s.Helper()
+	d, err := OpenURI(s.Context(), s.l, s.uri, DiskOptions{Notes: s.notes})
+	if err != nil {
+		s.Fatal(err)
+	}
+	s.Cleanup(d.Shut)
+	return d
+}
+
+// hang the server on a write, whose outcome is returned.
+func (s *scene) hang() <-chan error {
+	s.stop(nil)
+	answer := make(chan error, 1)
+	r := &one{Request: block.Request{Op: block.Write, Data: memory(s.l, "x"), Length: 4096}}
+	r.Owner, r.done = r, func() { answer <- r.Err }
+	do(s.l)(func(done func()) { s.d.Submit(&r.Request); done() })
+	<-s.asked
+	return answer
+}
+
+// die as a killed process does: its note stays without a lock, and its socket is closed.
+func (s *scene) die() {
+	do(s.l)(func(done func()) {
+		c := s.d.noted
+		c.note.file.Close()
+		c.note = nil
+		s.d.Close(done)
 	})
 }
 
-func opensAfterTheWrite(t *testing.T, l *ring.Loop, uri string, b *balky) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+// isBlocked: the disk does not open.
+func (s *scene) isBlocked() {
+	s.Helper()
+	ctx, cancel := context.WithTimeout(s.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := OpenURI(ctx, l, uri, DiskOptions{}); !errors.Is(err, errStray) {
-		t.Errorf("while the server has the write: %v", err)
+	if _, err := OpenURI(ctx, s.l, s.uri, DiskOptions{Notes: s.notes}); err == nil {
+		s.Error("UNSAFE: the disk opens while its server has an old write")
 	}
-	b.goOn()
-	d, err := OpenURI(t.Context(), l, uri, DiskOptions{})
+}
+
+// until a check ends so: with a stray that is open or not, or with none.
+func (s *scene) until(want *StrayError) {
+	s.Helper()
+	for end := time.Now().Add(30 * time.Second); ; runtime.Gosched() {
+		err := s.notes.Check(s.Context(), s.uri)
+		got, _ := errors.AsType[*StrayError](err)
+		if err == nil && want == nil || got != nil && want != nil && got.Open == want.Open {
+			return
+		}
+		if time.Now().After(end) {
+			s.Fatalf("the check says %v, not %v", err, want)
+		}
+	}
+}
+
+var stillOpen, unseen = &StrayError{Open: true}, &StrayError{}
+
+// However a write is given up, the disk opens again only when its server has ended that write: F10.
+func TestNoWriteOvertakesAStray(t *testing.T) {
+	inLoop := func(giveUp func(*Disk)) func(*scene) {
+		return func(s *scene) {
+			s.hang()
+			do(s.l)(func(done func()) { giveUp(s.d); done() })
+		}
+	}
+	closeDisk := inLoop(func(d *Disk) { d.Close(func() {}) })
+	for name, giveUp := range map[string]func(*scene){
+		"closed":                  closeDisk,
+		"closed without io_uring": closeDisk,
+		"revoked":                 inLoop((*Disk).Revoke),
+		"abandoned":               inLoop(func(d *Disk) { d.Abandon(net.ErrClosed) }),
+		"by a Conn": func(s *scene) {
+			conn := s.conn()
+			s.stop(nil)
+			go func() { <-s.asked; _ = conn.conn.SetDeadline(time.Now()) }()
+			if _, err := conn.WriteAt(make([]byte, 4096), 0); err == nil {
+				s.Fatal("the write has ended")
+			}
+		},
+	} {
+		for _, kind := range []string{local, overTCP} {
+			t.Run(name+", "+kind, func(t *testing.T) {
+				s := newScene(t, kind, ring.Options{Plain: name == "closed without io_uring"})
+				s.notes.quarantine = 0 // no time helps while the connection is seen
+				giveUp(s)
+				s.until(stillOpen)
+				s.isBlocked()
+				s.notes.quarantine = time.Hour
+				s.goOn()
+				s.until(nil)
+				s.open()
+			})
+		}
+	}
+}
+
+func (s *scene) conn() *Conn {
+	c, err := DialURI(s.Context(), s.uri, time.Minute)
 	if err != nil {
+		s.Fatal(err)
+	}
+	s.Cleanup(c.Close)
+	c.Notes = s.notes
+	return c
+}
+
+func TestLocalServerOutlivesItsClient(t *testing.T) {
+	s := newScene(t, local, ring.Options{})
+	s.notes.quarantine = 0
+	s.hang()
+	s.die()
+	s.isBlocked()
+	if _, err := s.conn().WriteAt(make([]byte, 4096), 0); !errors.As(err, new(*StrayError)) {
+		t.Errorf("UNSAFE: a header is written: %v", err)
+	}
+	s.goOn()
+	s.until(nil)
+}
+
+func TestRebootEndsALocalServer(t *testing.T) {
+	end := here()
+	if got := end.look(); got != endUnknown {
+		t.Errorf("without an inode: %v", got)
+	}
+	if end.Boot = "another"; end.look() != endClosed {
+		t.Error("a server of an earlier boot is waited for")
+	}
+}
+
+// Of a connection over TCP nothing is left to see when its process has died, or its server has only hung up.
+func TestUnseenConnection(t *testing.T) {
+	lose := map[string]func(*scene){overTCP: (*scene).die, hasty: func(s *scene) { s.d.Shut() }}
+	for kind, lose := range lose {
+		t.Run(kind, func(t *testing.T) {
+			s := newScene(t, kind, ring.Options{})
+			s.hang()
+			lose(s)
+			_ = s.loop.Call(func() { s.stops = false }) // it answers all but the old write
+			s.until(unseen)
+			s.isBlocked()
+
+			// Time counts only while the server answers.
+			s.notes.quarantine = 0
+			s.stop(block.ErrIO)
+			if err := s.notes.Check(t.Context(), s.uri); err == nil || len(s.notes.answering) > 0 {
+				t.Errorf("UNSAFE: while the server fails: %v, %v", err, s.notes.answering)
+			}
+			s.goOn()
+			s.until(nil)
+		})
+	}
+}
+
+func TestUnblock(t *testing.T) {
+	s := newScene(t, overTCP, ring.Options{})
+	if n, err := s.notes.Unblock(s.uri); n != 0 || err != nil {
+		t.Errorf("UNSAFE: %d notes in use are removed: %v", n, err)
+	}
+	s.die()
+	all, _ := filepath.Glob(s.notes.dir + "/*")
+	if err := os.WriteFile(all[0], []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d.Shut()
+	s.until(unseen)
+	if n, err := s.notes.Unblock(s.uri); n != 1 || err != nil {
+		t.Errorf("%d notes are removed: %v", n, err)
+	}
+	s.open()
+}
+
+// What ends in order costs no time, whatever the server does with a connection that is half closed.
+func TestNoNeedlessQuarantine(t *testing.T) {
+	for name, end := range map[string]func(*scene){
+		"closed":  func(s *scene) { s.d.Shut() },
+		"retired": func(s *scene) { s.d.Retire() },
+		"a Conn has written": func(s *scene) {
+			s.d.Shut()
+			if _, err := s.conn().WriteAt(make([]byte, 4096), 0); err != nil {
+				s.Fatal(err)
+			}
+		},
+		"asked for its size": func(s *scene) {
+			answer, measured := s.hang(), make(chan error, 1)
+			do(s.l)(func(done func()) { s.d.AskSize(func(err error) { measured <- err }); done() })
+			s.goOn()
+			if err := errors.Join(<-answer, <-measured); err != nil {
+				s.Error(err)
+			}
+			s.d.Shut()
+		},
+		"the server is restarted": func(s *scene) {
+			answer := s.hang()
+			_ = s.loop.Call(func() { s.stops = false })
+			(<-s.relayed).Close()
+			if err := <-answer; err != nil {
+				s.Error(err)
+			}
+			s.d.Shut()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newScene(t, hasty, ring.Options{})
+			end(s)
+			for limit := time.Now().Add(30 * time.Second); ; runtime.Gosched() {
+				left, _ := filepath.Glob(s.notes.dir + "/*")
+				if len(left) == 0 {
+					return
+				}
+				if time.Now().After(limit) {
+					t.Fatalf("notes are left: %v", left)
+				}
+			}
+		})
+	}
+}
+
+func TestNoWriteWithoutANote(t *testing.T) {
+	s := newScene(t, local, ring.Options{})
+	conn := s.conn()
+	conn.Notes = NewNotes(filepath.Join(s.notes.dir, "broken"), "test")
+	if err := unix.Symlink("nowhere", filepath.Join(s.notes.dir, "broken")); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := conn.WriteAt(make([]byte, 4096), 0); err == nil || len(s.asked) > 0 {
+		t.Errorf("UNSAFE: a write without a note: %v", err)
+	}
 }

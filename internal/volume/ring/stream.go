@@ -18,6 +18,7 @@ type Stream struct {
 	// receiving and sending: a system call is on its way.
 	receiving, sending bool
 	closing            bool
+	broken             bool
 }
 
 // A StreamOwner is told within the loop.
@@ -103,6 +104,7 @@ func (s *Stream) Send(buffers [][]byte) bool {
 			continue
 		}
 		if e != 0 {
+			s.failed(e)
 			break // told by the call that waits
 		}
 		s.out.advance(int(n))
@@ -137,6 +139,7 @@ func (s *Stream) ended(o *op, res int) {
 	var err error
 	if res < 0 {
 		e := unix.Errno(-res)
+		s.failed(e)
 		if (e == unix.EAGAIN || e == unix.EINTR) && !s.closing {
 			s.loop.machine.start(o)
 			return
@@ -162,6 +165,19 @@ func (s *Stream) ended(o *op, res int) {
 	}
 	s.settle()
 }
+
+// failed takes the error of a call. The kernel tells only one call why a connection has ended.
+func (s *Stream) failed(e unix.Errno) {
+	switch e {
+	case unix.EAGAIN, unix.EINTR, unix.ECANCELED, unix.ECONNRESET, unix.EPIPE:
+	default:
+		s.broken = true
+	}
+}
+
+// Broken says that the connection has ended without the other side, as by a time limit. Calls may have got io.EOF or
+// EPIPE all the same.
+func (s *Stream) Broken() bool { return s.broken }
 
 // Interrupt the Receive on its way: it is answered soon, with what has come, or with ECANCELED. False: this machine can't.
 func (s *Stream) Interrupt() bool { return s.loop.machine.cancel(&s.in) }

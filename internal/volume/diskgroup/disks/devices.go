@@ -33,6 +33,8 @@ type Options struct {
 	OnlyBelow string
 	// Skip a block device: it is a volume, and who reads it may wait for the very daemon that serves it. Nil: none.
 	Skip func(path string) bool
+	// Notes of the writes to NBD servers.
+	Notes *remote.Notes
 }
 
 // Devices implements [session.Devices]. Fibers of one loop call its methods, which block outside of that loop.
@@ -98,7 +100,8 @@ func (s *Devices) Changed() bool {
 				}
 			} else if d, err := open(path, forReading); err == nil {
 				d.Close()
-				present = append(present, path)
+				withheld := s.Notes.Check(context.Background(), path) != nil
+				present = append(present, fmt.Sprint(path, withheld))
 			}
 		}
 	})
@@ -113,6 +116,8 @@ func (s *Devices) Look(path string) (d *session.Device) {
 	s.loop.Outside(func() {
 		if route, several := s.Routes.named(path); several {
 			d = s.Routes.lookAt(path, route)
+		} else if remote.IsURI(path) {
+			d = lookAtServer(path, s.Notes)
 		} else {
 			d = lookAt(path)
 		}
@@ -144,7 +149,7 @@ func (s *Devices) Open(path string) (_ session.Medium, err error) {
 			return
 		}
 		var d *device
-		if d, err = open(path, forWriting); err != nil {
+		if d, err = openNoted(path, forWriting, s.Notes); err != nil {
 			return
 		}
 		if err = d.lock(); err != nil {

@@ -167,7 +167,7 @@ func TestCopiedFile(t *testing.T) {
 	if err := both.Scan(t.Context()).Copied(copied); err != nil {
 		t.Error(err)
 	}
-	d, err := Identify(copied, both.Survey(true))
+	d, err := Identify(copied, both.Survey(true), nil)
 	if err != nil || !d.GroupID().IsZero() || both.Scan(t.Context()).Disk(d.Disk) == nil {
 		t.Error("it has no identity of its own:", err)
 	}
@@ -337,7 +337,7 @@ func TestDisksComeAndGo(t *testing.T) {
 	if old := lookAt(paths[0]); old.Err != nil || !old.GroupID().IsZero() {
 		t.Error("it is not free", old.Err)
 	}
-	if err := Clear(paths[0], false); err != nil {
+	if err := Clear(paths[0], false, nil); err != nil {
 		t.Error("it can't be used otherwise:", err)
 	}
 	if _, err := Init(paths[0], InitOptions{}); err != nil {

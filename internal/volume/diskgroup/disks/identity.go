@@ -8,12 +8,13 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
 
 // Clear makes a disk a device that is nothing of ours. One that belongs to a group needs force; one whose
 // group is imported here is refused always.
-func Clear(path string, force bool) error {
-	d, h, err := openDisk(path, func(h *ondisk.Header) error {
+func Clear(path string, force bool, notes *remote.Notes) error {
+	d, h, err := openDisk(path, notes, func(h *ondisk.Header) error {
 		if member(h) && !force {
 			return fmt.Errorf("%w, %s, as disk %s (--force takes it away from that)",
 				session.ErrMember, h.GetGroupName(), h.GetDiskName())
@@ -29,8 +30,8 @@ func Clear(path string, force bool) error {
 
 // Identify gives a copy of a disk an identity of its own: it becomes a disk without a group. It refuses unless the disk
 // is also on another of the candidates. The caller has checked that this one is not the original.
-func Identify(path string, candidates []string) (*session.Device, error) {
-	d, h, err := openDisk(path, func(*ondisk.Header) error { return nil })
+func Identify(path string, candidates []string, notes *remote.Notes) (*session.Device, error) {
+	d, h, err := openDisk(path, notes, func(*ondisk.Header) error { return nil })
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +51,8 @@ func Identify(path string, candidates []string) (*session.Device, error) {
 }
 
 // openDisk for changes of its header, if check allows it: nobody else may have it.
-func openDisk(path string, check func(*ondisk.Header) error) (*device, *ondisk.Header, error) {
-	d, err := open(path, toInit)
+func openDisk(path string, notes *remote.Notes, check func(*ondisk.Header) error) (*device, *ondisk.Header, error) {
+	d, err := openNoted(path, toInit, notes)
 	if err != nil {
 		return nil, nil, err
 	}

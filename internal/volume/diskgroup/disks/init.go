@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
 
 // InitOptions say how a device becomes a disk.
@@ -26,6 +27,8 @@ type InitOptions struct {
 	// DryRun only checks, and returns the disk that would be made.
 	DryRun bool
 	Time   *timestamppb.Timestamp
+	// Notes of the writes to an NBD server.
+	Notes *remote.Notes
 }
 
 // ErrHasData: there is something on the device. InitOptions.Force overwrites it.
@@ -33,7 +36,7 @@ var ErrHasData = errors.New("there is something on it already")
 
 // Init makes a disk of a device or file. Its content is lost.
 func Init(path string, o InitOptions) (*session.Device, error) {
-	d, err := open(path, toInit)
+	d, err := openNoted(path, toInit, o.Notes)
 	if err != nil {
 		return nil, err
 	}

@@ -33,7 +33,7 @@ func TestIdentifySparesTheOnlyInstance(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, candidates := range [][]string{{path, device}, {device}} {
-		if _, err := Identify(device, candidates); !errors.Is(err, session.ErrNoCopy) {
+		if _, err := Identify(device, candidates, nil); !errors.Is(err, session.ErrNoCopy) {
 			t.Errorf("among %q: %v", candidates, err)
 		}
 	}

@@ -53,6 +53,21 @@ func (d *Device) Shrunk() *ondisk.Header {
 	return nil
 }
 
+// A WithheldError says why a device that is here must not be used yet. That passes by itself.
+type WithheldError struct {
+	// Header says whose disk it is, for messages only. It is nil if that is not known.
+	Header *ondisk.Header
+	Cause  error
+}
+
+func (e *WithheldError) Error() string { return e.Cause.Error() }
+
+// Withheld returns the device's error if it is such a one, and else nil.
+func (d *Device) Withheld() *WithheldError {
+	e, _ := errors.AsType[*WithheldError](d.Err)
+	return e
+}
+
 // ErrHangs: a device has not answered in time. It is looked at again when it has.
 var ErrHangs = errors.New("does not answer")
 
