@@ -33,6 +33,8 @@ type site struct {
 	patience time.Duration
 	// peerinact is a timer that the machines can keep when the host is busy.
 	peerinact string
+	// firewalld runs on its machines.
+	firewalld bool
 	// domain tells this site's control groups and loop devices from those of others.
 	domain string
 	// switches is the process whose network namespace has the bridges.

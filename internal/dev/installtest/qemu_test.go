@@ -65,6 +65,7 @@ func newWholeSite(t *testing.T, system *system, security string, count int) *sit
 	s := newEmptySite(t, system)
 	// Emulation is about 15 times slower, and the machines share the host's processors.
 	s.patience, s.peerinact = 10*time.Minute, "30s"
+	s.firewalld = security != withSELinux
 	onHost(t, `nsenter -t "$1" -n ip address add 10.0.1.254/24 dev switch0`, s.switches)
 	var booting []*emulated
 	for i, place := range []**machine{&s.n1, &s.n2, &s.n3}[:count] {

@@ -44,6 +44,11 @@ func TestTenCommandsAreTen(t *testing.T) {
 // makeCluster follows the page's first section.
 func (s *site) makeCluster() {
 	page := steps(s.t, firstService, "Make the cluster")
+	if s.firewalld { // setup has one more question, and Enter accepts its proposal
+		for _, setup := range page[len(page)-2:] {
+			setup.answers = append(setup.answers, "")
+		}
+	}
 	s.take(page[:len(page)-1])
 	s.relax()
 	s.take(page[len(page)-1:])
@@ -52,21 +57,7 @@ func (s *site) makeCluster() {
 func TestTenCommands(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, debian12)
-	s.makeCluster()
-	s.follow(firstService, "Make the database")
-	password := regexp.MustCompile(`postgresql://shop:(\w+)@`).FindStringSubmatch(strings.Join(s.clipboard, " "))[1]
-	s.n3.run("umask 077; echo '*:*:shop:shop:" + password + "' >.pgpass")
-	load := s.startLoad()
-	page := steps(t, firstService, "Cut the power")
-	for _, step := range page {
-		step.command = strings.ReplaceAll(step.command, "PASSWORD", password)
-	}
-	s.take(page)
-	load.goesOn()
-	s.n1.powerOn()
-	s.follow(firstService, "Bring the node back")
-	s.n1.refuses("systemctl is-active postgresql@15-main", "inactive")
-	load.goesOn()
+	load := s.typeTenCommands()
 
 	t.Log("a shutdown moves the database, and is no failure")
 	s.n2.await("holdfast status", "healthy: …")
@@ -79,6 +70,26 @@ func TestTenCommands(t *testing.T) {
 	if s.n1.run("cat /usr/share/holdfast/holdfast.schema.json") != strings.TrimSpace(string(want)) {
 		t.Error("the package lacks the JSON Schema")
 	}
+}
+
+// typeTenCommands under a load, and bring the node back.
+func (s *site) typeTenCommands() *load {
+	s.makeCluster()
+	s.follow(firstService, "Make the database")
+	password := regexp.MustCompile(`postgresql://shop:(\w+)@`).FindStringSubmatch(strings.Join(s.clipboard, " "))[1]
+	s.n3.run("umask 077; echo '*:*:shop:shop:" + password + "' >.pgpass")
+	load := s.startLoad()
+	page := steps(s.t, firstService, "Cut the power")
+	for _, step := range page {
+		step.command = strings.ReplaceAll(step.command, "PASSWORD", password)
+	}
+	s.take(page)
+	load.goesOn()
+	s.n1.powerOn()
+	s.follow(firstService, "Bring the node back")
+	s.n1.refuses("systemctl is-active postgresql@"+s.postgres+"-main", "inactive")
+	load.goesOn()
+	return load
 }
 
 // notesUnit is enabled and restarts by itself, as units of packages do.

@@ -79,7 +79,15 @@ func (m *machine) upgradesUnderAMount() {
 	m.await("holdfast dg list")
 	m.run("holdfast dg create own --init " + lun)
 	m.startWriter("own/files")
-	m.run("dpkg -i holdfast_*.deb; holdfast upgrade --in-place")
+	m.run("dpkg -i holdfast_*.deb")
+	if m.postgres == wholeDebian12.postgres { // its kernel repeats no request of FUSE
+		m.step("an upgrade that can't drain the old iod is refused")
+		m.run("kill -STOP $(cat /run/holdfast/iod.lock)")
+		m.refuses("holdfast upgrade --in-place", "…nothing was changed…")
+		m.run("kill -CONT $(cat /run/holdfast/iod.lock)")
+		m.writerGoesOn()
+	}
+	m.run("holdfast upgrade --in-place")
 	m.allRun("/usr/bin/holdfast", 5)
 	m.writerGoesOn()
 	m.endWriter()
