@@ -91,6 +91,7 @@ func daemons() []*cobra.Command {
 		})
 	return []*cobra.Command{
 		guard, clusterd, volumed, iod, vold, helper, lockDaemon(), gfs2Call(), drillSandbox(), planScript(),
+		guestStateKeeper(),
 		fsDaemon(mountdir.Keeper, "Hold a mount of a cluster file system; a CFSMount resource starts it", fsd.Keep),
 		fsDaemon(mountdir.Client, "Answer the kernel for such a mount; fs-keeper starts it", fsd.Answer),
 		fsDaemon(mountdir.Server, "Serve the file system when this node is chosen; fs-keeper starts it", fsd.Serve),

@@ -49,7 +49,7 @@ var folders = []folder{
 		}},
 	{path: "internal/guest", why: "machines and containers are described, run and moved without a cluster",
 		floors: []string{
-			"oci converge qmp",
+			"oci converge qmp nvram",
 			"qemu vitals",
 			"virt p2v cloudinit",
 		}},

@@ -80,6 +80,8 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"smilint", "smitools"},
 	{"libvirtd", "libvirt-daemon libvirt-daemon-driver-qemu"},
 	{"virsh", "libvirt-clients"},
+	{"swtpm", "swtpm swtpm-tools"}, // libvirt wants the tools
+	{"/usr/share/OVMF", "ovmf"},
 	{"dbench", "dbench"},
 	{"stress-ng", "stress-ng"},
 	{"ping_pong", "ctdb"},

@@ -147,6 +147,7 @@ var daemons = []string{
 	"internal/group/agents/postgres",
 	"internal/group/agents/server",
 	"internal/group/agents/systemd",
+	"internal/guest/nvram",
 	"internal/guest/p2v",
 	"internal/node/clusterd",
 	"internal/node/sitedrill",
