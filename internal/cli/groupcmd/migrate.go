@@ -69,6 +69,8 @@ func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, target *v1
 		switch check.GetCheck() {
 		case api.DrillAction:
 			failed = failed && !migrates[check.GetResource()]
+		case api.StateCheck:
+			failed = false
 		case api.MigrationCheck:
 			failed = strings.HasPrefix(check.GetMessage(), state.CannotMigrate)
 		}

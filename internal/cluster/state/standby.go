@@ -80,6 +80,23 @@ const (
 	CanArrive  = "ok"
 )
 
+// A guest's UEFI variables and TPM are part of it.
+const (
+	// StateKey has the volume from which the node would give it these.
+	StateKey = "(state)"
+	// LeftBehindKey says which of these lie on each node's own disk, and what to do about that.
+	LeftBehindKey = "(left behind)"
+)
+
+// LeftBehind says that a guest would start without its UEFI variables or its TPM; empty: nothing is known. A live
+// migration takes these along, so they do not count for [Standby.Unready], which would keep evacuations from it.
+func (s Standby) LeftBehind(r *v1.Resource) string {
+	if s.Node == s.Active || s.Group.GetParallel() {
+		return ""
+	}
+	return s.statusOn(s.Node, r).GetDisks()[LeftBehindKey]
+}
+
 // missing returns the first name of a list that another node's list lacks; empty: none, or that is not known.
 func missing(key string, ours, theirs map[string]string) string {
 	list, known := theirs[key]
@@ -134,6 +151,10 @@ func (s Standby) OtherDisk(r *v1.Resource) string {
 	if path := s.OwnDisk(r.GetName()); path != "" {
 		return fmt.Sprintf("%s is not the disk that the guest writes on %s, so a failover would start it with "+
 			"other data: use a volume or shared storage, or accept that with OwnDisks: true", path, s.Active)
+	}
+	if len(here) > 0 && there[StateKey] != "" && here[StateKey] == "" {
+		return fmt.Sprintf("the guest would start here without the UEFI variables and the TPM in %s: upgrade %s, "+
+			"or set StateVolume for it", there[StateKey], s.Node)
 	}
 	if path := missing(BackingKey, there, here); path != "" {
 		return fmt.Sprintf("its disk is based on %s, which no drill has found here: copy that from %s, and run "+

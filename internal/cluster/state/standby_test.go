@@ -56,3 +56,25 @@ func TestBothEndsOfADifferenceDrillAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestGuestStateOnAStandby(t *testing.T) {
+	vm := &v1.Resource{Name: "vm"}
+	standby := func(active, here map[string]string) Standby {
+		nodes := map[string]*pb.GroupOnNode{}
+		for node, disks := range map[string]map[string]string{"n1": active, "n2": here} {
+			nodes[node] = &pb.GroupOnNode{Resources: map[string]*v1.ResourceStatus{"vm": {Disks: disks}}}
+		}
+		group := &v1.Group{Resources: []*v1.Resource{vm}}
+		return Standby{Group: group, Node: "n2", Active: "n1", Status: &pb.GroupStatus{Nodes: nodes}}
+	}
+	kept, local := map[string]string{StateKey: "data/vm.nvram"}, map[string]string{LeftBehindKey: "it is lost"}
+	if why := standby(kept, map[string]string{BackingKey: ""}).Unready(); !strings.Contains(why, "upgrade n2") {
+		t.Errorf("an older release: %q", why)
+	}
+	if why := standby(kept, kept).Unready() + standby(kept, nil).Unready(); why != "" {
+		t.Errorf("the same release, or no drill yet: %q", why)
+	}
+	if s := standby(local, local); s.LeftBehind(vm) == "" || s.Unready() != "" {
+		t.Errorf("it must be told, and block no evacuation: %q, %q", s.LeftBehind(vm), s.Unready())
+	}
+}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 )
 
 // Sockets that QEMU makes in its working directory. Each serves one client at a time.
@@ -49,7 +51,7 @@ func (c Config) Arguments(s Site) []string {
 	l.add("-name", "guest=%s", escape(c.Name))
 	l.add("-uuid", "%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:16])
 	l.add("-machine", "%s,accel=%s", c.Machine, accelerator)
-	l.add("-cpu", "%s", c.CPUModel)
+	l.add("-cpu", "%s", c.Processor())
 	l.add("-smp", "%d", c.CPUs)
 	if s.KVM {
 		l.add("-m", "%dM", c.Memory>>20)
@@ -73,12 +75,16 @@ func (c Config) Arguments(s Site) []string {
 	l = append(l, "-device", "virtio-serial-pci", "-device", "virtserialport,chardev=agent,name=org.qemu.guest_agent.0")
 	l.add("-device", "virtio-rng-pci")
 	c.addBoot(&l, s)
+	c.addSecurity(&l)
 	c.addCards(&l, s)
 	c.addDisks(&l, s)
 	return append(l, c.Extra...)
 }
 
 func (c Config) addBoot(l *commandLine, s Site) {
+	if c.KeepsVariables() {
+		c.FirmwareVariables = nvram.VariablesFile
+	}
 	if c.Firmware == UEFI {
 		c.Firmware = s.UEFI.Code
 	}
@@ -100,6 +106,19 @@ func (c Config) addBoot(l *commandLine, s Site) {
 	*l = append(*l, "-kernel", c.Kernel, "-append", c.KernelArguments)
 	if c.Initrd != "" {
 		l.add("-initrd", "%s", c.Initrd)
+	}
+}
+
+func (c Config) addSecurity(l *commandLine) {
+	if c.SecureBoot {
+		// Only the firmware, in system management mode, may write the keys.
+		l.add("-machine", "smm=on")
+		l.add("-global", "driver=cfi.pflash01,property=secure,value=on")
+	}
+	if c.TPM {
+		l.add("-chardev", "socket,id=tpm,path=%s", nvram.TPMSocket)
+		l.add("-tpmdev", "emulator,id=tpm,chardev=tpm")
+		l.add("-device", "tpm-crb,tpmdev=tpm")
 	}
 }
 

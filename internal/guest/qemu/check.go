@@ -21,6 +21,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 )
 
@@ -96,6 +97,14 @@ func (c Config) Check(ctx context.Context) (errs []error) {
 			_, _, err := head(f[1])
 			note(f[0], err)
 		}
+	}
+	if c.stateIsPath() {
+		_, _, err := head(c.StateVolume)
+		note("StateVolume", err)
+	}
+	if c.TPM {
+		_, err := nvram.FindTPM()
+		note("TPM", err)
 	}
 	if c.ISO != "" {
 		note("ISO", CheckISO(c.ISO))

@@ -44,6 +44,12 @@ type Config struct {
 	Kernel, Initrd, KernelArguments string
 	// CDDrive: the guest has one, with the ISO or empty.
 	CDDrive bool
+
+	// StateVolume keeps the UEFI's variables and the TPM. It is GROUP/VOLUME, or the path of a device or file.
+	StateVolume     string
+	SecureBoot, TPM bool
+	// VariablesSize is that of the variables on the state volume; 0: it has none yet, or nobody has looked.
+	VariablesSize int64
 }
 
 // Disk is a file, a block device or an export of an NBD server.
@@ -105,6 +111,7 @@ func Parse(name string, a map[string]string, split func(string) ([]string, error
 		Name: name, Volumes: list("Volumes"), Extra: list("Arguments"), Machine: a["Machine"], CPUModel: a["CPUModel"],
 		DiskBus: a["DiskBus"], ISO: a["ISO"], Firmware: a["Firmware"], FirmwareVariables: a["FirmwareVariables"],
 		Kernel: a["Kernel"], Initrd: a["Initrd"], KernelArguments: a["KernelArguments"],
+		StateVolume: a["StateVolume"], SecureBoot: a["SecureBoot"] == "true", TPM: a["TPM"] == "true",
 	}
 	c.CDDrive = c.ISO != "" || !slices.ContainsFunc(c.Extra, takesCDPlace.MatchString)
 	c.Memory = Size(a["Memory"])
@@ -125,6 +132,10 @@ func Parse(name string, a map[string]string, split func(string) ([]string, error
 		if once("Volumes", v); !volumeForm.MatchString(v) {
 			note("Volumes", fmt.Errorf("%q is not of the form GROUP/VOLUME", v))
 		}
+	}
+	if c.StateVolume != "" {
+		once("StateVolume", c.StateVolume)
+		expect("StateVolume", volumeForm.MatchString(c.StateVolume) || c.stateIsPath(), "of the form GROUP/VOLUME")
 	}
 	for _, text := range list("Disks") {
 		d, err := parseDisk(text)
@@ -161,6 +172,13 @@ func (c Config) conflicts() (errs []error) {
 	refuse(c.Firmware != "" && c.Firmware != UEFI && !filepath.IsAbs(c.Firmware),
 		"Firmware: %q is neither uefi nor an absolute path", c.Firmware)
 	refuse(c.Firmware == "" && c.FirmwareVariables != "", "FirmwareVariables needs Firmware")
+	const needsState = "%s needs StateVolume: holdfast guest state create makes one"
+	refuse(c.TPM && c.StateVolume == "", needsState, "TPM")
+	refuse(c.SecureBoot && c.StateVolume == "", needsState, "SecureBoot")
+	refuse(c.SecureBoot && (c.Firmware != UEFI || c.FirmwareVariables != "" || !c.q35()),
+		"SecureBoot needs Firmware: uefi without FirmwareVariables, and a machine of type q35")
+	// OVMF boots a kernel that QEMU has loaded even if its signature is wrong.
+	refuse(c.SecureBoot && c.Kernel != "", "SecureBoot does not check Kernel: boot from a disk")
 	if c.DiskBus == "sata" {
 		refuse(disks > maxSATA || !c.q35(), "DiskBus: sata needs a machine of type q35, and takes %d disks", maxSATA)
 		refuse(slices.ContainsFunc(c.Disks, func(d Disk) bool { return d.ReadOnly }),
@@ -173,6 +191,27 @@ func (c Config) conflicts() (errs []error) {
 			word)
 	}
 	return errs
+}
+
+// stateIsPath: the state is not on a volume that the guest attaches. A site drill gives it a snapshot in this way.
+func (c Config) stateIsPath() bool { return filepath.IsAbs(c.StateVolume) }
+
+// Attached are all volumes that the guest needs.
+func (c Config) Attached() []string {
+	if c.StateVolume == "" || c.stateIsPath() {
+		return c.Volumes
+	}
+	return append(slices.Clone(c.Volumes), c.StateVolume)
+}
+
+// KeepsVariables says whether the state volume has the UEFI's variables.
+func (c Config) KeepsVariables() bool {
+	return c.Firmware == UEFI && c.FirmwareVariables == "" && c.StateVolume != ""
+}
+
+// ForgetsVariables says whether the UEFI's variables last only until the guest is switched off.
+func (c Config) ForgetsVariables() bool {
+	return c.Firmware == UEFI && c.FirmwareVariables == "" && c.StateVolume == ""
 }
 
 func (c Config) q35() bool { return strings.Contains(c.Machine, "q35") }

@@ -35,6 +35,10 @@ func TestRefusals(t *testing.T) {
 		{"Networks", "bridge=a,script=/bin/sh", "none of"},
 		{"Networks", "bridge=a,model=e1000,queues=2", "several queues"},
 		{"Networks", strings.Repeat("bridge=a ", 9), "at most 8"},
+		{"TPM", "true", "TPM needs StateVolume"},
+		{"SecureBoot", "true", "SecureBoot needs Firmware: uefi"},
+		{"StateVolume", "web.nvram", "GROUP/VOLUME"},
+		{"StateVolume", "data/web", "named twice"},
 		{"Initrd", "/initrd", "need Kernel"},
 		{"Arguments", "--daemonize", "cluster's control"},
 	} {

@@ -59,17 +59,19 @@ func descriptors() (all []descriptor) {
 	return all
 }
 
-// suits says whether a machine can boot from it as it is. Secure Boot would need SMM, and signed guests.
-func (d descriptor) suits(machine string) bool {
+// suits says whether a machine can boot from it. Secure Boot needs keys, and SMM to protect them. SUSE also has
+// firmware with only one of the two, which suits neither kind of guest.
+func (d descriptor) suits(machine string, secureBoot bool) bool {
 	forMachine := func(t firmwareTarget) bool {
 		return t.Architecture == "x86_64" && slices.ContainsFunc(t.Machines, func(pattern string) bool {
 			matches, _ := filepath.Match(pattern, machine)
 			return matches
 		})
 	}
-	special := slices.Contains(d.Features, "requires-smm") || slices.Contains(d.Features, "enrolled-keys")
+	fits := slices.Contains(d.Features, "requires-smm") == secureBoot &&
+		slices.Contains(d.Features, "enrolled-keys") == secureBoot
 	raw := d.Mapping.Device == "flash" && d.Mapping.Executable.Format == "raw" && d.Mapping.Template.Format == "raw"
-	return slices.Contains(d.Interfaces, "uefi") && raw && !special && slices.ContainsFunc(d.Targets, forMachine)
+	return slices.Contains(d.Interfaces, "uefi") && raw && fits && slices.ContainsFunc(d.Targets, forMachine)
 }
 
 // FindFirmware returns this node's UEFI for a guest that asks for any; zero: it does not ask.
@@ -83,14 +85,21 @@ func (c Config) FindFirmware() (Firmware, error) {
 	}
 	own, ownErr := os.Stat(c.FirmwareVariables)
 	missing := errors.New("this node has no UEFI firmware for QEMU: install " + distro.Package("ovmf"))
+	if c.SecureBoot {
+		missing = errors.New("this node has no UEFI firmware with the keys of Secure Boot: install " +
+			distro.Package("ovmf"))
+	}
 	for _, d := range descriptors() {
 		f := Firmware{d.Mapping.Executable.Filename, d.Mapping.Template.Filename}
 		template, err := os.Stat(f.Variables)
 		switch {
-		case err != nil || !d.suits(machine):
+		case err != nil || !d.suits(machine, c.SecureBoot):
 		case ownErr == nil && own.Mode().IsRegular() && own.Size() != template.Size():
 			missing = fmt.Errorf("%s does not fit this node's firmware, whose variables have the size of %s",
 				c.FirmwareVariables, f.Variables)
+		case c.VariablesSize != 0 && c.VariablesSize != template.Size():
+			missing = fmt.Errorf("the guest's variables have %d bytes, and do not fit this node's firmware %s: "+
+				"install the firmware that it has run with", c.VariablesSize, f.Code)
 		default:
 			return f, nil
 		}

@@ -19,13 +19,15 @@ func TestFindFirmware(t *testing.T) {
 		}
 		return path
 	}
-	describe := func(name, variables, feature string) {
-		write(name+".json", fmt.Sprintf(`{"interface-types": ["uefi"], "features": [%q],
+	describe := func(name, variables string, features ...string) {
+		write(name+".json", fmt.Sprintf(`{"interface-types": ["uefi"], "features": ["%s"],
 			"targets": [{"architecture": "x86_64", "machines": ["pc-q35-*"]}], "mapping": {"device": "flash",
 			"executable": {"filename": %q, "format": "raw"}, "nvram-template": {"filename": %q, "format": "raw"}}}`,
-			feature, name, write(name+".fd", variables)))
+			strings.Join(features, `", "`), name, write(name+".fd", variables)))
 	}
 	describe("40-secure", "4444", "requires-smm")
+	describe("45-unprotected", "4444", "enrolled-keys")
+	describe("50-enrolled", "4444", "requires-smm", "enrolled-keys")
 	describe("60-large", "4444", "acpi-s3")
 	describe("70-small", "22", "acpi-s3")
 	for _, c := range []struct{ machine, variables, want string }{
@@ -37,6 +39,15 @@ func TestFindFirmware(t *testing.T) {
 		f, err := Config{Firmware: UEFI, Machine: c.machine, FirmwareVariables: c.variables}.FindFirmware()
 		if f.Code != c.want && !strings.Contains(fmt.Sprint(err), c.want) || (err == nil) != (f.Code != "") {
 			t.Errorf("%+v: %+v, %v", c, f, err)
+		}
+	}
+	for want, c := range map[string]Config{
+		"50-enrolled": {SecureBoot: true}, "70-small": {VariablesSize: 2},
+		"do not fit": {SecureBoot: true, VariablesSize: 2},
+	} {
+		c.Firmware, c.Machine = UEFI, "q35"
+		if f, err := c.FindFirmware(); f.Code != want && !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("want %s: %+v, %v", want, f, err)
 		}
 	}
 }

@@ -39,7 +39,10 @@ func (c Config) Hardware() map[string]string {
 	if c.Firmware == UEFI {
 		firmware = UEFI
 	}
+	// A release without these attributes offers no value for them, which must equal "off".
+	on := func(is bool) string { return map[bool]string{true: "true"}[is] }
 	return map[string]string{
+		"StateVolume": c.StateVolume, "SecureBoot": on(c.SecureBoot), "TPM": on(c.TPM),
 		"Memory": fmt.Sprintf("%dM", c.Memory>>20), "CPUs": fmt.Sprint(c.CPUs), "CPUModel": c.CPUModel,
 		"Volumes": strings.Join(c.Volumes, " "), "Disks": strings.Join(disks, ", "), "DiskBus": c.DiskBus,
 		"Networks": strings.Join(cards, ", "), "Arguments": strings.Join(c.Extra, " "), "ISO": drive,
@@ -57,7 +60,19 @@ func (c Config) Written() (paths []string) {
 	if c.FirmwareVariables != "" {
 		paths = append(paths, c.FirmwareVariables)
 	}
+	if c.stateIsPath() {
+		paths = append(paths, c.StateVolume)
+	}
 	return paths
+}
+
+// CheckStateMoves refuses the migration of a guest whose state nothing guards against a late save by the source.
+func (c Config) CheckStateMoves() error {
+	if c.stateIsPath() {
+		return fmt.Errorf("its state is in %s, and only a volume can be handed over: use holdfast group switch",
+			c.StateVolume)
+	}
+	return nil
 }
 
 // markOf is a file beside an image. Only a node that shares the directory sees it.

@@ -63,7 +63,7 @@ func (d *Domain) Opened() (paths []string, uid int) {
 		if _, err := fmt.Sscanf(model.Labels[0], "+%d:", &uid); err != nil {
 			return nil, 0
 		}
-		paths = []string{def.Kernel, def.Initrd, def.Loader, def.NVRAM.Path}
+		paths = []string{def.System.Kernel, def.System.Initrd, def.System.Loader.Path, def.variablesPath()}
 		for _, disk := range def.Disks {
 			paths = append(paths, disk.Source.File)
 		}

@@ -19,14 +19,7 @@ import (
 type definition struct {
 	Type string `xml:"type,attr"`
 	// Memory is in KiB, whatever its author wrote.
-	Memory int64 `xml:"currentMemory"`
-	OS     struct {
-		Arch    string `xml:"arch,attr"`
-		Machine string `xml:"machine,attr"`
-	} `xml:"os>type"`
-	Kernel   string `xml:"os>kernel"`
-	Initrd   string `xml:"os>initrd"`
-	Loader   string `xml:"os>loader"`
+	Memory   int64  `xml:"currentMemory"`
 	Emulator string `xml:"devices>emulator"`
 	Disks    []disk `xml:"devices>disk"`
 	Cards    []card `xml:"devices>interface>source"`
@@ -177,10 +170,11 @@ func (d *Domain) Check(ctx context.Context) []error {
 	if err != nil {
 		return []error{err}
 	}
-	_, err = d.l.ConnectGetDomainCapabilities(libvirt.OptString{def.Emulator}, libvirt.OptString{def.OS.Arch},
-		libvirt.OptString{def.OS.Machine}, libvirt.OptString{def.Type}, 0)
+	boot := def.System
+	_, err = d.l.ConnectGetDomainCapabilities(libvirt.OptString{def.Emulator}, libvirt.OptString{boot.Type.Arch},
+		libvirt.OptString{boot.Type.Machine}, libvirt.OptString{def.Type}, 0)
 	errs := []error{qemu.CheckRoom(def.Memory << 10), err,
-		checkBootFile(def.Kernel), checkBootFile(def.Initrd), checkBootFile(def.Loader)}
+		checkBootFile(boot.Kernel), checkBootFile(boot.Initrd), checkBootFile(boot.Loader.Path)}
 	for _, disk := range def.Disks {
 		errs = append(errs, d.checkDisk(ctx, disk))
 	}

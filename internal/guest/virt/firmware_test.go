@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -21,7 +22,12 @@ func TestFirmware(t *testing.T) {
 		{text: `<os><nvram template="/no/such">DIR/new</nvram></os>`, lacks: "no /no/such", left: "UEFI"},
 		{text: `<os><nvram template="DIR/vars">DIR/shared</nvram></os>`},
 		{text: `<os><nvram>/no/shared</nvram></os>`, lacks: "no /no"},
-		{text: fmt.Sprintf(tpm, "emulator", ""), left: "TPM's state in " + defaultTPMState},
+		{text: fmt.Sprintf(tpm, "emulator", ""), left: "TPM's state in " + defaultTPMState + "/uuid"},
+		{text: `<os><nvram type="file"> <source file="DIR/vars"/> </nvram></os>`, left: "UEFI variables in " + dir},
+		{text: `<os firmware="efi"/>`, left: "UEFI variables in " + defaultVariables},
+		{text: `<os firmware="efi"><loader stateless="yes"/></os>`},
+		{text: `<os firmware="efi"><nvram type="network"> <source protocol="nbd"/> </nvram></os>`},
+		{text: `<os firmware="efi"/>` + fmt.Sprintf(tpm, "emulator", ""), left: "nvram and its TPM's state"},
 		{text: fmt.Sprintf(tpm, "emulator", `<source type="dir" path="/shared"/>`)},
 		{text: fmt.Sprintf(tpm, "passthrough", "")},
 	} {
@@ -34,7 +40,8 @@ func TestFirmware(t *testing.T) {
 		if (err == nil) != (c.lacks == "") || !strings.Contains(fmt.Sprint(err), c.lacks) {
 			t.Errorf("%s lacks: %v", text, err)
 		}
-		left := def.leftBehind(func(path string) bool { return !strings.HasSuffix(path, "/shared") })
+		isShared := func(m Memory) bool { return strings.HasSuffix(m.Path, "/shared") }
+		left := Describe(slices.DeleteFunc(def.memories("uuid"), isShared))
 		if (left == "") != (c.left == "") || !strings.Contains(left, c.left) {
 			t.Errorf("%s leaves %q behind", text, left)
 		}

@@ -28,7 +28,7 @@ func claimed(kind string, a map[string]string) (all []string) {
 	case "Volume":
 		return []string{"volume " + a["DiskGroup"] + "/" + a["Volume"]}
 	case "VirtualMachine":
-		for _, volume := range attr.Words(a["Volumes"]) {
+		for _, volume := range attr.Words(a["Volumes"] + " " + a["StateVolume"]) {
 			all = append(all, "volume "+volume)
 		}
 	case "Mount":

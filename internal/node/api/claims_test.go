@@ -31,6 +31,7 @@ func TestClashes(t *testing.T) {
 	}{
 		"two guests":             {guest("a", "data/x data/db"), guest("b", "data/db"), 1},
 		"guests with their own":  {guest("a", "data/x"), guest("b", "data/db"), 0},
+		"one state volume":       {guest("a", "data/db"), lone("b", "VirtualMachine", "StateVolume", "data/db"), 1},
 		"a guest and a mount":    {mount("a"), guest("b", "data/db"), 1},
 		"a guest and a volume":   {guest("a", "data/db"), volume, 1},
 		"a mount on a volume":    {volume, mount("b"), 0},

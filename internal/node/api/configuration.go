@@ -61,6 +61,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		faults = append(faults, l.checkGlobalGroups(cfg)...)
 		faults = append(faults, l.unknownTriggerSettings(cfg)...)
 		faults = append(faults, l.unknownHints(cfg)...)
+		faults = append(faults, l.unknownGuestState(old, cfg)...)
 		newClashes, oldClashes := l.clashes(cfg)
 		faults = append(faults, newClashes...)
 		faults = append(faults, l.unsafeLinkChanges(cfg)...)

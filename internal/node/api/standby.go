@@ -34,6 +34,16 @@ func (l *look) unready(g *v1.Group, node string) string {
 	return cmp.Or(l.shortOfSpace(node), l.standby(g, node).Unready())
 }
 
+// leftBehind says that a guest of a group would start on a member without its UEFI variables or its TPM.
+func (l *look) leftBehind(g *v1.Group, node string) string {
+	for _, r := range g.GetResources() {
+		if why := l.standby(g, node).LeftBehind(r); why != "" && state.MemberOf(l.State, node) != nil {
+			return r.GetName() + ": " + why
+		}
+	}
+	return ""
+}
+
 // cannotSend says what a member lacks to migrate a group to others; empty: nothing that is known.
 func (l *look) cannotSend(g *v1.Group, node string) string {
 	if state.MemberOf(l.State, node) == nil {
@@ -51,7 +61,7 @@ func (l *look) judgeStandbys() (found []finding) {
 			continue
 		}
 		for _, node := range g.GetSystemList() {
-			if why := l.unready(g, node); why != "" {
+			if why := cmp.Or(l.unready(g, node), l.leftBehind(g, node)); why != "" {
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready for %s: %s", node, name, why)})
 			} else if why := l.cannotSend(g, node); why != "" && !strings.Contains(why, state.CannotMigrateAsItIs) {
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready to send %s: %s", node, name, why)})

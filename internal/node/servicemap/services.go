@@ -174,6 +174,11 @@ func (g *graph) linkStorage(p *part, a map[string]string, siblings []*part) {
 	switch p.Kind {
 	case "guest":
 		volumes = append(volumes, strings.Fields(a["Volumes"])...)
+		if name := a["StateVolume"]; strings.HasPrefix(name, "/") {
+			files = append(files, name)
+		} else if name != "" {
+			volumes = append(volumes, name)
+		}
 		for text := range strings.FieldsSeq(a["RootFS"] + " " + a["Mounts"]) {
 			files = append(files, strings.Split(text, ":")[0])
 		}

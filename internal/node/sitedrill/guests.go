@@ -37,6 +37,10 @@ func (p *Plan) addGuest(r *v1.Resource) error {
 		a["Disks"] = strings.TrimSpace(volumeDir + volume + ",format=raw " + a["Disks"])
 	}
 	a["Volumes"] = ""
+	// The sandbox has only snapshots at such paths, so the copy can't change the real state.
+	if slices.Contains(config.Attached(), config.StateVolume) {
+		a["StateVolume"] = volumeDir + config.StateVolume
+	}
 	if a["GuestAgent"] != "true" && a["HealthCommand"] == "" && len(r.GetChecks()) == 0 {
 		p.Notes[r.GetName()] = "QEMU runs, but nothing shows that the guest boots: give it a HealthCommand"
 	}

@@ -1,6 +1,7 @@
 package sitedrill_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -10,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 	"github.com/holdfast-ha/holdfast/internal/node/sitedrill"
 )
 
@@ -25,6 +27,8 @@ func TestMain(m *testing.M) {
 	switch {
 	case len(os.Args) > 1 && os.Args[1] == sitedrill.Command:
 		exit(sitedrill.Main(os.Args[2:]))
+	case len(os.Args) == 4 && os.Args[1] == nvram.KeeperCommand:
+		exit(nvram.Keep(context.Background(), os.Args[2], os.Args[3]))
 	case os.Geteuid() != 0:
 	case os.Getenv(nodeVariable) == "":
 		exit(runOnOwnNode())

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 	"github.com/holdfast-ha/holdfast/internal/lab/busybox"
 )
 
@@ -98,6 +99,20 @@ func TestGuest(t *testing.T) {
 	r.probe("read <serial.out; ls /sys/class/net/br0/brif/hf*; ip route get 198.51.100.2 | grep -q br0", "vm")
 	r.passes("nothing shows that the guest boots")
 	r.shell("cmp -n 512 -i 0:512 sector snapshot")
+}
+
+func TestGuestHasACopyOfItsState(t *testing.T) {
+	r := newRig(t)
+	r.add("vm", "VirtualMachine", map[string]string{
+		"Memory": "128M", "Firmware": "uefi", "StateVolume": "data/db", "TPM": "true", "Arguments": "-no-reboot",
+	})
+	r.must(nvram.Format(r.vold.live, nvram.State{}))
+	r.ends(state.DrillFailed, "it is empty")
+
+	r.must(nvram.Format(r.vold.snapshot, nvram.State{}))
+	r.shell("cp live before")
+	r.passes()
+	r.shell("cmp live before; if cmp -s snapshot before; then exit 1; fi")
 }
 
 // unit adds a resource whose unit only the tests' node has. An overlay keeps its file off the machine.

@@ -73,6 +73,9 @@ func volumesOf(g *v1.Group) (volumes []string) {
 			}
 			if r.GetType() == "VirtualMachine" {
 				volumes = append(volumes, strings.Fields(attributes["Volumes"])...)
+				if name := attributes["StateVolume"]; name != "" && name[0] != '/' {
+					volumes = append(volumes, name)
+				}
 			}
 			for _, value := range attributes {
 				for _, match := range volumeDevice.FindAllStringSubmatch(value, -1) {

@@ -173,6 +173,13 @@ func TestLibvirt(t *testing.T) {
 	if r := a.ask(drill); r.Disks[disk] != qemu.DiskIdentity(disk) || r.Disks[dir] == "" {
 		t.Errorf("the drill does not identify a disk in a pool and a shared directory: %+v", r)
 	}
+	withTPM := strings.Replace(fmt.Sprintf(testDomain, linux, disk), "<channel",
+		`<tpm><backend type="emulator" version="2.0"/></tpm><channel`, 1)
+	a.check(os.WriteFile(dir+"/tpm.xml", []byte(withTPM), 0o600))
+	a.virsh("define", dir+"/tpm.xml")
+	if r := a.ask(drill); !strings.Contains(r.Disks[state.LeftBehindKey], "swtpm/11111111-") {
+		t.Errorf("the drill does not say that a failover loses the TPM: %+v", r)
+	}
 	a.virsh("define", dir+"/web.xml")
 	if r := a.ask(drill); r.Disks[disk] != "" || r.Disks[state.MediaKey] != disk {
 		t.Errorf("each node may have its own copy of a read-only disk, but must have one: %+v", r)

@@ -33,15 +33,13 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 			f.Fails("%s", autostartAdvice(a))
 		}
 		drillAccess(c, f)
-		if own := c.LeftBehind(); own != "" {
-			f.Unchecked("%s, which may differ between the nodes", own)
-		}
 		paths, err := c.Written()
 		if err != nil {
 			return err
 		}
 		drillDisks(ctx, a, paths, f)
 		drillBackingFiles(ctx, a, c.Layered(), f)
+		drillMemories(a, c.Memories(), f)
 		drillUUID(ctx, c.UUID(), f)
 		media, err := c.Media()
 		if err != nil {
@@ -80,6 +78,27 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		return
 	}
 	drillTargets(ctx, a, local, f)
+}
+
+// drillMemories notes the UEFI variables and the TPM that a start here would take from this node's own disk. The
+// cluster reports that for each node but the guest's, where the group's own mounts look local too.
+func drillMemories(a map[string]string, memories []virt.Memory, f *host.Findings) {
+	var own []virt.Memory
+	for _, m := range memories {
+		switch path := f.Origin(m.Path); {
+		case a["OwnDisks"] == "true" || f.Provider(path) != "":
+		case (virt.Memory{Path: path}).IsLocal():
+			own = append(own, m)
+			// An agent of another product may mount it first, and the cluster then ignores what is noted below.
+			f.Unchecked("%s in %s, which may differ between the nodes", m.What, m.Path)
+		default:
+			f.Unchecked("whether all nodes share %s in %s", m.What, m.Path)
+		}
+	}
+	if len(own) > 0 {
+		f.Disks[state.LeftBehindKey] = "a failover or switch would lose " + virt.Describe(own) + ": move that to a " +
+			"Mount that the guest requires or to shared storage, or accept the loss with OwnDisks: true"
+	}
 }
 
 // drillUUID notes the domain's UUID, and compares it with the running one's. libvirt refuses to migrate to another.

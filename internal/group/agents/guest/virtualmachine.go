@@ -100,7 +100,7 @@ func (m machine) boot(ctx context.Context) error {
 	if err := m.attach(ctx, nil); err != nil {
 		return err
 	}
-	if err := m.launch(ctx); err != nil {
+	if err := m.launch(ctx, false); err != nil {
 		return err
 	}
 	// From here on the guest outlives the engine. The next one faults a guest that was never let run.
@@ -131,23 +131,26 @@ func (m machine) attach(ctx context.Context, change func(*v1.AttachVolumeRequest
 			return err
 		}
 	}
-	for _, name := range m.config.Volumes {
+	for _, name := range m.config.Attached() {
 		q := &v1.AttachVolumeRequest{Volume: name, Here: true}
 		if change != nil {
 			change(q)
 		}
 		if err := storage.Attach(ctx, m.Host, q); err != nil {
-			return attr.FaultOf("Volumes", "%s: %w", name, err)
+			return attr.FaultOf(m.attributeOf(name), "%s: %w", name, err)
 		}
 	}
 	return nil
 }
 
 // launch QEMU on attached volumes, with its processors stopped. The next engine kills it, until settle.
-func (m machine) launch(ctx context.Context, more ...string) error {
+func (m machine) launch(ctx context.Context, arriving bool) error {
 	emulator, err := m.emulator()
 	if err != nil {
 		return err
+	}
+	if m.config.VariablesSize, err = m.unpackState(ctx, arriving); err != nil {
+		return attr.FaultOf("StateVolume", "%s: %w", m.config.StateVolume, err)
 	}
 	site := qemu.Site{KVM: m.usesKVM(), VhostNet: qemu.HasVhostNet()}
 	if site.UEFI, err = m.config.FindFirmware(); err != nil {
@@ -173,7 +176,13 @@ func (m machine) launch(ctx context.Context, more ...string) error {
 			return err
 		}
 	}
-	argv := append(append([]string{emulator}, m.config.Arguments(site)...), more...)
+	if err := m.startKeeper(ctx); err != nil {
+		return err
+	}
+	argv := append([]string{emulator}, m.config.Arguments(site)...)
+	if arriving {
+		argv = append(argv, "-incoming", "defer")
+	}
 	child, err := m.Start(host.Launch{Service: true, Dir: m.dir(), Argv: argv}, false)
 	if err != nil {
 		return err
@@ -259,7 +268,13 @@ func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
 	if !main.Alive() {
 		return m.ended(ctx)
 	}
-	watched := m.Watch(call.Watch, []host.Process{main})
+	processes := []host.Process{main}
+	if keeper := m.keeper(); keeper.Alive() {
+		processes = append(processes, keeper)
+	} else if keeper.Pid != 0 && m.Record().Stage == "" {
+		return m.keeperEnded(ctx)
+	}
+	watched := m.Watch(call.Watch, processes)
 	state, err := m.status(ctx)
 	var r agent.Result
 	moving := false
@@ -305,7 +320,7 @@ func (m machine) ended(ctx context.Context) agent.Result {
 		return r
 	}
 	r.NothingLeft = false
-	for _, name := range m.asItRuns().config.Volumes {
+	for _, name := range m.asItRuns().config.Attached() {
 		// No other node could start the guest.
 		if v, err := m.volume(ctx, name); err == nil && v.Device != "" {
 			return faulty(why)
@@ -359,16 +374,19 @@ func (m machine) remove(ctx context.Context) error {
 	if main.Alive() && main.Signal(unix.SIGTERM) == nil {
 		m.endsWithin(ctx, host.LeftoverGrace)
 	}
-	if err := m.End(ctx, []host.Process{main}); err != nil {
+	keeper := m.keeper()
+	m.stopKeeper(ctx, keeper)
+	if err := m.End(ctx, []host.Process{main, keeper}); err != nil {
 		return err
 	}
+	m.Host.Watcher.Bury(keeper)
 	links.Of(m.Host).forget(m.Key())
 	if host.Missing(m.dir()) {
 		return nil
 	}
-	for _, name := range m.asItRuns().config.Volumes {
+	for _, name := range m.asItRuns().config.Attached() {
 		if err := m.detach(ctx, name); err != nil {
-			return attr.FaultOf("Volumes", "%s: %w", name, storage.PlainError(err))
+			return attr.FaultOf(m.attributeOf(name), "%s: %w", name, storage.PlainError(err))
 		}
 	}
 	return os.RemoveAll(m.dir())

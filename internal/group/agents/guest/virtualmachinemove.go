@@ -111,7 +111,7 @@ func (m machine) offer(ctx context.Context, node string) (*qmp.Client, stream, e
 	if err != nil {
 		return nil, stream{}, err
 	}
-	if err := checkNoOwnDisk(m.a, m.config.Written()); err != nil {
+	if err := cmp.Or(m.config.CheckStateMoves(), checkNoOwnDisk(m.a, m.config.Written())); err != nil {
 		return nil, stream{}, err
 	}
 	c, err := m.qmp(ctx)
@@ -199,7 +199,7 @@ func (m machine) take(ctx context.Context, s stream, ready func() error) error {
 	if err := m.attach(ctx, func(q *v1.AttachVolumeRequest) { q.Standby = true }); err != nil {
 		return err
 	}
-	if err := m.launch(ctx, "-incoming", "defer"); err != nil {
+	if err := m.launch(ctx, true); err != nil {
 		return err
 	}
 	c, err := m.qmp(ctx)
@@ -231,6 +231,9 @@ func (m machine) receive(ctx context.Context, call agent.Call) agent.Result {
 		if !m.holds(state) {
 			return fail(fmt.Errorf("the guest is %s", state))
 		}
+		if keeper := m.keeper(); keeper.Pid != 0 && !keeper.Alive() {
+			return fail(errors.New(keeperGone))
+		}
 		if err := m.setStage(resuming); err != nil {
 			return fail(err)
 		}
@@ -255,7 +258,7 @@ func (m machine) failWrites(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), host.KillTime)
 	defer cancel()
 	_ = m.Record().Main.Signal(unix.SIGKILL) // clean follows, and says what is left
-	for _, name := range m.config.Volumes {
+	for _, name := range m.config.Attached() {
 		_ = storage.Detach(ctx, m.Host, name, true)
 	}
 }

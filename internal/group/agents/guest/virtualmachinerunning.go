@@ -131,6 +131,8 @@ type running struct {
 	hardware
 	// Machine is the exact type that QEMU has chosen.
 	Machine string `json:"machine"`
+	// VariablesSize is that of the UEFI variables that it keeps on its state volume.
+	VariablesSize int64 `json:"variablesSize,omitempty"`
 }
 
 // noteHardware tells them.
@@ -145,15 +147,21 @@ func (m machine) noteHardware(ctx context.Context, d *host.Findings) {
 	}
 	has, _ := m.hardware()
 	has.KVM = build.KVM
-	text, _ := json.Marshal(running{has, build.Machine}) // it has only strings and booleans
+	text, _ := json.Marshal(running{has, build.Machine, m.variablesSize()}) // it has only plain values
 	d.Disks[state.HardwareKey] = string(text)
+}
+
+// guestElsewhere returns what the node that runs the guest has noted, and its attributes in force.
+func guestElsewhere(ctx context.Context, d *host.Findings) (guest running, attributes map[string]string, found bool) {
+	status, attributes := runningElsewhere(ctx, d)
+	found = json.Unmarshal([]byte(status.GetDisks()[state.HardwareKey]), &guest) == nil
+	return guest, attributes, found
 }
 
 // drillArrival checks this node for the guest as it runs elsewhere. A start here may give it other hardware.
 func (m machine) drillArrival(ctx context.Context, d *host.Findings) {
-	status, attributes := runningElsewhere(ctx, d)
-	var guest running
-	if json.Unmarshal([]byte(status.GetDisks()[state.HardwareKey]), &guest) != nil {
+	guest, attributes, found := guestElsewhere(ctx, d)
+	if !found {
 		return
 	}
 	offer := machineOf(m.Host, m.Key(), attributes).with(guest.hardware).hardwareOffer()
@@ -178,6 +186,9 @@ func (m machine) tendHardware(ctx context.Context, call agent.Call) (warning str
 	}
 	if err := m.checkDisks(ctx); err != nil {
 		warnings = append(warnings, err.Error())
+	}
+	if m.config.ForgetsVariables() && m.variablesSize() == 0 {
+		warnings = append(warnings, forgetsVariables(m.config))
 	}
 	if !has.KVM && call.Attributes["Accelerator"] != "tcg" {
 		warnings = append(warnings, "the guest is emulated, which is many times slower than KVM: enable "+

@@ -48,16 +48,22 @@ var machineKind = host.Kind{
 					"`,queues=4` and `,model=e1000`. The default address follows from the resource's name."},
 			{Name: "Machine", Kind: attr.Text, Default: "q35",
 				Description: "QEMU's machine type. Name a version, such as `pc-q35-7.2`, to keep it across upgrades."},
-			{Name: "CPUModel", Kind: attr.Text, Default: "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt",
-				Description: "The processor that it sees. " +
-					"The default is x86-64-v2; name the best that all nodes have."},
+			{Name: "CPUModel", Kind: attr.Text, Default: qemu.DefaultModel,
+				Description: "The processor that it sees: `x86-64-v2` (the default), `x86-64-v3` (RHEL 10 needs it), " +
+					"or a model of QEMU. Name the best that all nodes have."},
 			{Name: "Accelerator", Kind: attr.Text, Default: "auto", Words: []string{"auto", "kvm", "tcg"},
 				Description: "KVM, software emulation (tcg), or KVM where the node has it."},
 			{Name: "Firmware", Kind: attr.Text,
 				Description: "`uefi` for the UEFI of each node's distribution, or the path of one; else BIOS."},
 			{Name: "FirmwareVariables", Kind: attr.Path,
-				Description: "The guest's own copy of the UEFI's variables, on shared storage. " +
+				Description: "A file on shared storage for the UEFI's variables, in place of StateVolume."},
+			{Name: "StateVolume", Kind: attr.Text,
+				Description: "The volume that keeps its UEFI variables and its TPM, as GROUP/VOLUME. " +
 					"Without it, the guest forgets its boot entries when it is switched off."},
+			{Name: "SecureBoot", Kind: attr.Boolean, Default: "false",
+				Description: "Whether its UEFI boots only signed loaders. It begins with the distribution's keys."},
+			{Name: "TPM", Kind: attr.Boolean, Default: "false",
+				Description: "Whether it has a TPM 2.0. Each node needs swtpm."},
 			{Name: "Kernel", Kind: attr.Path,
 				Description: "A Linux kernel on the node, to boot without a boot loader."},
 			{Name: "Initrd", Kind: attr.Path, Description: "The initramfs of that kernel."},
@@ -125,8 +131,14 @@ func (m machine) checkNode(ctx context.Context, output func(context.Context, ...
 		help, _ := output(ctx, emulator, "-drive", "format=help") // the next question fails too
 		errs = append(errs, m.config.CheckFormats(help)...)
 	}
+	if strings.HasPrefix(m.config.CPUModel, qemu.LevelV3) {
+		if err := qemu.CheckV3(ctx, emulator, m.usesKVM()); err != nil {
+			errs = append(errs, attr.FaultOf("CPUModel", "%w", err))
+		}
+	}
+	values := map[string]string{"Machine": m.config.Machine, "CPUModel": m.config.Processor()}
 	for attribute, option := range map[string]string{"Machine": "-machine", "CPUModel": "-cpu"} {
-		name, _, _ := strings.Cut(m.a[attribute], ",")
+		name, _, _ := strings.Cut(values[attribute], ",")
 		help, err := output(ctx, emulator, option, "help")
 		switch {
 		case err != nil:
@@ -143,12 +155,20 @@ func (m machine) checkNode(ctx context.Context, output func(context.Context, ...
 }
 
 func (m machine) checkVolumes(ctx context.Context) (errs []error) {
-	for _, name := range m.config.Volumes {
+	for _, name := range m.config.Attached() {
 		if _, err := m.volume(ctx, name); err != nil {
-			errs = append(errs, attr.FaultOf("Volumes", "%w", err))
+			errs = append(errs, attr.FaultOf(m.attributeOf(name), "%w", err))
 		}
 	}
 	return errs
+}
+
+// attributeOf returns the attribute that names a volume.
+func (m machine) attributeOf(volume string) string {
+	if volume == m.config.StateVolume {
+		return "StateVolume"
+	}
+	return "Volumes"
 }
 
 // volume of a shared disk group, as this node's vold knows it.
@@ -172,22 +192,28 @@ func (m machine) volume(ctx context.Context, name string) (*v1.SharedVolume, err
 
 func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 	m := machineOf(d.Host, d.Key, a)
-	if d.Awaits("VolumeDaemon") {
-		m.config.Volumes = nil // only vold knows them
+	if m.config.KeepsVariables() {
+		guest, _, _ := guestElsewhere(ctx, d)
+		m.config.VariablesSize = guest.VariablesSize // only its node can read the volume
 	}
-	for _, err := range m.check(ctx) {
+	errs, volumes := m.checkNode(ctx, container{Place: m.Place}.output), []string(nil)
+	if !d.Awaits("VolumeDaemon") { // only vold knows them
+		errs, volumes = append(m.checkVolumes(ctx), errs...), m.config.Attached()
+	}
+	for _, err := range errs {
 		d.Missing("%v", err)
 	}
-	for _, volume := range m.config.Volumes {
+	for _, volume := range volumes {
 		if group, _, _ := strings.Cut(volume, "/"); len(d.Bad) == 0 {
 			storage.DrillDiskGroup(ctx, group, d)
 		}
 	}
-	if m.config.Firmware == qemu.UEFI && m.config.FirmwareVariables == "" {
+	if m.config.ForgetsVariables() {
 		d.Room("Firmware", "/var/tmp", 1<<20) // QEMU keeps the changes of the variables there
 	}
 	drillDisks(ctx, a, m.config.Written(), d)
 	drillBackingFiles(ctx, a, m.config.Layered(), d)
+	m.drillState(d)
 	m.drillArrival(ctx, d)
 	if m.Record().Main.Alive() && m.Record().Stage == "" {
 		m.noteHardware(ctx, d)
@@ -195,7 +221,8 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 			d.Unready = fmt.Sprintf("%s: the guest is %s", state.CannotMigrateAsItIs, now)
 		} else if err := m.checkDisks(ctx); err != nil {
 			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrate, err)
-		} else if err := cmp.Or(m.config.CheckNamed(), checkNoOwnDisk(a, m.config.Written())); err != nil {
+		} else if err := cmp.Or(m.config.CheckStateMoves(), m.config.CheckNamed(),
+			checkNoOwnDisk(a, m.config.Written())); err != nil {
 			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrateAsItIs, err)
 		}
 	}
