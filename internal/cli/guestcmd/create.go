@@ -13,12 +13,15 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/guest/cloudinit"
+	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 )
 
 type guestCreation struct {
 	newGuest
 	from, keys, userData, networkConfig string
 	linked                              bool
+	// clones are the snapshots of the template, and of its state volume if it has one.
+	clones []string
 }
 
 func guestCreateCommand(a *kit.App) *cobra.Command {
@@ -68,8 +71,11 @@ func (g *guestCreation) run(ctx context.Context) error {
 	if err := g.apply(ctx); err != nil || g.linked {
 		return err
 	}
-	if err := g.separate(ctx, template.Group); err != nil {
-		return withNext(err, "the guest exists, but needs its template until: holdfast snapshot dissociate "+disk)
+	for i, clone := range g.clones {
+		if err := g.separate(ctx, template.Group, clone); err != nil {
+			left := template.Group + "/" + strings.Join(g.clones[i:], " "+template.Group+"/")
+			return withNext(err, "the guest exists, but needs its template until: holdfast snapshot dissociate "+left)
+		}
 	}
 	return nil
 }
@@ -90,12 +96,8 @@ func (g *guestCreation) seed(ctx context.Context) (_ []byte, err error) {
 
 // make the volumes and the file, and return the volumes that exist by now.
 func (g *guestCreation) make(ctx context.Context, template *v1.VolumeInfo, seed []byte) (made []string, err error) {
-	name, rules := g.report.Guest, &v1.VolumeRules{}
-	for _, p := range template.Plexes { // the guest does not start without its seed
-		if p.Volume == template.Plexes[0].Volume {
-			rules.Mirrors++
-		}
-	}
+	// The guest does not start without its seed.
+	name, rules := g.report.Guest, &v1.VolumeRules{Mirrors: mirrorsOf(template)}
 	if _, err := kit.Call(ctx, g.v.Client, g.v.Volumes.Create, &v1.CreateVolumeRequest{
 		Group: template.Group, Name: name + "-seed", Size: int64(len(seed)), Rules: rules,
 	}); err != nil {
@@ -115,15 +117,28 @@ func (g *guestCreation) make(ctx context.Context, template *v1.VolumeInfo, seed 
 	if g.linked {
 		q.Kind = "space-optimised"
 	}
-	if _, err := kit.Call(ctx, g.v.Client, g.v.Snapshots.Create, q); err != nil {
+	m, err := kit.Call(ctx, g.v.Client, g.v.Snapshots.Create, q)
+	if err != nil {
 		return made, err
 	}
-	return append(made, g.report.Disks[0].Volume), g.writeGroup(ctx)
+	g.clones = kit.NamesOf(m.Snapshots)
+	for _, clone := range g.clones {
+		made = append(made, template.Group+"/"+clone)
+	}
+	if g.stateVolume != "" && !slices.Contains(made, g.stateVolume) {
+		isNew, err := makeState(ctx, g.v, g.stateVolume, rules.Mirrors, nvram.State{})
+		if isNew {
+			made = append(made, g.stateVolume)
+		}
+		if err != nil {
+			return made, err
+		}
+	}
+	return made, g.writeGroup(ctx)
 }
 
-// separate the guest's disk from the template, once it is filled.
-func (g *guestCreation) separate(ctx context.Context, group string) error {
-	name := g.report.Guest
+// separate a clone from the template, once it is filled.
+func (g *guestCreation) separate(ctx context.Context, group, name string) error {
 	return g.a.Wait(ctx, func(p *kit.Progress) (bool, error) {
 		m, err := kit.Call(ctx, g.v.Client, g.v.Snapshots.List, &v1.ListSnapshotsRequest{Group: group})
 		if err != nil {

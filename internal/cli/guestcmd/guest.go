@@ -24,7 +24,7 @@ import (
 
 func Command(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{Use: "guest", Short: "Import virtual machines, or create them from templates"},
-		guestImportCommand(a), guestRevertCommand(a), guestCreateCommand(a))
+		guestImportCommand(a), guestRevertCommand(a), guestCreateCommand(a), stateCommand(a))
 }
 
 // newGuest is a virtual machine that a command is making.
@@ -38,6 +38,8 @@ type newGuest struct {
 	cpus                      uint
 	networks, nodes, settings []string
 	start                     bool
+	// processor and stateVolume are what the command has chosen itself.
+	processor, stateVolume string
 }
 
 // command completes c with the flags that describe the guest, and prints the report after f.
@@ -78,6 +80,12 @@ func (g *newGuest) request(ctx context.Context) (*v1.ApplyRequest, error) {
 	a := map[string]string{"Memory": g.memory, "CPUs": strconv.Itoa(int(g.cpus)), "Volumes": strings.Join(disks, " ")}
 	if len(g.networks) > 0 {
 		a["Networks"] = strings.Join(g.networks, " ")
+	}
+	if g.processor != "" {
+		a["CPUModel"] = g.processor
+	}
+	if g.stateVolume != "" {
+		a["StateVolume"] = g.stateVolume
 	}
 	for _, s := range g.settings {
 		key, value, ok := strings.Cut(s, "=")
@@ -121,26 +129,54 @@ func clash(other *v1.Group, name string, disks []string) string {
 
 // check what can be known before anything is made, and return the volumes that the disk group has.
 func (g *newGuest) check(ctx context.Context, diskGroup string) ([]*v1.VolumeInfo, error) {
-	q, err := g.request(ctx)
+	g.planState()
+	group, err := g.checkGroup(ctx)
+	if err != nil && g.stateVolume != "" {
+		group, err = g.checkWithoutState(ctx, err)
+	}
 	if err != nil {
 		return nil, err
 	}
-	q.DryRun = true
-	if _, err := kit.Call(ctx, g.c, g.c.Config.Apply, q); err != nil {
+	if err := g.checkHere(ctx, group); err != nil {
 		return nil, err
 	}
-	if err := g.checkHere(ctx, q.Documents.Groups[0]); err != nil {
-		return nil, err
-	}
+	g.planProcessor(ctx, group.SystemList)
 	if _, err := os.Lstat(g.file); err == nil || unix.Access(filepath.Dir(g.file), unix.W_OK) != nil {
 		return nil, kit.Usage("%s exists already, or can't be written; name another file with --out", g.file)
 	}
 	m, err := kit.Call(ctx, g.v.Client, g.v.Groups.Show, &v1.ShowDiskGroupRequest{Name: diskGroup})
 	if err == nil && !m.Group.Shared {
-		return nil, &kit.Failure{Code: errcode.Invalid, Message: "only this node has disk group " + diskGroup,
-			Next: "guests need a shared one: holdfast dg create --shared"}
+		return nil, notShared(diskGroup)
 	}
 	return m.GetVolumes(), err
+}
+
+func notShared(diskGroup string) error {
+	return &kit.Failure{Code: errcode.Invalid, Message: "only this node has disk group " + diskGroup,
+		Next: "guests need a shared one: holdfast dg create --shared"}
+}
+
+// checkGroup has the cluster judge the guest's group, and returns that.
+func (g *newGuest) checkGroup(ctx context.Context) (*v1.Group, error) {
+	q, err := g.request(ctx)
+	if err != nil {
+		return nil, err
+	}
+	q.DryRun = true
+	_, err = kit.Call(ctx, g.c, g.c.Config.Apply, q)
+	return q.Documents.Groups[0], err
+}
+
+// checkWithoutState goes on if only the state volume was refused, as it is during an upgrade.
+func (g *newGuest) checkWithoutState(ctx context.Context, refusal error) (*v1.Group, error) {
+	g.stateVolume = ""
+	group, err := g.checkGroup(ctx)
+	if err != nil {
+		return nil, refusal
+	}
+	g.report.Warnings = append(g.report.Warnings, "the guest will lose its UEFI variables at each power-off, since "+
+		"the cluster refuses a StateVolume: "+strings.Join(kit.FailureOf(refusal).Faults, "; "))
+	return group, nil
 }
 
 // checkHere finds what this node lacks to run the guest, before a source is stopped for it. The cluster can ask its

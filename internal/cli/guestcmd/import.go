@@ -14,6 +14,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 	"github.com/holdfast-ha/holdfast/internal/guest/p2v"
 )
 
@@ -131,6 +132,16 @@ func (g *guestImport) makeVolumes(ctx context.Context) error {
 			return g.undo(ctx, err, made...)
 		}
 	}
+	if g.stateVolume == "" || !g.cutOver {
+		return nil
+	}
+	isNew, err := makeState(ctx, g.v, g.stateVolume, g.mirrors, nvram.State{})
+	if isNew {
+		made = append(made, g.stateVolume)
+	}
+	if err != nil {
+		return g.undo(ctx, err, made...)
+	}
 	return nil
 }
 
@@ -225,8 +236,9 @@ func (g *guestImport) adapt(ctx context.Context) error {
 			g.networks[i] += ",mac=" + mac
 		}
 	}
-	if boot.UEFI && !slices.ContainsFunc(g.settings, func(s string) bool { return strings.HasPrefix(s, "Firmware=") }) {
-		boot.Warnings = append(boot.Warnings, "the disk has an EFI partition; if it boots by UEFI, set Firmware")
+	if boot.UEFI && !g.sets("Firmware") {
+		boot.Warnings = append(boot.Warnings, "the disk has an EFI partition; if it boots by UEFI, set Firmware: "+
+			"uefi, and make its StateVolume with holdfast guest state create "+g.report.Disks[0].Volume)
 	}
 	g.report.Changes, g.report.Warnings = boot.Changes, append(g.report.Warnings, boot.Warnings...)
 	return err

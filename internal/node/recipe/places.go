@@ -2,8 +2,10 @@ package recipe
 
 import (
 	"fmt"
+	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 )
 
 // Tags of a service's volume.
@@ -22,6 +24,22 @@ const (
 
 // TagFrom has the fingerprint of what was copied onto a bare volume.
 const TagFrom = "service.from"
+
+// A recipe for a guest has checks with these names, whose values the plan completes.
+const (
+	// GuestCPU becomes the best level of x86-64 that all nodes have, if the check prints nothing.
+	GuestCPU = "guest_cpu"
+	// GuestState becomes the name of a volume for the UEFI variables and the TPM, if the check prints anything.
+	GuestState = "guest_state"
+	// StateRequired is what the check prints if the guest can't run without that volume.
+	StateRequired = "required"
+)
+
+// NodeLevel is the best level of x86-64 that one node has, in its answer. Releases without state volumes give none.
+const NodeLevel = "node_cpu_level"
+
+// StateVolumeName is that of a guest's state volume.
+const StateVolumeName = VolumeName + nvram.Suffix
 
 // MadeWith stands before the name of a value that the data were made with, in a node's answer.
 const MadeWith = "made."
@@ -48,16 +66,21 @@ func Owns(service, recipe string, volumes []*v1.SurveyedVolume) (made bool, err 
 		}
 		return true, nil
 	}
-	if len(volumes) > 0 {
+	if slices.ContainsFunc(volumes, func(v *v1.SurveyedVolume) bool { return !isOwnState(service, v) }) {
 		return false, fmt.Errorf("disk group %s has volumes that no recipe has made", service)
 	}
 	return false, nil
 }
 
-// OwnsAlone returns an error unless the disk group has nothing but the service's volume.
+// isOwnState: a run makes the state volume first, so it may be there alone.
+func isOwnState(service string, v *v1.SurveyedVolume) bool {
+	return v.GetName() == StateVolumeName && v.GetTags()[TagService] == service
+}
+
+// OwnsAlone returns an error unless the disk group has nothing but the service's volume, and its guest's state.
 func OwnsAlone(service, recipe string, volumes []*v1.SurveyedVolume) error {
 	for _, v := range volumes {
-		if v.GetName() != VolumeName {
+		if v.GetName() != VolumeName && v.GetName() != StateVolumeName {
 			return fmt.Errorf("disk group %s also has the volume %s: delete or move that first", service, v.GetName())
 		}
 	}

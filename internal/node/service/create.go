@@ -56,6 +56,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	c.checkLabels()
 	c.checkDisks()
 	if c.existing == nil {
+		c.checkGuest()
 		c.checkData()
 		c.checkOtherCopies(ctx)
 		c.checkAddress()

@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -90,6 +91,9 @@ func (c *creation) mirrorRoom() (room int64) {
 		if room == 0 || bytes < room {
 			room = bytes
 		}
+	}
+	if c.Values[recipe.GuestState] != "" {
+		room -= nvram.VolumeSize + mapRoom
 	}
 	const mib = 1 << 20
 	return max(room-room/checksumShare-mapRoom, 0) / mib * mib

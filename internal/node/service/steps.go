@@ -106,6 +106,7 @@ func (c *creation) addMirror() {
 			size, words = sizeWord(c.Size), "of "+human.Size(c.Size)
 		}
 		title = fmt.Sprintf("make the mirror %s, %s", c.volumeName(), words)
+		commands = append(commands, c.guestStateCommands(len(nodes))...)
 		commands = append(commands, command(c.first(), "holdfast", "volume", "create", c.volumeName(), "--size", size,
 			"--mirrors", strconv.Itoa(len(nodes)), "--apart", "host",
 			"--tag", recipe.TagService+"="+c.Name, "--tag", recipe.TagRecipe+"="+c.recipe))

@@ -50,6 +50,9 @@ func (j *job) makeMirror(ctx context.Context, step *v1.WorkRequest_Mirror) error
 	if made, err := recipe.Owns(j.service, j.recipe, volumes); made || err != nil {
 		return err
 	}
+	if err := j.makeGuestState(ctx, step, volumes); err != nil {
+		return err
+	}
 	return j.during(func() error {
 		_, err := call(ctx, j.volumes.Create, &v1.CreateVolumeRequest{
 			Group: j.service, Name: recipe.VolumeName, Size: step.GetSize(),

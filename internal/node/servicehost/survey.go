@@ -48,6 +48,7 @@ func (h Host) Survey(ctx context.Context, q *v1.SurveyRequest) *v1.SurveyRespons
 	s.connect(ctx)
 	if equipped { // else they would only say the same again
 		s.checks(ctx)
+		s.guestLevel(ctx)
 	}
 	return s.SurveyResponse
 }

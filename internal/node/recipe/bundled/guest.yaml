@@ -9,6 +9,9 @@ parameters:
 - {name: iso, kind: path, description: An installer to boot. Each node needs the file.}
 - {name: bridge, description: Bridge for its network card. Each node needs it.}
 - {name: firmware, words: [uefi], description: Set it for UEFI; else BIOS.}
+- {name: secure_boot, words: ["true", "false"], description: Boot only signed loaders. It needs firmware=uefi.}
+- {name: tpm, words: ["true", "false"], description: Give it a TPM 2.0. Each node needs swtpm.}
+- {name: cpu_model, kind: text, description: "Its processor; else x86-64-v3 if all nodes have that, or x86-64-v2."}
 - {name: stop_wait, default: 2m, description: Time between the power button and the kill.}
 programs:
 - {name: qemu-system-x86_64 /usr/libexec/qemu-kvm, package: qemu-system-x86}
@@ -24,6 +27,20 @@ checks:
   script: |
     [ -z "$iso" ] || [ -r "$iso" ] || { echo "$iso is missing: copy it there"; exit 1; }
     [ -z "$bridge" ] || [ -d "/sys/class/net/$bridge/bridge" ] || { echo "there is no bridge $bridge"; exit 1; }
+- name: guest_cpu
+  title: the processor model is known
+  script: echo "$cpu_model"
+- name: guest_state
+  title: the firmware and the TPM are there
+  script: |
+    secure_boot=${secure_boot#false} tpm=${tpm#false}
+    [ -z "$secure_boot" ] || [ "$firmware" = uefi ] || { echo "secure_boot needs --set firmware=uefi"; exit 1; }
+    [ -z "$tpm" ] || command -v swtpm >/dev/null || { echo "swtpm is missing: install swtpm"; exit 1; }
+    pattern='"uefi"'
+    [ -z "$secure_boot" ] || pattern='"enrolled-keys"'
+    [ -z "$firmware" ] || grep -qs "$pattern" /usr/share/qemu/firmware/*.json /etc/qemu/firmware/*.json ||
+      { echo "the UEFI firmware is missing: install ovmf (RHEL: edk2-ovmf, SLES: qemu-ovmf-x86_64)"; exit 1; }
+    if [ -n "$secure_boot$tpm" ]; then echo required; elif [ -n "$firmware" ]; then echo wanted; fi
 - name: format
   title: the image can be read
   firstNode: true
@@ -68,5 +85,9 @@ groups:
       ISO: ${iso}
       Networks: bridge=${bridge}
       StopWait: ${stop_wait}
+      CPUModel: ${guest_cpu}
       Firmware: ${firmware}
+      SecureBoot: ${secure_boot}
+      TPM: ${tpm}
+      StateVolume: ${guest_state}
 client: holdfast resource action ${name}-vm logs
