@@ -152,6 +152,8 @@ func clusterSuites() []suite {
 			containing(labDir, "TestRecipes")),
 		lab("firewalls", "services", "set-up and services behind firewalld, and behind another firewall", "long",
 			named(labDir, "TestFirewalldAtSetup", "TestFirewalldLetsClientsIn", "TestFirewallOfAnotherKind")),
+		lab("guest-state", "services", "a guest keeps its UEFI variables and its TPM, and boots securely", "long",
+			containing(labDir, "TestGuestState")),
 		lab("imported", "import", "each sample of another product's cluster runs, and loses a node", "long",
 			either(named(labDir, "TestImportedClusters", "TestDRBDMovesToAMirror"),
 				containing(labDir, "TestPacemaker")), "-samples=."),

@@ -26,7 +26,7 @@ func TestNodesWithoutV3(t *testing.T) {
 	if processorHasV3(strings.Replace(haswell, " avx2", "", 1)) == nil {
 		t.Error("it needs no AVX2")
 	}
-	for version, has := range map[string]bool{"6.2.0": false, "7.1.9": false, "7.2.0": true, "10.0.2": true, "": false} {
+	for version, has := range map[string]bool{"6.2.0": false, "7.1.9": false, "7.2.0": true, "10.0": true, "": false} {
 		if err := emulatorHasV3("QEMU emulator version " + version); (err == nil) != has {
 			t.Errorf("%s: %v", version, err)
 		}

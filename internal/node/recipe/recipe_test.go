@@ -82,6 +82,7 @@ func TestRecipesMakeValidGroups(t *testing.T) {
 					o.Values["id"] = "word.service"
 				}
 			}
+			o.Values[GuestCPU], o.Values[GuestState] = "x86-64-v3", "shop/"+StateVolumeName
 			cfg.Groups = append(cfg.Groups, o.Groups(map[string]string{"n1": "eth0", "n2": "ens3"}, "cvm")...)
 			if faults := config.Check(cfg, catalog.Types(), catalog.Check); len(faults)+len(o.Problems) > 0 {
 				t.Errorf("%s: %v %v\n%s", name, o.Problems, faults, config.Export(cfg))

@@ -41,7 +41,8 @@ func TestVirtualMachineState(t *testing.T) {
 	})
 	refused := func(why string) {
 		t.Helper()
-		if r := g.ask(agent.Call{Entry: agent.Online}); !strings.Contains(r.Err, why) || !host.Missing(g.machine().dir()) {
+		r := g.ask(agent.Call{Entry: agent.Online})
+		if !strings.Contains(r.Err, why) || !host.Missing(g.machine().dir()) {
 			t.Fatalf("want %q, and nothing left: %+v", why, r)
 		}
 	}

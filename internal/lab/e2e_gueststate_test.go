@@ -1,0 +1,162 @@
+//go:build long
+
+package lab
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+)
+
+// A memory is a line of testdata/rememberer.c.
+type memory struct{ v3, foundVariable, foundTPM, variable, tpm int }
+
+var memoryLine = regexp.MustCompile(`v3 \d, found \d+ \d+, now \d+ \d+\.`)
+
+// rememberer is a lab with the image of that program in rememberer.img.
+type rememberer struct{ *reader }
+
+func newRememberer(t *testing.T) rememberer {
+	r := newServiceLab(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	t.Cleanup(cancel)
+	r.ctx = ctx
+	out, err := exec.Command("testdata/rememberer.sh", filepath.Join(r.home, "rememberer.img")).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	r.shell("n1", "truncate -s 200M d1 d2")
+	return rememberer{r}
+}
+
+const createRememberer = "holdfast service create guest win --yes --disk n1:$PWD/d1 --disk n2:$PWD/d2 " +
+	"--from $PWD/rememberer.img --set memory=256M --set cpus=1 --set stop_wait=1ms --set firmware=uefi "
+
+// awaitLog returns the end of a guest's serial port on a node, once that is as wanted.
+func (r rememberer) awaitLog(node, guest string, wanted func(log string) bool) string {
+	r.t.Helper()
+	for {
+		log := r.shell(node, "holdfast resource action "+guest+" logs --node "+node+" || :")
+		if wanted(log) {
+			return log
+		}
+		if retry.Sleep(r.ctx, 500*time.Millisecond) != nil {
+			testkit.TimedOut(r.t, "the guest on %s says:\n%s", node, log)
+		}
+	}
+}
+
+// counts waits until a guest has printed three lines on a node, and returns the last one.
+func (r rememberer) counts(node, guest string) (m memory) {
+	r.t.Helper()
+	log := r.awaitLog(node, guest, func(log string) bool { return len(memoryLine.FindAllString(log, 3)) == 3 })
+	lines := memoryLine.FindAllString(log, -1)
+	_, err := fmt.Sscanf(lines[len(lines)-1], "v3 %d, found %d %d, now %d %d",
+		&m.v3, &m.foundVariable, &m.foundTPM, &m.variable, &m.tpm)
+	r.must(err)
+	r.t.Logf("%s on %s: %+v", guest, node, m)
+	if m.tpm <= m.foundTPM || m.variable-m.foundVariable != m.tpm-m.foundTPM {
+		r.t.Fatalf("the guest has lost a write while it ran: %+v", m)
+	}
+	return m
+}
+
+// remembers checks that a guest has booted with all that it had before.
+func (r rememberer) remembers(node string, before memory) memory {
+	r.t.Helper()
+	m := r.counts(node, "win-vm")
+	if m.foundVariable < before.variable || m.foundTPM < before.tpm {
+		r.t.Fatalf("the guest had %+v, and has booted with %+v", before, m)
+	}
+	return m
+}
+
+func TestGuestStateSurvives(t *testing.T) {
+	r := newRememberer(t)
+	r.says("n3", createRememberer+"--set tpm=true --size 16M", "win runs on n1", "gets the processor x86-64-v3")
+	r.says("n3", "holdfast map win", "win/data.nvram")
+	first := r.counts("n1", "win-vm")
+	if first.v3 != 1 || first.foundTPM != 0 {
+		t.Errorf("a new guest says %+v", first)
+	}
+	r.says("n3", "holdfast volume snapshot win/data --name early", "data.nvram.early")
+	snapshot := r.counts("n1", "win-vm")
+	r.refuses("n1", "holdfast guest state reset-variables win/data.nvram", "n1 uses volume win/data.nvram")
+
+	t.Log("it migrates there and back while it writes")
+	var m memory
+	for _, node := range []string{"n2", "n1"} {
+		r.says("n3", "holdfast group migrate win --to "+node)
+		if m = r.counts(node, "win-vm"); m.foundTPM != 0 {
+			t.Fatalf("it has rebooted: %+v", m)
+		}
+	}
+
+	t.Log("its node loses the power")
+	r.loseFirstNode("win")
+	m = r.remembers("n2", m)
+	r.must(r.Start("n1"))
+	r.awaitWholeMirror("n2", "win/data")
+	r.awaitWholeMirror("n2", "win/data.nvram")
+
+	t.Log("it is switched off, and its service is deleted and brought back")
+	r.says("n3", "holdfast service delete win")
+	r.says("n3", strings.Replace(createRememberer, "--from $PWD/rememberer.img", "--set tpm=true", 1), "win runs on n2")
+	r.remembers("n2", m)
+
+	t.Log("a restore takes both back")
+	r.says("n3", "holdfast group offline win")
+	r.refuses("n3", "holdfast snapshot restore win/data.early", "UEFI variables and TPM in data.nvram")
+	r.says("n3", "holdfast snapshot restore win/data.early win/data.nvram.early --wait --no-undo")
+	r.says("n3", "holdfast group online win --node n2")
+	if m = r.remembers("n2", first); m.foundTPM > snapshot.tpm+1 {
+		t.Errorf("the snapshot was taken before %+v, and the guest has booted with %+v", snapshot, m)
+	}
+
+	t.Log("a lost volume is no new TPM")
+	r.says("n3", `holdfast group offline win; holdfast snapshot delete win/data.early win/data.nvram.early
+		holdfast volume delete win/data.nvram; holdfast volume create win/data.nvram --size 2M --mirrors 2`)
+	r.refuses("n3", "holdfast group online win --node n1", "it is empty, so the guest would lose")
+	r.says("n3", "holdfast service delete win --erase --yes", "deleted, with its data")
+}
+
+func TestGuestStateWithSecureBoot(t *testing.T) {
+	r := newRememberer(t)
+	r.refuses("n3", strings.Replace(createRememberer, "firmware=uefi", "secure_boot=true", 1), "firmware=uefi")
+	r.says("n3", createRememberer+"--set secure_boot=true --set tpm=true", "win runs on n1")
+	log := r.awaitLog("n1", "win-vm", func(log string) bool {
+		return strings.Contains(log, "Access Denied") || memoryLine.MatchString(log)
+	})
+	if memoryLine.MatchString(log) {
+		t.Fatalf("the unsigned loader runs:\n%s", log)
+	}
+	r.says("n3", "holdfast group migrate win --to n2; holdfast group drill win --node n1")
+}
+
+// A guest that is imported or made from a template gets a state volume too, and a clone that of its template.
+func TestGuestStateByGuestCommands(t *testing.T) {
+	r := newRememberer(t)
+	r.says("n3", createRememberer+"--size 16M", "win runs on n1")
+	const flags = " --memory 256M --nodes n1,n2 --set Firmware=uefi --set TPM=true --set StopWait=1ms --start"
+	r.says("n1", "holdfast group offline win")
+	r.says("n1", "holdfast guest import old --from rememberer.img --dg win --cut-over --as-is"+flags)
+	r.says("n1", "cat old.yaml", "StateVolume: win/old.nvram", "CPUModel: x86-64-v3")
+	m := r.counts("n1", "old")
+	r.says("n1", "holdfast group offline old; holdfast guest create copy --from win/old"+flags)
+	if clone := r.counts("n1", "copy"); clone.foundTPM < m.tpm || clone.foundVariable < m.variable {
+		t.Errorf("the template had %+v, and its clone boots with %+v", m, clone)
+	}
+	r.says("n1", "holdfast group offline copy; holdfast guest state reset-variables win/copy.nvram")
+	r.refuses("n1", "holdfast guest state create win/copy", "has the state of a guest already")
+	r.refuses("n1", "holdfast guest state create win/none", "none")
+	r.refuses("n1", "holdfast guest state create win/copy-seed --variables old.yaml", "no raw image")
+	r.says("n1", "holdfast guest state create win/copy-seed --variables /usr/share/OVMF/OVMF_VARS_4M.fd", "is ready")
+}
