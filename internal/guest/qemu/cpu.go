@@ -20,9 +20,15 @@ const (
 // DefaultModel is LevelV2 as QEMU takes it.
 const DefaultModel = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt"
 
-// beyondV2 are the features that LevelV3 adds, by the names of both QEMU and Linux. The last two are not part of the
-// level, but disk encryption is slow without them. Guests run with this list, so it must never change.
-var beyondV2 = []string{"avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "abm", "movbe", "xsave", "aes", "pclmulqdq"}
+// beyondV2 are the features that LevelV3 adds, by the names of both QEMU and Linux. Guests run with this list, so it
+// must never change.
+var beyondV2 = []string{
+	"avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "abm", "movbe", "xsave",
+	// These are not part of the level. Emulated, Linux hangs at its start with xsave alone.
+	"xsaveopt",
+	// Disk encryption is slow without these.
+	"aes", "pclmulqdq",
+}
 
 // Processor is the argument of -cpu.
 func (c Config) Processor() string {

@@ -10,7 +10,7 @@ func TestLevelsStay(t *testing.T) {
 	const v2 = "qemu64,+ssse3,+sse4.1,+sse4.2,+popcnt"
 	for model, want := range map[string]string{
 		DefaultModel: v2, "x86-64-v2": v2, "EPYC,+pcid": "EPYC,+pcid",
-		"x86-64-v3,+pcid": v2 + ",+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe,+xsave,+aes,+pclmulqdq,+pcid",
+		"x86-64-v3,+pcid": v2 + ",+avx,+avx2,+bmi1,+bmi2,+f16c,+fma,+abm,+movbe,+xsave,+xsaveopt,+aes,+pclmulqdq,+pcid",
 	} {
 		if got := (Config{CPUModel: model}).Processor(); got != want {
 			t.Errorf("%s is %s", model, got)
