@@ -52,6 +52,26 @@ func Relabel(ctx context.Context, dir string) error {
 	return nil
 }
 
+// CopyLabel gives a file the label of another one. Without SELinux, or without that one, it does nothing.
+func CopyLabel(from, to string) error {
+	const attribute = "security.selinux"
+	if !Enabled() {
+		return nil
+	}
+	label := make([]byte, 4096)
+	n, err := unix.Getxattr(from, attribute, label)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = unix.Setxattr(to, attribute, label[:n], 0)
+	}
+	if err != nil {
+		return fmt.Errorf("%s can't get the SELinux label of %s: %w", to, from, err)
+	}
+	return nil
+}
+
 // Equivalences is the file in which semanage fcontext --equal keeps its lines. To write it takes no Python, and no
 // rebuild of the policy.
 type Equivalences string

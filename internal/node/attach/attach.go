@@ -93,6 +93,9 @@ func New(o Options) (*Manager, error) {
 	if o.Log == nil {
 		o.Log = slog.Default()
 	}
+	if err := showMarksToUdev(o.RunDir); err != nil {
+		o.Log.Warn("udev may take a snapshot for its source", "error", err)
+	}
 	m := &Manager{o: o, devices: map[string]*Device{}}
 	go sweep(o.Log, func(l blockdev.Loop) bool {
 		switch runDir := runDirOf(l); runDir {
@@ -201,21 +204,6 @@ func (m *Manager) Attach(ctx context.Context, v Volume, device block.Device) (*D
 	m.note(d, true)
 	m.o.Log.Info("a volume is a block device", "volume", v.Group+"/"+v.Name, "device", d.kept.Device, "link", v.Link, "kind", d.Kind(), "because", why)
 	return d, nil
-}
-
-// snapshotMark follows the name of a snapshot's file. The udev rules of the packages look for it.
-const snapshotMark = "@snapshot"
-
-// markSnapshot or unmark a file, before the kernel announces its device.
-func markSnapshot(file string, is bool) error {
-	if !is {
-		_ = os.Remove(file + snapshotMark)
-		return nil
-	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	return os.WriteFile(file+snapshotMark, nil, 0o600)
 }
 
 // keep what a successor needs.

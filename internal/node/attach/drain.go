@@ -29,13 +29,7 @@ import (
 // a release must have answered all of them when it ends. Who replaces it sees to that: fuse/gate.go says how.
 
 // mayLackResend says whether the kernel is older than 6.9. To try it out would repeat requests that are in service.
-var mayLackResend = func() bool {
-	var u unix.Utsname
-	var major, minor int
-	_ = unix.Uname(&u)
-	_, _ = fmt.Sscanf(unix.ByteSliceToString(u.Release[:]), "%d.%d", &major, &minor)
-	return major < 6 || major == 6 && minor < 9
-}
+var mayLackResend = func() bool { return kernelIsBefore(6, 9) }
 
 // Drained are the devices whose requests are held back.
 type Drained struct {

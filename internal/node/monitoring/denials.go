@@ -96,6 +96,12 @@ func (own ownFiles) concern(d denials.Denial) bool {
 		slices.ContainsFunc(own.points, below)
 }
 
+// isHarmless: the programs of a recipe's script inherit a lock that they do not use, and SELinux takes it from them.
+func isHarmless(d denials.Denial) bool {
+	isLock, _ := filepath.Match("/run/holdfast/service-*.lock", d.Object)
+	return isLock
+}
+
 // reportDenials that concern Holdfast. A log does not say who has started a program, so while a group is faulted on
 // this node, any denial may be the cause.
 func reportDenials(e *examination, all []denials.Denial, own ownFiles, faulted bool) {
@@ -103,7 +109,7 @@ func reportDenials(e *examination, all []denials.Denial, own ownFiles, faulted b
 	var shown []denials.Denial
 	counts := map[kind]int{}
 	for _, d := range slices.Backward(all) {
-		if !faulted && !own.concern(d) {
+		if isHarmless(d) || !faulted && !own.concern(d) {
 			continue
 		}
 		k := kind{d.Program, d.Domain, d.Label}

@@ -19,6 +19,8 @@ const (
 	restAtMost = 200 * time.Millisecond
 	// startPatience is how long a group may stay offline before it is told to start: it usually does by itself.
 	startPatience = time.Second
+	// probePatience takes its place while a node looks for the group's resources, which may use up their time limits.
+	probePatience = 30 * time.Second
 	// electionPatience is how long a step waits for a new leader.
 	electionPatience = 20 * time.Second
 	// startOrders is how often it is told.
@@ -137,6 +139,7 @@ func (s *starter) look(ctx context.Context, p *Plan) (waits string, err error) {
 	case state == v1.GroupState_GROUP_STATE_STARTING || info.GetOperation() != 0:
 		s.moved = time.Now()
 	case time.Since(s.moved) < startPatience:
+	case time.Since(s.moved) < probePatience && isBeingProbed(info, s.nodes):
 	case s.orders == startOrders:
 		return "", fmt.Errorf("group %s does not start: %s; holdfast explain group %[1]s says more", s.group, why)
 	default:
@@ -145,6 +148,11 @@ func (s *starter) look(ctx context.Context, p *Plan) (waits string, err error) {
 		_, _ = call(ctx, p.cluster.Online, &v1.OnlineGroupRequest{Group: s.group, Node: node})
 	}
 	return strings.TrimSuffix("waits for group "+s.group+": "+why, ": "), nil
+}
+
+// isBeingProbed says whether a node has yet to find out what of a group runs there. No order would start it before.
+func isBeingProbed(info *v1.GroupInfo, nodes []string) bool {
+	return slices.ContainsFunc(nodes, func(node string) bool { return !onNode(info, node).GetProbed() })
 }
 
 func onNode(info *v1.GroupInfo, node string) *v1.GroupOnNodeInfo {

@@ -27,6 +27,7 @@ var postgresServer = server.Server{
 		"socket without a password. A standby that receives nothing is online with a confidence of 50%. With 90%, " +
 		"the message names a pending restart or a slot that fills the disk. The action `clone` makes a copy anew " +
 		"from the primary; see [Look after PostgreSQL copies](../tasks/postgresql-copies.md).",
+	UsualLogs: "/var/log/postgresql",
 	Attributes: []*v1.Attribute{
 		{Name: "DataDir", Kind: attr.Path, Required: true, Description: "Its data directory."},
 		{Name: "BinDir", Kind: attr.Path,

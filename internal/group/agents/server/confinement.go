@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/linux/apparmor"
+	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 )
 
 // A confinement is what AppArmor does to a server. Its profile knows only the places of the distribution's unit.
@@ -40,6 +41,19 @@ func (s Served) permit(ctx context.Context) error {
 	})
 	logs := apparmor.Grant{Path: host.LogPrefix(s.Host.LogDir, s.Group), Access: apparmor.Log}
 	return appArmor.Permit(ctx, s.Group, profiles, append(grants, logs))
+}
+
+// labelLog lets a server that SELinux confines append to its log.
+func (s Served) labelLog() error {
+	if s.server.UsualLogs == "" || !selinux.Enabled() {
+		return nil
+	}
+	log, err := s.OpenLog()
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	return selinux.CopyLabel(s.server.UsualLogs, log.Name())
 }
 
 // configGrant has the directory of a configuration, for the files that it includes, unless that is one like /etc.

@@ -51,6 +51,7 @@ var mysqlServer = Server{
 		}
 		return host.OwnDirectory(filepath.Dir(s.Attributes["Socket"]), s.Attributes["User"])
 	},
+	UsualLogs:   "/var/lib/mysql",
 	confinement: mysqlConfinement, logs: mysqlLogs, complaint: regexp.MustCompile(`\[ERROR\]`),
 	Ask: func(ctx context.Context, s Served) error {
 		admin, err := host.Installed(filepath.Join(filepath.Dir(s.Program), "mysqladmin"), "mariadb-admin",

@@ -33,7 +33,8 @@ var sambaServer = Server{
 	Command: func(program string, a map[string]string) []string {
 		return []string{program, "--foreground", "--no-process-group", "--configfile=" + a["ConfigFile"]}
 	},
-	verify: testparm, logs: sambaLogs, full: sambaIsFull, confinement: sambaConfinement,
+	UsualLogs: "/var/log/samba",
+	verify:    testparm, logs: sambaLogs, full: sambaIsFull, confinement: sambaConfinement,
 	// Its messages have no level; they are indented below a line with the time.
 	complaint: regexp.MustCompile(`(?i)^[^\[].*(fail|error|can't|cannot|could not|unable|invalid|already|no sockets)`),
 	Ask: func(ctx context.Context, s Served) error {

@@ -41,6 +41,8 @@ type Server struct {
 	Prepare func(s Served) error
 	// confinement is nil if no distribution gives it a profile of AppArmor.
 	confinement *confinement
+	// UsualLogs is where the distribution's unit has it write. Its log gets the SELinux label of that directory.
+	UsualLogs string
 	// Ask does what a client does.
 	Ask func(ctx context.Context, s Served) error
 	// full says why a question has failed with err, if that is for lack of room. It may ask again, and may be nil.
@@ -261,6 +263,9 @@ func (s Served) Online(ctx context.Context) error {
 }
 
 func (s Served) start(ctx context.Context) error {
+	if err := s.labelLog(); err != nil {
+		s.Host.Log.Warn("SELinux may refuse a server its log", "resource", s.Resource, "err", err)
+	}
 	marks := markLogs(s.startLogs(ctx))
 	if err := s.Begin(ctx); err != nil {
 		return err
