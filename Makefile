@@ -143,6 +143,9 @@ test-upgrade: ## upgrades under load from each release; FROM=all adds each later
 test-reboots: ## REBOOTS=N of the node with a unit, a database, two guests and a container
 	$(TESTRUN) -only reboots
 
+test-whole: ## whole Debian systems in QEMU, with udev, LVM, multipathd, firewalld, AppArmor and SELinux
+	$(TESTRUN) -only whole-disks,whole-cluster,whole-selinux
+
 test-apparmor: ## Debian 13 on its own kernel in QEMU, with a confined domain of libvirt
 	$(TESTRUN) -only apparmor
 

@@ -117,4 +117,12 @@ func TestVMQuotas(t *testing.T) {
 	if len(spares) > 0 {
 		t.Errorf("a user at the limit gets %d spares", len(spares))
 	}
+
+	// Under SELinux each directory has a label.
+	if err := unix.Fsetxattr(d.hiddenDir, "security.selinux", []byte("system_u:object_r:var_t:s0"), 0); err != nil {
+		t.Fatal(err)
+	}
+	if spares, _ := d.MakeSpares(&fspb.Spares{Count: 4}); len(spares) != 4 {
+		t.Errorf("root gets %d spares of 4 in a directory with a label", len(spares))
+	}
 }

@@ -5,4 +5,7 @@
 // A machine is a set of namespaces on this kernel, with its own root, boot id and disk, on a network that reaches
 // nothing else. Losing its power ends all its processes and drops what the file systems of its volumes have cached. It
 // does not drop the caches of its root or of its disk; the simulator covers torn disks.
+//
+// The tests called Whole boot their machines in QEMU instead, each with its system's own kernel and udev. Such a
+// machine loses all its caches with its power.
 package installtest

@@ -27,6 +27,10 @@ const (
 	withSELinux = "security=selinux systemd.mask=firewalld.service systemd.mask=multipathd.service"
 )
 
+// slowClocks make time pass five times slower in QEMU. Emulation is about 15 times slower, and the machines share the
+// host's processors. At the real pace, their daemons would spend all their time on heartbeats and on what has timed out.
+var slowClocks = []string{"LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1", "FAKETIME=+0 x0.2"}
+
 // emulated is a machine in QEMU, with the kernel of its system. It takes commands by ssh.
 type emulated struct {
 	m *machine
@@ -63,8 +67,7 @@ func newWholeSite(t *testing.T, system *system, security string, count int) *sit
 	deb := onHost(t, `ls "$1"/*.deb`, dist)
 	made := bootDisk(t, system)
 	s := newEmptySite(t, system)
-	// Emulation is about 15 times slower, and the machines share the host's processors.
-	s.patience, s.peerinact = 10*time.Minute, "30s"
+	s.patience, s.peerinact = 10*time.Minute, "10s"
 	s.firewalld = security != withSELinux
 	onHost(t, `nsenter -t "$1" -n ip address add 10.0.1.254/24 dev switch0`, s.switches)
 	var booting []*emulated
@@ -125,7 +128,7 @@ func (e *emulated) powerOn() {
 func (e *emulated) start() {
 	m, number := e.m, e.m.name[1:]
 	// The second line spares the emulator work.
-	options := "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 panic=-1 " +
+	options := "root=/dev/vda rw console=ttyS0 quiet net.ifnames=0 panic=-1 no_timer_check " +
 		"mitigations=off cryptomgr.notests norandmaps init_on_alloc=0 " +
 		e.security + " systemd.hostname=" + m.name + " sysctl.kernel.domainname=" + m.domain
 	args := []string{
@@ -141,7 +144,7 @@ func (e *emulated) start() {
 			"-drive", "file=lun"+i+",id=lun"+i+",format=raw,if=none,cache=unsafe",
 			"-device", "scsi-hd,drive=lun"+i+",discard_granularity=0,wwn=0x50000000000000"+number+i)
 	}
-	e.qemu = e.atSwitches("qemu-system-x86_64", args...)
+	e.qemu = e.atSwitches("env", slices.Concat(slowClocks, []string{"qemu-system-x86_64"}, args)...)
 	e.qemu.Stderr = os.Stderr
 	check(m.t, e.qemu.Start())
 	qemu, ended := e.qemu, make(chan struct{})

@@ -39,6 +39,9 @@ func releasePackage(t *testing.T, commit string) string {
 	return deb
 }
 
+// install leaves out the triggers of other packages, which take a minute under emulation.
+const install = "dpkg --no-triggers -i "
+
 // lun is one of n1's disks, by a name that a boot does not change.
 const lun = "/dev/disk/by-id/wwn-0x5000000000000010"
 
@@ -73,13 +76,13 @@ func (m *machine) endWriter() {
 
 func (m *machine) upgradesUnderAMount() {
 	m.step("an upgrade keeps a mounted volume")
-	m.run("dpkg -i old.deb")
+	m.run(install + "old.deb")
 	m.setUpAlone()
 	m.run("systemctl enable --now holdfast-volumes")
 	m.await("holdfast dg list")
 	m.run("holdfast dg create own --init " + lun)
 	m.startWriter("own/files")
-	m.run("dpkg -i holdfast_*.deb")
+	m.run(install + "holdfast_*.deb")
 	if m.postgres == wholeDebian12.postgres { // its kernel repeats no request of FUSE
 		m.step("an upgrade that can't drain the old iod is refused")
 		m.run("kill -STOP $(cat /run/holdfast/iod.lock)")
@@ -145,6 +148,6 @@ func (m *machine) losesItsLUNToMultipathd() {
 	m.await("mount /dev/holdfast/own/files /mnt")
 	m.run("cat /mnt/note", "unflushed")
 	m.run("multipath -l", "…35000000000000010…")
-	m.run("holdfast dg show own", "…/dev/mapper/…")
+	m.run("holdfast dg show own", "own01 … online … /dev/dm-0 …")
 	m.await("holdfast status", "healthy: …")
 }

@@ -17,7 +17,7 @@ func TestWholeSELinux(t *testing.T) {
 
 // makePair makes a cluster of n1 and n2, which can switch services but not survive the loss of a node.
 func (s *site) makePair() {
-	s.onAll("dpkg -i holdfast_*.deb; truncate -s 1G /srv/disk1 /srv/disk2")
+	s.onAll(install + "holdfast_*.deb; truncate -s 1G /srv/disk1 /srv/disk2")
 	s.n1.run(`holdfast setup --no-wait -r - <<<'{cluster: shop, node: n1, init: true, tokens-into: tokens, nodes: [
   {name: n1, links: [{name: net1, address: 10.0.1.1}]}, {name: n2, links: [{name: net1, address: 10.0.1.2}]}]}'`)
 	s.relax()
@@ -47,9 +47,9 @@ func (s *site) labelsAUnitsData() {
 	s.n2.run("mkdir -p /etc/holdfast; echo kernel-nbd >/etc/holdfast/device-kind")
 	s.n1.run("holdfast service create unit own --yes --disk n1:/srv/disk1 --disk n2:/srv/disk1 --size 32M "+
 		"--set unit=own --set datadir=/var/lib/postgresql/own", "own runs on n1, and n2 can take it over")
-	s.n1.run("findmnt -no SOURCE /srv/own; ps -o label= -C sleep", "/dev/loop…", "…:postgresql_t:…")
+	s.n1.run("realpath /dev/holdfast/own/data; ps -o label= -C sleep", "/dev/loop…", "…:postgresql_t:…")
 	s.n1.run("holdfast group switch own --to n2")
-	s.n2.await("findmnt -no SOURCE /srv/own; cat /var/lib/postgresql/own/starts", "/dev/nbd…", "n1", "n2")
+	s.n2.await("realpath /dev/holdfast/own/data; cat /var/lib/postgresql/own/starts", "/dev/nbd…", "n1", "n2")
 
 	s.step("a relabelling keeps the labels")
 	s.n2.run("restorecon -R /srv; ls -Z /var/lib/postgresql/own", "…:postgresql_db_t:… starts")

@@ -90,6 +90,9 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"xz", "xz-utils"}, // for the modules of kernels in QEMU
 })
 
+// forWholeSystems log in to machines in QEMU, and slow their clocks down.
+var forWholeSystems = []need{{"ssh", "openssh-client"}, {"faketime", "faketime"}}
+
 // emulator runs programs for arm64.
 var emulator = []need{{"qemu-aarch64", "qemu-user"}}
 

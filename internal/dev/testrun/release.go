@@ -187,6 +187,11 @@ func machineSuites() []suite {
 		tests := &goTests{build: build{tags: "machines"}, picks: picks, flags: flags, limit: endless, verbose: true}
 		return suite{name: name, area: area, about: about, tests: tests, root: true, needs: forSystem}
 	}
+	whole := func(name, about, test string) suite {
+		s := booted(name, "kernels", about, named(installDir, test))
+		s.needs = slices.Concat(forSystem, forWholeSystems)
+		return s
+	}
 	arm64 := booted("arm64", "installation", "the arm64 package, under emulation", named(installDir, "TestArm64"))
 	arm64.needs = slices.Concat(forSystem, emulator)
 	return []suite{
@@ -196,6 +201,10 @@ func machineSuites() []suite {
 			setting("from", "FROM", "releases")),
 		booted("reboots", "installation", "the active node reboots again and again", named(installDir, "TestReboots"),
 			setting("reboots", "REBOOTS", "20")),
+		whole("whole-disks", "Debian 12 and 13 with udev, LVM, md and multipathd, from the last release on",
+			"TestWholeDisks"),
+		whole("whole-cluster", "the ten commands on three machines with firewalld and AppArmor", "TestWholeCluster"),
+		whole("whole-selinux", "two nodes on which SELinux is enforced", "TestWholeSELinux"),
 		booted("apparmor", "kernels", "Debian 13 on its own kernel, with a confined guest",
 			named(installDir, "TestAppArmor")),
 		arm64,
