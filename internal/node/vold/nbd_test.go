@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -141,7 +142,11 @@ func TestDiskWaitsForAnOldConnection(t *testing.T) {
 	// An empty note tells nothing of its connection.
 	var notes []string
 	h.until("only iod has a note", func() bool {
-		notes, _ = filepath.Glob(filepath.Join(h.dir, "state", "volumes", "connections", "*"))
+		notes, _ = filepath.Glob(filepath.Join(h.dir, "state", "volumes", "connections", "[^.]*"))
+		notes = slices.DeleteFunc(notes, func(path string) bool {
+			content, _ := os.ReadFile(path)
+			return strings.Contains(string(content), `"spare"`)
+		})
 		return len(notes) == 1
 	})
 	h.restart(func() {

@@ -272,7 +272,7 @@ func (m *Machine) Commit(g *recordpb.Group, cause *recordpb.Cause) ([]*IO, error
 	}
 	copies := spread(g, m.own, m.usable)
 	if len(copies) == 0 {
-		return nil, &RefusedError{ErrMissing, "no disk that can hold a copy of the configuration would be left", ""}
+		return nil, &RefusedError{ErrMissing, "no disk that can hold a copy of the configuration would be left" + m.faults(g), ""}
 	}
 	if !equalCopies(copies, g.GetCopies()) {
 		g.Copies, g.Before = copies, last.GetCopies()
@@ -458,6 +458,16 @@ func (m *Machine) usable(disk ondisk.ID) bool {
 	}
 	return m.config == nil || d.header.GroupID() != ondisk.IDOf(m.config.GetId()) || m.named(d) ||
 		m.own.GetVotes() > 1 // its lock is on its way, and nobody counts it
+}
+
+// faults says why disks of a group take no part, as the end of a sentence. The cause may be on this machine.
+func (m *Machine) faults(g *recordpb.Group) (text string) {
+	for _, r := range g.GetDisks() {
+		if d := m.byDisk[ondisk.IDOf(r.GetId())]; d != nil && d.failed != nil {
+			text += fmt.Sprintf("; disk %s: %v", r.GetName(), d.failed)
+		}
+	}
+	return text
 }
 
 func member(g *recordpb.Group, disk ondisk.ID) bool {

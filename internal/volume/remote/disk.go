@@ -154,7 +154,11 @@ func (d *Disk) look() {
 	if d.o.network != "" {
 		d.cancel()
 	}
-	d.fail(fmt.Errorf("%w: no answer from %v for %v", block.ErrGone, d.addresses(), d.o.Patience))
+	why := fmt.Sprintf("no answer from %v for %v", d.addresses(), d.o.Patience)
+	if obstacle := d.obstacle.Load(); obstacle != nil && errors.As(*obstacle, new(*NoteError)) {
+		why = (*obstacle).Error() // the server is not to blame
+	}
+	d.fail(fmt.Errorf("%w: %s", block.ErrGone, why))
 }
 
 // giveBack what somebody has waited for long enough: its memory is free when the connection has ended. What has no

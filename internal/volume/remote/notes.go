@@ -15,31 +15,34 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-
-	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 )
 
-// Notes say which connections of this machine to servers that are no nodes may have writes under way: F10. Each is a
+// Notes say which connections of this machine to servers that are no nodes may have writes under way: F10. Each is in a
 // file, so it outlasts all processes and a reboot. Nil notes nothing, and knows of nothing.
 type Notes struct {
 	dir, daemon string
 	quarantine  time.Duration
 
+	// taking is held while a spare is chosen and filled.
+	taking sync.Mutex
+
 	mu sync.Mutex
-	// answering has, by the file of a note, since when its server has answered without a failure.
-	answering map[string]time.Time
+	// answering has, by note, since when its server has answered without a failure.
+	answering map[noteID]time.Time
 }
 
 // NewNotes are those in a state directory. daemon is the caller's name: one process of a name runs at a time.
 func NewNotes(stateDir, daemon string) *Notes {
 	return &Notes{
 		dir: filepath.Join(stateDir, "volumes", "connections"), daemon: daemon, quarantine: Quarantine,
-		answering: map[string]time.Time{},
+		answering: map[noteID]time.Time{},
 	}
 }
 
 // noteText is the content of a note.
 type noteText struct {
+	// ID tells it from other notes that its file has held.
+	ID     string `json:"id"`
 	Disk   string `json:"disk"`
 	Daemon string `json:"daemon"`
 	PID    int    `json:"pid"`
@@ -57,7 +60,6 @@ const (
 
 // A note is one that this process has made. Its methods do nothing if it is nil.
 type note struct {
-	path  string
 	file  *os.File
 	local bool
 }
@@ -69,39 +71,44 @@ func (n *Notes) begin(uri string, socket int) (_ *note, err error) {
 	}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("a connection must be noted before it writes: %w", err)
+			err = &NoteError{Dir: n.dir, Cause: err}
 		}
 	}()
-	e := noteText{Disk: uri, Daemon: n.daemon, PID: os.Getpid(), Local: localEndOf(socket)}
-	if err := n.makeDir(); err != nil {
-		return nil, err
-	}
-	// It gets its name when it is whole and locked, so nobody takes it for a stray.
-	f, err := os.CreateTemp(n.dir, ".new")
+	e := noteText{ID: rand.Text(), Disk: uri, Daemon: n.daemon, PID: os.Getpid(), Local: localEndOf(socket)}
+	text, err := json.Marshal(e)
 	if err != nil {
 		return nil, err
 	}
-	made := &note{path: filepath.Join(n.dir, prefixOf(uri)+rand.Text()), file: f, local: e.Local != nil}
-	err = errors.Join(made.lock(inUse), json.NewEncoder(f).Encode(e), f.Sync())
-	if err == nil {
-		err = atomicfile.Rename(f.Name(), made.path)
+	n.Reserve(uri)
+	made, err := n.fillSpare(uri, text)
+	if errors.Is(err, errNoSpare) {
+		if err = n.addSpare(uri); err == nil {
+			made, err = n.fillSpare(uri, text)
+		}
 	}
 	if err != nil {
-		_ = os.Remove(f.Name())
+		return nil, err
+	}
+	made.local = e.Local != nil
+	if err := unix.Fdatasync(int(made.file.Fd())); err != nil {
 		made.clear()
 		return nil, err
 	}
 	return made, nil
 }
 
-func (n *Notes) makeDir() error {
-	if _, err := os.Stat(n.dir); err == nil {
-		return nil
+// A NoteError says that a disk is not written to because of this machine, not because of its server.
+type NoteError struct {
+	Dir   string
+	Cause error
+}
+
+func (e *NoteError) Error() string {
+	why := e.Cause.Error()
+	if errors.Is(e.Cause, unix.ENOSPC) { // the kernel's words would be taken for those of a full disk
+		why = "that file system is full; make room there"
 	}
-	if err := os.MkdirAll(n.dir, 0o700); err != nil {
-		return err
-	}
-	return atomicfile.SyncDir(filepath.Dir(n.dir))
+	return fmt.Sprintf("its connection must be noted in %s before it writes: %s", e.Dir, why)
 }
 
 // prefixOf the names of a disk's notes. It tells whose a note is even if that can't be read.
@@ -125,7 +132,7 @@ func (n *note) giveUp() {
 // clear the note: its writes have ended. If that fails or is lost, the disk only waits without need.
 func (n *note) clear() {
 	if n != nil {
-		_ = os.Remove(n.path)
+		_ = overwrite(n.file, spareText)
 		_ = n.file.Close()
 	}
 }
@@ -162,25 +169,24 @@ func (n *note) end(r remains) {
 	}
 }
 
+// noteID is a note's file, and what that holds.
+type noteID struct{ path, content string }
+
 // A stray is a note whose connection nobody uses any more.
 type stray struct {
 	noteText
-	path    string
+	noteID
 	watched bool
 }
 
 // strays of a disk.
 func (n *Notes) strays(uri string) (list []stray, _ error) {
-	all, err := os.ReadDir(n.dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	all, err := n.files(prefixOf(uri))
+	if err != nil {
 		return nil, err
 	}
-	prefix := prefixOf(uri)
-	for _, file := range all {
-		if !strings.HasPrefix(file.Name(), prefix) {
-			continue
-		}
-		s, is, err := n.read(filepath.Join(n.dir, file.Name()))
+	for _, path := range all {
+		s, is, err := n.read(path)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -198,20 +204,34 @@ func (n *Notes) read(path string) (s stray, is bool, _ error) {
 		return s, false, err
 	}
 	defer f.Close()
-	if json.NewDecoder(f).Decode(&s.noteText) != nil {
+	content, lock, err := contentAndLock(f)
+	if err != nil || isSpare(content) {
+		return s, false, err
+	}
+	if json.NewDecoder(strings.NewReader(content)).Decode(&s.noteText) != nil {
 		s.noteText = noteText{} // damaged: nothing is known of its connection
 	}
-	lock := unix.Flock_t{Type: unix.F_WRLCK}
-	if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
-		return s, false, err
-	}
-	if _, err := os.Stat(path); err != nil { // it may have been cleared since it was opened
-		return s, false, err
-	}
-	s.path, s.watched = path, lock.Type == watched
+	s.noteID, s.watched = noteID{path, content}, lock == watched
 	// The locks of a process that ends go one by one, so its successor may still see some.
 	predecessor := s.Daemon == n.daemon && s.PID != os.Getpid()
-	return s, lock.Type != inUse || predecessor, nil
+	return s, lock != inUse || predecessor, nil
+}
+
+// contentAndLock of a file, both of one moment: a note may be cleared, and its file used again, while it is read.
+func contentAndLock(f *os.File) (string, int16, error) {
+	for {
+		before, err := contentOf(f)
+		if err != nil {
+			return "", 0, err
+		}
+		lock := unix.Flock_t{Type: unix.F_WRLCK}
+		if err := unix.FcntlFlock(f.Fd(), unix.F_OFD_GETLK, &lock); err != nil {
+			return "", 0, err
+		}
+		if after, err := contentOf(f); err != nil || after == before {
+			return after, lock.Type, err
+		}
+	}
 }
 
 // Unblock a disk on an administrator's word that its server has no old write any more. It returns how many connections
@@ -227,12 +247,22 @@ func (n *Notes) Unblock(uri string) (int, error) {
 	return len(all), err
 }
 
+// remove a stray, unless somebody else has: its file may hold a newer note by now.
 func (n *Notes) remove(s stray) error {
 	n.mu.Lock()
-	delete(n.answering, s.path)
+	delete(n.answering, s.noteID)
 	n.mu.Unlock()
-	if err := os.Remove(s.path); !errors.Is(err, fs.ErrNotExist) {
+	f, err := os.OpenFile(s.path, os.O_RDWR, 0)
+	if err != nil {
 		return err
 	}
-	return nil
+	defer f.Close()
+	busy := (&note{file: f}).lock(watched) // nobody can take the file while this is held
+	if content, err := contentOf(f); err != nil || content != s.content {
+		return err
+	}
+	if busy != nil {
+		return fmt.Errorf("%s is still locked: %w", s.path, busy)
+	}
+	return overwrite(f, spareText)
 }

@@ -96,13 +96,13 @@ func (n *Notes) answeredFor(s stray, answers bool) time.Duration {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !answers {
-		delete(n.answering, s.path)
+		delete(n.answering, s.noteID)
 		return 0
 	}
-	if n.answering[s.path].IsZero() {
-		n.answering[s.path] = time.Now()
+	if n.answering[s.noteID].IsZero() {
+		n.answering[s.noteID] = time.Now()
 	}
-	return time.Since(n.answering[s.path])
+	return time.Since(n.answering[s.noteID])
 }
 
 // probe a server with a flush, which hangs if its storage does.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 	"time"
 
@@ -234,8 +235,7 @@ func TestUnblock(t *testing.T) {
 		t.Errorf("UNSAFE: %d notes in use are removed: %v", n, err)
 	}
 	s.die()
-	all, _ := filepath.Glob(s.notes.dir + "/*")
-	if err := os.WriteFile(all[0], []byte("damaged"), 0o600); err != nil {
+	if err := os.WriteFile(s.filled()[0], []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s.until(unseen)
@@ -279,7 +279,7 @@ func TestNoNeedlessQuarantine(t *testing.T) {
 			s := newScene(t, hasty, ring.Options{})
 			end(s)
 			for limit := time.Now().Add(30 * time.Second); ; runtime.Gosched() {
-				left, _ := filepath.Glob(s.notes.dir + "/*")
+				left := s.filled()
 				if len(left) == 0 {
 					return
 				}
@@ -300,5 +300,66 @@ func TestNoWriteWithoutANote(t *testing.T) {
 	}
 	if _, err := conn.WriteAt(make([]byte, 4096), 0); err == nil || len(s.asked) > 0 {
 		t.Errorf("UNSAFE: a write without a note: %v", err)
+	} else if !strings.Contains(err.Error(), conn.Notes.dir) {
+		t.Errorf("the directory is not named: %v", err)
+	}
+}
+
+// filled are the files that hold a note.
+func (s *scene) filled() (paths []string) {
+	all, _ := filepath.Glob(s.notes.dir + "/[^.]*")
+	for _, path := range all {
+		if content, _ := os.ReadFile(path); !isSpare(string(content)) {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+func TestNotesInAFullDirectory(t *testing.T) {
+	s := newScene(t, local, ring.Options{})
+	s.d.Shut()
+	dir := t.TempDir()
+	if err := unix.Mount("none", dir, "tmpfs", 0, "size=64k"); err != nil {
+		t.Skip("it needs to mount:", err)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	s.notes = NewNotes(dir, "test")
+	s.d = s.open()
+	if err := os.WriteFile(filepath.Join(dir, "fill"), make([]byte, 64<<10), 0o600); !errors.Is(err, unix.ENOSPC) {
+		t.Fatal(err)
+	}
+	for range 2 * filesPerDisk {
+		if _, err := s.conn().WriteAt(make([]byte, 4096), 0); err != nil {
+			t.Fatal(err)
+		}
+		s.d.Retire()
+		s.d = s.open()
+	}
+}
+
+// Who is late in clearing a stray must not clear the next note in its file.
+func TestClearingSparesANewerNote(t *testing.T) {
+	const uri = "nbd://127.0.0.1/disk"
+	notes := NewNotes(t.TempDir(), "test")
+	leaveStray := func() []stray {
+		made, err := notes.begin(uri, -1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		made.file.Close()
+		all, _ := notes.strays(uri)
+		return all
+	}
+	old := leaveStray()[0]
+	if err := notes.remove(old); err != nil {
+		t.Fatal(err)
+	}
+	if next := leaveStray(); len(next) != 1 || next[0].path != old.path {
+		t.Fatalf("the file is not used again: %d strays", len(next))
+	}
+	err := notes.remove(old)
+	if left, _ := notes.strays(uri); len(left) != 1 || err != nil {
+		t.Errorf("UNSAFE: %d strays are left: %v", len(left), err)
 	}
 }

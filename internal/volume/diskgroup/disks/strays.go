@@ -30,7 +30,11 @@ func openNoted(path string, flags int, notes *remote.Notes) (*device, error) {
 func lookAtServer(uri string, notes *remote.Notes) *session.Device {
 	err := notes.Await(context.Background(), uri)
 	if err == nil {
-		return lookAt(uri)
+		d := lookAt(uri)
+		if d.Err == nil {
+			notes.Reserve(uri) // the first write may come much later, when another disk fails
+		}
+		return d
 	}
 	if _, waits := errors.AsType[*remote.StrayError](err); waits {
 		err = &session.WithheldError{Header: glance(uri), Cause: err}
