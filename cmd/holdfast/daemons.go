@@ -63,10 +63,10 @@ func daemons() []*cobra.Command {
 			ctx, stop := supervise.Signals(context.WithoutCancel(ctx))
 			defer stop()
 			drain := func(ctx context.Context) error {
-				_, err := iod.Drain(ctx, runDir) // the next iod releases the requests
-				return err
+				return iod.Drain(ctx, runDir) // the next iod releases the requests
 			}
-			return keeper.Run(ctx, keeper.Options{StateDir: stateDir, RunDir: runDir, Drain: drain})
+			release := func() error { return attach.ReleaseAll(runDir) }
+			return keeper.Run(ctx, keeper.Options{StateDir: stateDir, RunDir: runDir, Drain: drain, Release: release})
 		})
 	helper := &cobra.Command{
 		Use: attach.HelperCommand, Short: "What iod has done to block devices by another process", Hidden: true, DisableFlagParsing: true,

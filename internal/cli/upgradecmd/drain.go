@@ -2,10 +2,7 @@ package upgradecmd
 
 import (
 	"context"
-	"os/signal"
 	"path/filepath"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -20,20 +17,16 @@ func (u *upgradeRun) checkDevices(ctx context.Context) error {
 	if len(u.outdated("iod")) == 0 {
 		return nil
 	}
-	// A signal must not end this process while it holds requests back.
-	ctx, stop := signal.NotifyContext(ctx, unix.SIGINT, unix.SIGTERM)
-	defer stop()
-	release, err := iod.Drain(ctx, runDir)
-	if err != nil {
+	if err := iod.TryDrain(ctx, runDir); err != nil {
 		return notDrained(err.Error() + "; nothing was changed")
 	}
-	return release()
+	return nil
 }
 
 func notDrained(why string) error {
 	return &kit.Failure{
 		Code:    errcode.Conflict,
-		Message: "the old iod goes on serving, since block devices would get errors if it ended: " + why,
+		Message: "the old iod goes on serving, since it can't be replaced safely: " + why,
 		Next:    keeper.RefusalAdvice + "; then repeat this command",
 	}
 }

@@ -85,3 +85,25 @@ func TestFailedDrain(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Requests go on when the pipe of their holder closes, as it does at a SIGKILL.
+func TestReleaseAtExit(t *testing.T) {
+	t.Setenv(oldKernelVariable, "1")
+	n := startNode(t, 16, "")
+	before := mayLackResend
+	mayLackResend = func() bool { return true }
+	defer func() { mayLackResend = before }()
+	exit, err := ReleaseAtExit(n.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := DrainPredecessor(t.Context(), n.dir); err != nil {
+		t.Error(err)
+	}
+	if err := exit(); err != nil {
+		t.Fatal(err)
+	}
+	if err := exec.Command("dd", "if=/dev/zero", "of="+n.device, "count=8", "conv=fsync").Run(); err != nil {
+		t.Error(err)
+	}
+}

@@ -90,6 +90,8 @@ func help(args []string, out io.Writer) (string, error) {
 	switch op, name := arg(0), arg(1); op {
 	case filesystem.HelperWord:
 		return "", filesystem.Helper(args[1:], os.Stdin, out)
+	case "release":
+		return "", releaseAfter(os.Stdin, name)
 	case "unprotect":
 		return name, blockdev.Unprotect(name)
 	case "add":

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -16,13 +17,23 @@ import (
 	"connectrpc.com/connect"
 
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
+	"github.com/holdfast-ha/holdfast/internal/node/keeper"
+	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
-// Drain the iod that runs, so that no block device gets an error when it is replaced. Only an iod of an earlier release
-// on an old kernel needs that. After an error it serves as before. Otherwise requests wait for the next iod, or until
-// release is called.
-func Drain(ctx context.Context, runDir string) (release func() error, err error) {
+// Drain the iod that runs, so that no block device gets an error when this program replaces it. Only an iod of an
+// earlier release on an old kernel needs that. After an error it serves as before. Otherwise requests wait for the next
+// iod, or for [attach.ReleaseAll].
+func Drain(ctx context.Context, runDir string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	// A successor of the earlier release would never release the requests.
+	if err := supervise.CheckSuccessor(filepath.Join(runDir, keeper.IodLockName), self); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, stopPatience)
 	defer cancel()
 	held, err := attach.DrainPredecessor(ctx, runDir)
@@ -30,9 +41,18 @@ func Drain(ctx context.Context, runDir string) (release func() error, err error)
 		err = awaitAnswered(ctx, runDir, held.Volumes)
 	}
 	if err != nil {
-		return nil, errors.Join(err, held.Release())
+		return errors.Join(err, held.Release())
 	}
-	return held.Release, nil
+	return nil
+}
+
+// TryDrain says whether [Drain] works. It leaves no request held back, also if this process is killed.
+func TryDrain(ctx context.Context, runDir string) error {
+	release, err := attach.ReleaseAtExit(runDir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(Drain(ctx, runDir), release())
 }
 
 // awaitAnswered returns when each of some volumes has been without a request. One that waits for a disk would end with

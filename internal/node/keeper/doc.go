@@ -16,7 +16,8 @@
 //	    I/O gets an error.
 //	K5  SIGTERM ends a process that has a successor. The keeper leaves vold and iod running, and the next one starts those
 //	    anew that run an older program; iod leaves its block devices to the next iod, and nobody gets an error.
-//	K6  If the older iod can't be drained, neither daemon is replaced, and R/volumed.refusal says why.
+//	K6  If the older iod can't be drained, or would start the older program again, neither daemon is replaced, and
+//	    R/volumed.refusal says why.
 //
 // Files in the run directory R: R/volumed.lock, R/volumed.sock, R/iod.lock, R/vold.lock.
 package keeper

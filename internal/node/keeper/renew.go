@@ -15,7 +15,7 @@ import (
 const refusalName = "volumed.refusal"
 
 // RefusalAdvice is what to do about a [Refusal].
-const RefusalAdvice = "repair that, or unmount and detach the volumes that holdfast volume list shows with a device"
+const RefusalAdvice = "repair that; if block devices are the cause, you can also unmount and detach their volumes"
 
 // mayRenew reports whether daemons that run an older program may be replaced: K6. An iod can't take SIGTERM back, so
 // this is decided before.
@@ -28,13 +28,24 @@ func mayRenew(ctx context.Context, o Options, program string) bool {
 	if err == nil {
 		return true
 	}
-	o.Log.Error("iod and vold go on with the older program, since block devices would get errors: "+RefusalAdvice+
-		", and restart volumed", "error", err)
+	release(o) // a process that was killed may have held requests back before
+	o.Log.Error("iod and vold go on with the older program, since iod can't be replaced safely: "+RefusalAdvice+
+		"; then restart volumed", "error", err)
 	refusal := filepath.Join(o.RunDir, refusalName)
 	if err := atomicfile.WriteVolatile(refusal, []byte(err.Error()), 0o600); err != nil {
 		o.Log.Warn("holdfast upgrade will wait for iod in vain", "error", err)
 	}
 	return false
+}
+
+// release the requests that are held back, since no new iod comes to do that.
+func release(o Options) {
+	if o.Release == nil {
+		return
+	}
+	if err := o.Release(); err != nil {
+		o.Log.Warn("requests of block devices may still be held back: restart volumed", "error", err)
+	}
 }
 
 // Refusal says why the keeper has left the old iod running; empty: it has not.

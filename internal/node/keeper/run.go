@@ -23,6 +23,8 @@ type Options struct {
 	Iod, Vold []string
 	// Drain, unless nil, readies an iod that runs an older program for its end. After an error that iod serves on.
 	Drain func(context.Context) error
+	// Release, unless nil, undoes Drain if an older iod goes on all the same.
+	Release func() error
 	// Log, nil: slog.Default.
 	Log *slog.Logger
 }
@@ -58,7 +60,7 @@ func Run(ctx context.Context, o Options) error {
 	daemon := func(name, lock string, given []string) *supervise.Supervisor {
 		return supervise.New(supervise.Daemon{
 			Name: name, Argv: command(given, name), Lock: filepath.Join(o.RunDir, lock), Eager: true, Renew: renew,
-			EndSignal: unix.SIGINT, Log: o.Log,
+			NotRenewed: func() { release(o) }, EndSignal: unix.SIGINT, Log: o.Log,
 		})
 	}
 	iod, vold := daemon("iod", IodLockName, o.Iod), daemon("vold", VoldLockName, o.Vold)

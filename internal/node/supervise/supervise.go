@@ -48,8 +48,11 @@ type Daemon struct {
 	Thread func() error
 	// EndSignal asks the daemon to end for good. 0: SIGTERM.
 	EndSignal unix.Signal
-	// Renew one that is found running another program than Argv[0] is now: SIGTERM ends it.
+	// Renew one that is found running another program than Argv[0] is now: SIGTERM ends it. That is done once, since a
+	// daemon that starts its successor itself may start the same program again.
 	Renew bool
+	// NotRenewed, unless nil, is called if it has.
+	NotRenewed func()
 	// Started, unless nil, is told of each new process.
 	Started func(pid int)
 	Log     *slog.Logger
@@ -63,6 +66,7 @@ type Supervisor struct {
 	done   chan struct{}
 	once   sync.Once
 	had    bool // the last one had got its lock
+	asked  bool // one has got SIGTERM to be renewed
 
 	mu  sync.Mutex
 	cmd *exec.Cmd // running, nil: none of ours
@@ -97,8 +101,7 @@ func (s *Supervisor) run() {
 	for {
 		if pidfd, runs := Running(s.daemon.Lock); runs {
 			if s.daemon.Renew && pidfd >= 0 && Replaced(s.daemon.Lock, s.daemon.Argv[0]) {
-				s.daemon.Log.Info(s.daemon.Name + " runs an older program: it is started anew")
-				_ = unix.PidfdSendSignal(pidfd, unix.SIGTERM, nil, 0)
+				s.renew(pidfd)
 			}
 			s.watch(pidfd)
 		} else {
@@ -129,6 +132,39 @@ func (s *Supervisor) run() {
 		default:
 		}
 	}
+}
+
+// renew a daemon that runs an older program.
+func (s *Supervisor) renew(pidfd int) {
+	if !s.asked {
+		s.asked = true
+		s.daemon.Log.Info(s.daemon.Name + " runs an older program: it is started anew")
+		_ = unix.PidfdSendSignal(pidfd, unix.SIGTERM, nil, 0)
+		return
+	}
+	s.daemon.Log.Error(s.daemon.Name+" has started an older program again, and goes on with that",
+		"error", CheckSuccessor(s.daemon.Lock, s.daemon.Argv[0]))
+	if s.daemon.NotRenewed != nil {
+		s.daemon.NotRenewed()
+	}
+}
+
+// CheckSuccessor returns an error if the process that has a lock would start another program than this one as its
+// successor. It takes what is at its own path. If nothing is there, its supervisor starts the next one.
+func CheckSuccessor(lock, program string) error {
+	process := fmt.Sprintf("/proc/%d", Holder(lock))
+	path, err := os.Readlink(process + "/exe")
+	if err != nil {
+		return nil // none runs
+	}
+	path = strings.TrimSuffix(path, " (deleted)")
+	next, nextErr := os.Stat(path)
+	wanted, err := os.Stat(program)
+	if nextErr != nil || err != nil || os.SameFile(next, wanted) {
+		return nil
+	}
+	return fmt.Errorf("it would start %s again instead of %s: remove the first, or make it a link to the second",
+		path, program)
 }
 
 // Replaced says whether the process that has a lock runs another program than the one that is at this path now.

@@ -147,3 +147,31 @@ func TestRenews(t *testing.T) {
 	}
 	s.End(-1, 0)
 }
+
+// A daemon that starts its successor from its own path gets SIGTERM only once.
+func TestRenewalEnds(t *testing.T) {
+	d, started := daemon(t)
+	old := exec.Command(d.Argv[0])
+	if err := old.Start(); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = old.Process.Kill(); _ = old.Wait() }()
+	started()
+	self, _ := os.Executable()
+	if err := CheckSuccessor(d.Lock, self); err != nil {
+		t.Error(err)
+	}
+	if err := CheckSuccessor(d.Lock, "/bin/sh"); err == nil || !strings.Contains(err.Error(), self) {
+		t.Errorf("from another path: %v", err)
+	}
+	told := false
+	d.NotRenewed = func() { told = true }
+	s := New(d)
+	s.renew(-1)
+	if told {
+		t.Error("it is given up before it was tried")
+	}
+	if s.renew(-1); !told {
+		t.Error("it is tried again")
+	}
+}
