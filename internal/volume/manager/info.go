@@ -159,6 +159,7 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 			bytes.Equal(e.Volume, v.Id) {
 			j.degraded = true
 			j.say("a copy has failed, and writes wait until the group has recorded that: %s", why)
+			j.conditions = append(j.conditions, g.unwritableDisks(c)...)
 		}
 	}
 	failure := cmp.Or(g.snapshots.judge(&j, v, s.state), g.replicas.judge(&j, v, s.state))
@@ -172,6 +173,11 @@ func (g *group) volumeInfo(v *recordpb.Volume, s observation) *v1.VolumeInfo {
 		info.State = v1.VolumeState_VOLUME_STATE_STOPPED
 	case s.state == nil:
 		j.say("the data path (holdfast iod) does not answer; requests wait for it")
+	case live == nil && g.missingSoleDisk(c, v) != "" &&
+		slices.ContainsFunc(s.state.Left, func(id []byte) bool { return bytes.Equal(id, v.Id) }):
+		// iod shows no device that it has not taken over yet, and it can't do that without the disk.
+		j.say("its block device is still there, and programs that use it wait until the disk is back: %s",
+			g.whyMissing(g.missingSoleDisk(c, v)))
 	case live == nil:
 		j.say("it can't be served: %s", cmp.Or(g.unservable[string(v.Id)], "the data path is about to begin"))
 	case g.missingSoleDisk(c, v) != "":

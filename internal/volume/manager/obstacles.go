@@ -46,6 +46,16 @@ func (g *group) obstacleOf(r *recordpb.Disk) string {
 	}
 }
 
+// unwritableDisks says which disks are here and take no records, and why.
+func (g *group) unwritableDisks(c *recordpb.Group) (list []string) {
+	for _, r := range c.Disks {
+		if !r.Removed && !g.missing(r.Id) && g.Standing(ondisk.IDOf(r.Id)).Err != nil {
+			list = append(list, g.diskProblem(r))
+		}
+	}
+	return list
+}
+
 // errImported refuses the import of a group that is here. Who asks may be trying to get a disk back.
 func (g *group) errImported() error {
 	c := g.Config()
