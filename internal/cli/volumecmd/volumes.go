@@ -331,13 +331,12 @@ func volumeStart(a *kit.App) *cobra.Command {
 	return forced(a, "start", "Serve a volume that was stopped",
 		"use the best available copy; writes that it lacks are lost", "is started",
 		func(ctx context.Context, v *kit.VolumeClient, volume string, force bool) error {
-			q := &v1.StartVolumeRequest{Volume: volume, Force: force}
-			if !force {
-				_, err := kit.Call(ctx, v.Client, v.Volumes.Start, q)
-				return err
+			m, err := kit.Call(ctx, v.Client, v.Volumes.Start, &v1.StartVolumeRequest{Volume: volume, Force: force})
+			if force {
+				for _, condition := range m.GetVolume().GetConditions() {
+					fmt.Fprintln(a.Err, "warning:", condition)
+				}
 			}
-			defer a.WhileZeroing(ctx, v, volume)()
-			_, err := kit.CallUnlimited(ctx, v.Client, v.Volumes.Start, q)
 			return err
 		})
 }

@@ -73,16 +73,6 @@ func (d dataPath) Discard(ctx context.Context, socket string) (err error) {
 	return err
 }
 
-func (d dataPath) ReadAll(ctx context.Context, socket string) (all []byte, err error) {
-	read := func(c *remote.Conn) error {
-		all = make([]byte, c.Size())
-		_, err := c.ReadAt(all, 0)
-		return err
-	}
-	d.loop.Outside(func() { err = atSocket(ctx, socket, read) })
-	return all, err
-}
-
 func atSocket(ctx context.Context, socket string, work func(*remote.Conn) error) error {
 	c, err := remote.DialURI(ctx, "nbd+unix:///?socket="+url.QueryEscape(socket), iodPatience)
 	if err != nil {

@@ -36,7 +36,9 @@ func Filled(v *recordpb.Volume) (places []*recordpb.Subdisk) {
 			if p.State == temp {
 				continue
 			}
-			places = append(places, dataOf(p)...)
+			for _, column := range p.Columns {
+				places = append(places, cut(column, 0, columnLength(column))...)
+			}
 		}
 	}
 	return places
@@ -116,4 +118,14 @@ func Places(g *recordpb.Group, id []byte, name string, places []*recordpb.Subdis
 	}
 	return &tablepb.Table{Volume: id, Name: g.Name + "/" + name, Generation: g.Generation, BlockSize: size,
 		Root: areaTarget(places)}
+}
+
+// shareOf a column in the first n bytes of a plex's data.
+func shareOf(p *recordpb.Plex, column int, n int64) int64 {
+	if len(p.Columns) == 1 {
+		return n
+	}
+	unit := int64(p.StripeUnit)
+	row := unit * int64(len(p.Columns))
+	return n/row*unit + min(max(n%row-int64(column)*unit, 0), unit)
 }

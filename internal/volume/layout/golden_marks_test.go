@@ -14,11 +14,8 @@ import (
 func TestGoldenOptionalFields(t *testing.T) {
 	renewal := &replicapb.Renewal{Reason: "r", Unique: true, Rescue: 7, Emptied: []uint32{2}}
 	for golden, want := range map[string]*recordpb.Volume{
-		"e00501": {Incomplete: true},
-		"b80105": {DirtyLimit: 5},
-		"2206" + "7204" + "1001" + "1802": {
-			Plexes: []*recordpb.Plex{{Unfilled: []*recordpb.Subdisk{{Offset: 1, Length: 2}}}},
-		},
+		"e00501":                   {Incomplete: true},
+		"b80105":                   {DirtyLimit: 5},
 		"e80501":                   {Torn: true},
 		"9a0304" + "2003" + "2804": {Cache: &recordpb.Cache{Grown: 3, Goal: 4}},
 		"aa0309" + "1a032a0173" + "2001" + "2802": {

@@ -27,8 +27,7 @@ var becomes = map[recordpb.PlexState][]recordpb.PlexState{
 	temp:      {active, ioFail, stale, offline},
 }
 
-// Change checks what a change makes of plexes, numbers the copies that begin anew, and notes their unfilled places.
-// Records that have not changed stay alone.
+// Change checks what a change makes of plexes, and numbers the copies that begin anew. Records that have not changed stay alone.
 func Change(old, next *recordpb.Group) error {
 	before := map[string]*recordpb.Volume{}
 	for _, v := range old.Volumes {
@@ -77,15 +76,9 @@ func change(old, next *recordpb.Volume, generation uint64) error {
 		if p.State == temp && (was == nil || was.State != temp || !sameDisks(was, p)) {
 			p.Begun = generation
 		}
-		if outOfService(p.State) && len(Except(dataOf(was), dataOf(p))) > 0 {
-			p.Begun = generation // its own map does not learn of that, and would vouch for what comes there next
-		}
-		markUnfilled(was, p)
 	}
 	return nil
 }
-
-func outOfService(s recordpb.PlexState) bool { return s == ioFail || s == stale || s == offline }
 
 func sameDisks(a, b *recordpb.Plex) bool {
 	var disks [2][]string

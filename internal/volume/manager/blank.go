@@ -56,9 +56,7 @@ type zeroing struct {
 
 // mayZero reports whether a command may give a volume space, and so take as long as writing that.
 func mayZero(q proto.Message) bool {
-	switch q := q.(type) {
-	case *v1.StartVolumeRequest:
-		return q.Force
+	switch q.(type) {
 	case *v1.CreateVolumeRequest, *v1.ResizeVolumeRequest, *v1.ResizeReplicaRequest, *v1.CreateReplicaRequest,
 		*v1.AddSecondaryRequest, *v1.AddReplicaVolumesRequest, *v1.RepairReplicaRequest:
 		return true
@@ -130,18 +128,12 @@ func (g *group) showsLeftovers(old, v *recordpb.Volume) bool {
 
 // zeroSlowly what is still vacant of some places. The caller does not have g.change.
 func (g *group) zeroSlowly(ctx context.Context, u *unzeroed) error {
-	z := &zeroing{unzeroed: u}
-	return g.zeroInPieces(ctx, z, func(most int64) (bool, error) { return g.zeroPiece(ctx, z, most) })
-}
-
-// zeroInPieces shows a task, and calls piece with as many bytes as the disks zero in a moment, until it is over.
-func (g *group) zeroInPieces(ctx context.Context, z *zeroing, piece func(most int64) (over bool, _ error)) error {
-	z.started = g.m.Date()
+	z := &zeroing{unzeroed: u, started: g.m.Date()}
 	g.zeroings = append(g.zeroings, z)
 	defer func() { g.zeroings = slices.DeleteFunc(g.zeroings, func(x *zeroing) bool { return x == z }) }()
 	for most := int64(zeroAtOnce); ; {
 		began := g.m.Now()
-		over, err := piece(most)
+		over, err := g.zeroPiece(ctx, z, most)
 		switch {
 		case errors.Is(err, block.ErrNotFast) && most > zeroAtOnce:
 			most = zeroAtOnce
@@ -221,13 +213,6 @@ func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, pla
 			err = fmt.Errorf("the space of volume %s can't be zeroed: %w", name, err)
 		}
 	}()
-	return g.withScratch(ctx, next, name, places, func(socket string) error { return g.m.Iod.Zero(ctx, socket) })
-}
-
-// withScratch serves some places as one volume at a socket while work runs. The caller has g.change.
-func (g *group) withScratch(
-	ctx context.Context, next *recordpb.Group, name string, places []*recordpb.Subdisk, work func(socket string) error,
-) (err error) {
 	iod, id := g.m.iod, g.scratchVolume()
 	if err := iod.load(ctx, nil, layout.Places(next, id, "."+name, places)); err != nil {
 		return err
@@ -242,7 +227,7 @@ func (g *group) withScratch(
 	if err := iod.exportSocket(ctx, id, socket, false); err != nil {
 		return err
 	}
-	return work(socket)
+	return g.m.Iod.Zero(ctx, socket)
 }
 
 // zeroTasks of a volume, or of all ("").

@@ -3,7 +3,6 @@ package manager
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -192,30 +191,21 @@ func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1
 	if err != nil {
 		return nil, err
 	}
-	info, err := s.start(ctx, g, q)
+	var warning string
+	info, err := s.change(ctx, q.Volume, "start", false,
+		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
+			warning = g.leftoverWarning(next, v)
+			return v, g.snapshots.startVolume(ctx, next, v, q.Force)
+		})
+	if info != nil && warning != "" {
+		info.Conditions = append(info.Conditions, warning)
+	}
 	// A volume that was not stopped gets no new table, so iod has had no chance to refuse it.
 	if why := g.unservable[string(found.Id)]; err == nil && info.GetState() == v1.VolumeState_VOLUME_STATE_FAILED &&
 		why != "" && q.Force {
 		return nil, refused("volume %s still fails: %s", found.Name, why)
 	}
 	return &v1.StartVolumeResponse{Volume: info}, err
-}
-
-// start a volume, after zeroing what its copies must not show.
-func (s volumeService) start(ctx context.Context, g *group, q *v1.StartVolumeRequest) (*v1.VolumeInfo, error) {
-	for {
-		info, err := s.change(ctx, q.Volume, "start", false,
-			func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-				return v, g.snapshots.startVolume(ctx, next, v, q.Force)
-			})
-		u, ok := errors.AsType[*unfilled](err)
-		if !ok {
-			return info, err
-		}
-		if err := g.zeroUnfilled(ctx, u); err != nil {
-			return nil, err
-		}
-	}
 }
 
 // startVolume: each of its parts needs a complete copy whose disks are here; force makes one where there is none.
@@ -234,29 +224,50 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 		case !force:
 			return refused("volume %s has no complete copy here: the remaining copies may lack acknowledged writes. "+
 				"Bring back the disks that are missing (holdfast disk list), or start from an incomplete copy "+
-				"with --force. What was never copied there then reads as zeroes", v.Name)
-		case len(newest(part, away).Unfilled) > 0:
-			return &unfilled{volume: v, mirror: part.Id, plex: newest(part, away).Number}
+				"with --force; %s", v.Name, g.leftoverWarning(next, v))
 		default:
-			halfCopied := takeForComplete(part, newest(part, away), away) == plexReturning
+			halfCopied := takeNewest(part, away) == plexReturning
 			v.Torn = v.Torn || halfCopied && checkUsable(next, v) == nil
 		}
 	}
 	return nil
 }
 
-// newest copy that is here: the one that went out of service last is not known, so one that was returning goes first,
-// then one with an error, then one whose disk was missing.
+// leftoverWarning says what a forced start would show of earlier volumes; empty: the volume needs no force. Such a start
+// is the last resort, so it zeroes nothing: the records can't tell for certain which places hold no data.
+func (g *group) leftoverWarning(c *recordpb.Group, v *recordpb.Volume) (warning string) {
+	const leftovers = "what its disks held before, which may be a deleted volume's data"
+	away := func(p *recordpb.Plex) bool { return g.unopenedDiskOf(c, p) != "" }
+	for _, part := range layout.Parts(v) {
+		switch best := newest(part, away); {
+		case best == nil, best.State == plexActive:
+		case best.State == plexTemp:
+			return "the best copy was never complete: where nothing was copied, it shows " + leftovers
+		default: // a plex that is out of service has no record of how far it had come
+			warning = "the best copy may never have been complete, or may have missed a growth: " +
+				"where nothing was copied, it shows " + leftovers
+		}
+	}
+	return warning
+}
+
+// newest copy that is here, or nil. The one that went out of service last is not known, so one that was returning goes
+// first, then one with an error, then one whose disk was missing.
 func newest(part *recordpb.Volume, away func(*recordpb.Plex) bool) *recordpb.Plex {
+	here := slices.DeleteFunc(slices.Clone(part.Plexes), away)
+	if len(here) == 0 {
+		return nil
+	}
 	order := []recordpb.PlexState{plexActive, plexReturning, plexIOFail, plexStale, plexOffline, plexTemp}
-	return slices.MinFunc(slices.DeleteFunc(slices.Clone(part.Plexes), away), func(a, b *recordpb.Plex) int {
+	return slices.MinFunc(here, func(a, b *recordpb.Plex) int {
 		return slices.Index(order, a.State) - slices.Index(order, b.State)
 	})
 }
 
-// takeForComplete one copy. What the others have beyond it is given up: they lack everything. It returns the state that
-// the copy had.
-func takeForComplete(part *recordpb.Volume, best *recordpb.Plex, away func(*recordpb.Plex) bool) recordpb.PlexState {
+// takeNewest copy for complete. What the others have beyond it is given up: they lack everything. It returns the state
+// that the copy had.
+func takeNewest(part *recordpb.Volume, away func(*recordpb.Plex) bool) recordpb.PlexState {
+	best := newest(part, away)
 	was := best.State
 	best.State = plexActive
 	best.Reason = ""

@@ -63,8 +63,6 @@ type Iod interface {
 	Zero(ctx context.Context, socket string) error
 	// Discard all of it.
 	Discard(ctx context.Context, socket string) error
-	// ReadAll returns all of it.
-	ReadAll(ctx context.Context, socket string) ([]byte, error)
 }
 
 // Peers are the other nodes of the cluster.

@@ -48,9 +48,8 @@
 //	V19  File systems are frozen before the change that takes their snapshots, and each node thaws by itself at a
 //	     limit. A role is handed over only while no file system is mounted on its volumes.
 //	V20  Space is zeroed before a volume gets it, also if another site is to fill it. The exceptions: a person does
-//	     without that, nobody can read more of it than was written, or it is a further copy of a mirror. That
-//	     becomes ACTIVE only when all of it is copied or zeroed. vold remembers zeroed free space only in memory, and
-//	     until a change or a discard takes it.
+//	     without that, nobody can read more of it than was written, or it is a further copy of a mirror. vold
+//	     remembers zeroed free space only in memory, and until a change or a discard takes it.
 //	V21  A rehearsal runs the command's own checks, and writes nothing to a disk, to iod or to another machine. It is a
 //	     request of its own type, so an older release refuses it.
 package manager

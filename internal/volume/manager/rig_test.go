@@ -208,7 +208,6 @@ func (*rig) Reserve(ondisk.ID, string, ondisk.ID) error      { return nil }
 func (*rig) Unreserve(ondisk.ID, string, ondisk.ID)          {}
 func (*rig) Waiting(context.Context) ([]*iodpb.Event, error) { return nil, nil }
 func (r *rig) Zero(context.Context, string) error            { r.zeroings++; return nil }
-func (*rig) ReadAll(context.Context, string) ([]byte, error) { return nil, nil }
 func (*rig) Discard(context.Context, string) error           { return nil }
 
 // Call iod or clusterd.

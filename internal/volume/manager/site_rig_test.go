@@ -330,20 +330,6 @@ type rigIod struct{ s *rigSite }
 func (d rigIod) Waiting(context.Context) ([]*iodpb.Event, error) { return d.s.path.Waiting(), nil }
 func (d rigIod) Discard(context.Context, string) error           { d.s.discards++; return nil }
 
-func (d rigIod) ReadAll(ctx context.Context, socket string) ([]byte, error) {
-	for v, exports := range d.s.exports {
-		if len(exports) > 0 && exports[0].Address == socket {
-			size := v.Info().Size
-			q := &rigRequest{Request: block.Request{Op: block.Read, Length: size, Data: make([]byte, size)}}
-			q.Owner = q
-			v.Submit(&q.Request)
-			d.s.Until(ctx, func() bool { return q.done })
-			return q.Data, q.Err
-		}
-	}
-	return nil, errors.New("no such socket")
-}
-
 func (d rigIod) Zero(ctx context.Context, socket string) error {
 	for v, exports := range d.s.exports {
 		if len(exports) > 0 && exports[0].Address == socket {

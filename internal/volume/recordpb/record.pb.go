@@ -3186,10 +3186,7 @@ type Plex struct {
 	// Name of the disk that has failed, and whose place a spare took: where this plex goes back to when asked.
 	Home string `protobuf:"bytes,12,opt,name=home,proto3" json:"home,omitempty"`
 	// It reached beyond the end of a disk that has shrunk. It does not count as complete, even if it is ACTIVE.
-	Cut bool `protobuf:"varint,13,opt,name=cut,proto3" json:"cut,omitempty"`
-	// Places of its data that it got while it was not ACTIVE, so nobody has zeroed them. Where the copy has not come,
-	// they hold what an earlier volume left. None if it is ACTIVE.
-	Unfilled      []*Subdisk `protobuf:"bytes,14,rep,name=unfilled,proto3" json:"unfilled,omitempty"`
+	Cut           bool `protobuf:"varint,13,opt,name=cut,proto3" json:"cut,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3313,13 +3310,6 @@ func (x *Plex) GetCut() bool {
 		return x.Cut
 	}
 	return false
-}
-
-func (x *Plex) GetUnfilled() []*Subdisk {
-	if x != nil {
-		return x.Unfilled
-	}
-	return nil
 }
 
 // Area is a run of bytes for the volume's own use, in one subdisk and one more each time that it grew.
@@ -3989,7 +3979,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\vstripe_unit\x18\x04 \x01(\rR\n" +
 	"stripeUnit\x12\x14\n" +
 	"\x05disks\x18\x05 \x03(\tR\x05disks\x12\x14\n" +
-	"\x05apart\x18\x06 \x03(\tR\x05apart\"\xed\x03\n" +
+	"\x05apart\x18\x06 \x03(\tR\x05apart\"\xb4\x03\n" +
 	"\x04Plex\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\rR\x06number\x123\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1d.holdfast.record.v1.PlexStateR\x05state\x12\x16\n" +
@@ -4007,8 +3997,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	" \x01(\x04R\x05begun\x12\x1a\n" +
 	"\breplaces\x18\v \x01(\rR\breplaces\x12\x12\n" +
 	"\x04home\x18\f \x01(\tR\x04home\x12\x10\n" +
-	"\x03cut\x18\r \x01(\bR\x03cut\x127\n" +
-	"\bunfilled\x18\x0e \x03(\v2\x1b.holdfast.record.v1.SubdiskR\bunfilled\"?\n" +
+	"\x03cut\x18\r \x01(\bR\x03cut\"?\n" +
 	"\x04Area\x127\n" +
 	"\bsubdisks\x18\x01 \x03(\v2\x1b.holdfast.record.v1.SubdiskR\bsubdisks\";\n" +
 	"\x06Column\x121\n" +
@@ -4185,18 +4174,17 @@ var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
 	35, // 55: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
 	34, // 56: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
 	34, // 57: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	37, // 58: holdfast.record.v1.Plex.unfilled:type_name -> holdfast.record.v1.Subdisk
-	37, // 59: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	36, // 60: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	37, // 61: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	18, // 62: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	20, // 63: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	41, // 64: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	37, // 58: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	36, // 59: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	37, // 60: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	18, // 61: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	20, // 62: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	41, // 63: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	64, // [64:64] is the sub-list for method output_type
+	64, // [64:64] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }

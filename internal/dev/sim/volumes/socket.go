@@ -62,9 +62,6 @@ func (s iodSocket) Waiting(ctx context.Context) ([]*iodpb.Event, error) {
 	return askIod(ctx, s.vold, func(d *iod, answer func([]*iodpb.Event, error)) { answer(d.path.Waiting(), nil) })
 }
 
-// ReadAll implements [manager.Iod]. Only a forced start asks for it, which gives up writes that the judges demand.
-func (iodSocket) ReadAll(context.Context, string) ([]byte, error) { return nil, errors.ErrUnsupported }
-
 // Zero implements [manager.Iod]. Only relayouts ask for it here, for space that nobody reads.
 func (iodSocket) Zero(context.Context, string) error { return nil }
 
