@@ -116,3 +116,14 @@ capability dac_override dac_read_search setgid setuid, # holdfast: blog
 `)
 	r.has("loads", "mariadbd\n")
 }
+
+func TestASharedDirectoryGetsNoRule(t *testing.T) {
+	r := newRig(t)
+	if err := os.Symlink("/var/log", r.Dir+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{"/run/", "/var/run/", "/var/lib/../log/", "/srv/", "/tmp/", r.Dir + "/link/"} {
+		r.permit("scans", "usr.sbin.smbd", path, "the whole system shares")
+	}
+	r.has("local/usr.sbin.smbd", "")
+}

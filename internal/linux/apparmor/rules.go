@@ -31,6 +31,8 @@ const (
 	// Log appends to each file whose path begins with that of the grant. Without this, the kernel takes the standard
 	// output away from a program when it starts.
 	Log Access = "a"
+	// OwnLogs is for the same files, if the program makes, locks and renames them itself.
+	OwnLogs Access = "rwk"
 )
 
 const (
@@ -49,28 +51,25 @@ var (
 	changing sync.Mutex
 )
 
-// resolved has the path as the kernel sees it, which follows links, also where the path's end is not there yet.
+// resolved has the path as the kernel sees it, which follows links.
 func (g Grant) resolved() (Grant, error) {
-	known, rest := filepath.Clean(g.Path), ""
-	for ; filepath.IsAbs(known); known, rest = filepath.Dir(known), filepath.Join(filepath.Base(known), rest) {
-		if target, err := filepath.EvalSymlinks(known); err == nil {
-			known = target
-			break
-		}
-	}
-	path := filepath.Join(known, rest)
+	path := followLinks(g.Path)
 	if !plainPath.MatchString(path) {
 		return g, fmt.Errorf("no rule for AppArmor is made for %q: write one in /etc/apparmor.d/local", g.Path)
 	}
-	if strings.HasSuffix(g.Path, "/") {
-		path += "/"
+	if !strings.HasSuffix(g.Path, "/") {
+		return Grant{path, g.Access}, nil
 	}
-	return Grant{path, g.Access}, nil
+	if Shared(g.Path) {
+		return g, fmt.Errorf("no rule for AppArmor is made for %s, which the whole system shares: "+
+			"use a directory below it, or write a rule in /etc/apparmor.d/local", path)
+	}
+	return Grant{path + "/", g.Access}, nil
 }
 
 func (g Grant) rule() string {
 	path := g.Path
-	if g.Access == Log {
+	if g.Access == Log || g.Access == OwnLogs {
 		path += "*"
 	} else if strings.HasSuffix(path, "/") {
 		path += tree

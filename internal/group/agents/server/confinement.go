@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -58,17 +59,22 @@ func (s Served) labelLog() error {
 
 // configGrant has the directory of a configuration, for the files that it includes, unless that is one like /etc.
 func configGrant(file string) apparmor.Grant {
-	if dir := filepath.Dir(file); strings.Count(dir, "/") > 1 {
+	if dir := filepath.Dir(file); strings.Count(dir, "/") > 1 && !apparmor.Shared(dir) {
 		return apparmor.Grant{Path: dir + "/", Access: apparmor.Read}
 	}
 	return apparmor.Grant{Path: file, Access: apparmor.Read}
 }
 
-// directoryGrants are for the directories that a shell command prints, one in each line. All of a configuration may
-// be longer than the output that is kept, so the command picks them.
-func directoryGrants(ctx context.Context, s Served, script string, args ...string) (all []apparmor.Grant) {
+// pickSettings returns what a shell command prints. All of a configuration may be longer than the output that is kept,
+// so the command picks the settings.
+func pickSettings(ctx context.Context, s Served, script string, args ...string) string {
 	out, _ := s.Output(ctx, host.Launch{Argv: append([]string{"/bin/sh", "-c", script, "sh"}, args...)})
-	for line := range strings.Lines(out) {
+	return out
+}
+
+// directoryGrants are for directories, one in each line.
+func directoryGrants(lines string) (all []apparmor.Grant) {
+	for line := range strings.Lines(lines) {
 		// Samba replaces what follows a % for each client.
 		if dir := filepath.Clean(strings.TrimSpace(line)); filepath.IsAbs(dir) && !strings.Contains(dir, "%") {
 			all = append(all, apparmor.Grant{Path: dir + "/", Access: apparmor.ReadWrite})
@@ -77,16 +83,53 @@ func directoryGrants(ctx context.Context, s Served, script string, args ...strin
 	return all
 }
 
+func fileGrants(dir string, names ...string) (all []apparmor.Grant) {
+	for _, name := range names {
+		all = append(all, apparmor.Grant{Path: filepath.Join(dir, name), Access: apparmor.ReadWrite})
+	}
+	return all
+}
+
+// sambaGrants are for some settings, as testparm prints them.
+func sambaGrants(settings string) (all []apparmor.Grant) {
+	for line := range strings.Lines(settings) {
+		switch name, path, _ := strings.Cut(strings.TrimSpace(line), " = "); {
+		case !filepath.IsAbs(path) || strings.Contains(filepath.Dir(path), "%"):
+		case name == "log file":
+			all = append(all, sambaLogGrants(path)...)
+		case name == "pid directory" && exists(path): // else Samba makes it, and has it for itself
+			all = append(all, fileGrants(path, "smbd.pid", "samba-bgqd.pid", "samba-dcerpcd.pid")...)
+		default:
+			all = append(all, directoryGrants(path)...)
+		}
+	}
+	return all
+}
+
+// sambaLogGrants: a full log gets the ending .old, and a % in its name gives each client one.
+func sambaLogGrants(file string) []apparmor.Grant {
+	if start, _, many := strings.Cut(file, "%"); many {
+		return []apparmor.Grant{{Path: start, Access: apparmor.OwnLogs}}
+	}
+	dir, name := filepath.Split(file)
+	return fileGrants(dir, name, name+".old")
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
 var sambaConfinement = &confinement{
 	profiles: []string{"usr.sbin.smbd", "samba-*"}, // its helpers read the configuration too
 	usual: []string{"/etc/samba/", "/var/lib/samba/", "/var/cache/samba/", "/var/log/samba/", "/run/samba/",
 		"/var/run/samba/", "/run/lock/samba/", "/var/spool/samba/", "/var/tmp/"},
 	needs: func(ctx context.Context, s Served) []apparmor.Grant {
 		// Without --verbose it leaves out the defaults, which the profile knows.
-		const script = `"$@" 2>/dev/null | sed -nE -e 's,^\s*log file = (/[^%]*)/[^/]*$,\1,p' ` +
-			`-e 's/^\s*(path|(private|ncalrpc) dir|(state|cache|lock|pid) directory) = //p'`
-		return append(directoryGrants(ctx, s, script, testparm(s.Program, s.Attributes)...),
-			configGrant(s.Attributes["ConfigFile"]))
+		const script = `"$@" 2>/dev/null | ` +
+			`sed -nE '/^\s*(path|log file|(private|ncalrpc) dir|(state|cache|lock|pid) directory) = /p'`
+		settings := pickSettings(ctx, s, script, testparm(s.Program, s.Attributes)...)
+		return append(sambaGrants(settings), configGrant(s.Attributes["ConfigFile"]))
 	},
 }
 
@@ -112,6 +155,6 @@ var namedConfinement = &confinement{
 	needs: func(ctx context.Context, s Served) []apparmor.Grant {
 		const script = `named-checkconf -p "$1" 2>/dev/null | sed -nE 's/^\s*([a-z-]+-)?directory "(.*)";/\2/p'`
 		file := s.Attributes["ConfigFile"]
-		return append(directoryGrants(ctx, s, script, file), configGrant(file))
+		return append(directoryGrants(pickSettings(ctx, s, script, file)), configGrant(file))
 	},
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,6 +24,25 @@ func enforce(t *testing.T, file string) (wantRules func(...string)) {
 			if !strings.Contains(string(rules), text) {
 				t.Errorf("the rules lack %s:\n%s", text, rules)
 			}
+		}
+	}
+}
+
+func TestSambaGetsOnlyItsFiles(t *testing.T) {
+	file := func(path string) apparmor.Grant { return apparmor.Grant{Path: path, Access: apparmor.ReadWrite} }
+	for setting, want := range map[string][]apparmor.Grant{
+		"log file = /var/log/smb.log":    {file("/var/log/smb.log"), file("/var/log/smb.log.old")},
+		"log file = /var/log/smb.%m.log": {{Path: "/var/log/smb.", Access: apparmor.OwnLogs}},
+		"log file = /srv/files/%m.log":   {{Path: "/srv/files/", Access: apparmor.OwnLogs}},
+		"log file = /var/log/%m/log":     nil,
+		"pid directory = /run": {
+			file("/run/smbd.pid"), file("/run/samba-bgqd.pid"), file("/run/samba-dcerpcd.pid")},
+		"pid directory = /no/such": {file("/no/such/")},
+		"path = /srv/a = b":        {file("/srv/a = b/")},
+		"path = /home/%U":          nil,
+	} {
+		if got := sambaGrants("\t" + setting + "\n"); !slices.Equal(got, want) {
+			t.Errorf("%s: %v, want %v", setting, got, want)
 		}
 	}
 }
