@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -108,33 +107,6 @@ func likeIn(lines []string, dir string) string {
 	return ""
 }
 
-// Add directories, each with the path whose labels it gets. A line that the administrator has for one of them stays.
-func (e Equivalences) Add(like map[string]string) error {
-	for dir, path := range like {
-		if err := errors.Join(CheckPath(dir), CheckPath(path)); err != nil {
-			return err
-		}
-	}
-	return e.change(func(lines []string) []string {
-		for _, dir := range slices.Sorted(maps.Keys(like)) {
-			if likeIn(lines, dir) == "" {
-				lines = append(lines, dir+" "+like[dir])
-			}
-		}
-		return lines
-	})
-}
-
-// Remove the lines that Add writes for the same directories and paths.
-func (e Equivalences) Remove(like map[string]string) error {
-	return e.change(func(lines []string) []string {
-		return slices.DeleteFunc(lines, func(line string) bool {
-			words := strings.Fields(line)
-			return len(words) == 2 && like[words[0]] == words[1]
-		})
-	})
-}
-
 // CheckPath returns an error if an equivalence can't name a path.
 func CheckPath(path string) error {
 	if !filepath.IsAbs(path) || path != filepath.Clean(path) || strings.ContainsFunc(path, unicode.IsSpace) {
@@ -143,7 +115,7 @@ func CheckPath(path string) error {
 	return nil
 }
 
-func (e Equivalences) change(edit func(lines []string) []string) error {
+func (e Equivalences) change(edit func(lines []string) ([]string, error)) error {
 	dir, err := os.Open(filepath.Dir(string(e)))
 	if err != nil {
 		return fmt.Errorf("SELinux runs, but its policy is not where /etc/selinux/config says: %w", err)
@@ -156,9 +128,12 @@ func (e Equivalences) change(edit func(lines []string) []string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	lines := strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' })
+	lines, err := edit(strings.FieldsFunc(string(text), func(r rune) bool { return r == '\n' }))
+	if err != nil {
+		return err
+	}
 	var changed strings.Builder
-	for _, line := range edit(lines) {
+	for _, line := range lines {
 		changed.WriteString(line + "\n")
 	}
 	if changed.String() == string(text) {

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
+	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/servicehost"
 )
@@ -22,7 +23,8 @@ func (b *backend) serviceHost() servicehost.Host {
 		return s.GetGroups()[name] != nil, err
 	}
 	return servicehost.Host{RunDir: b.n.o.RunDir, Vold: b.Vold(), HasGroup: hasGroup,
-		LogDir: filepath.Join(b.n.o.StateDir, identity.DirServiceLogs), Firewall: firewall.Ledger{StateDir: b.n.id.Dir}}
+		LogDir: filepath.Join(b.n.o.StateDir, identity.DirServiceLogs), Firewall: firewall.Ledger{StateDir: b.n.id.Dir},
+		Labels: selinux.Ledger{StateDir: b.n.id.Dir}}
 }
 
 func (b *backend) Survey(ctx context.Context, q *v1.SurveyRequest) *v1.SurveyResponse {

@@ -66,7 +66,7 @@ func (s *site) addLabelStep(nodes []string, label *v1.WorkRequest_Label) {
 	}
 	title, option := "tell SELinux on "+human.List(nodes)+" how to label the data", "--add"
 	if label.Remove {
-		title, option = "take back the labels' rules of SELinux on "+human.List(nodes), "--delete"
+		title, option = "take back those rules of SELinux that Holdfast has added on "+human.List(nodes), "--delete"
 	}
 	var commands []string
 	for _, node := range nodes {

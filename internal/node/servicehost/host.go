@@ -26,6 +26,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
+	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -40,6 +41,8 @@ type Host struct {
 	LogDir string
 	// Firewall knows what was opened for each service.
 	Firewall firewall.Ledger
+	// Labels knows what SELinux was told for each service.
+	Labels selinux.Ledger
 	// Vold reaches the volume manager at any address.
 	Vold *http.Client
 	// HasGroup says whether the cluster has a group of this name.
@@ -71,7 +74,7 @@ func (h Host) Work(ctx context.Context, q *v1.WorkRequest, report func(*v1.WorkR
 	case *v1.WorkRequest_Keep_:
 		return j.keep(ctx, step.Keep)
 	case *v1.WorkRequest_Label_:
-		return label(step.Label)
+		return h.label(j.service, step.Label)
 	case *v1.WorkRequest_AwaitMirror:
 		return j.awaitMirror(ctx)
 	case *v1.WorkRequest_Open_:

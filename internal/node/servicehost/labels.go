@@ -7,11 +7,11 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 )
 
-func label(step *v1.WorkRequest_Label) error {
+func (h Host) label(service string, step *v1.WorkRequest_Label) error {
 	if step.GetRemove() {
-		return selinux.LocalEquivalences().Remove(step.GetLabelLike())
+		return h.Labels.Remove(selinux.LocalEquivalences(), service)
 	}
-	return selinux.LocalEquivalences().Add(step.GetLabelLike())
+	return h.Labels.Add(selinux.LocalEquivalences(), service, step.GetLabelLike())
 }
 
 // labelCopy gives a copy the labels that the recipe asks for. It keeps those of the original if the recipe asks for
