@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
@@ -28,6 +30,27 @@ func (o *Order) readPorts(texts []string) (all []string) {
 		o.refuse("name at most %d ports: write ranges, as in 8000-8010", maxPorts)
 	}
 	return all
+}
+
+// PortParameters are those that only name ports for firewalls. Nothing is made from them, so they may change later.
+func PortParameters(r *v1.Recipe) (names []string) {
+	ports := strings.Join(slices.Concat(r.GetClientPorts(), r.GetPeerPorts()), " ")
+	rest := proto.CloneOf(r)
+	rest.ClientPorts, rest.PeerPorts = nil, nil
+	others := slices.Collect(maps.Keys(r.GetLabelLike()))
+	for _, name := range r.GetOnlyWith() {
+		others = append(others, "${"+name+"}")
+	}
+	eachText(rest.ProtoReflect(), func(text string) string {
+		others = append(others, text)
+		return text
+	})
+	for _, p := range r.GetParameters() {
+		if Uses(ports, p.GetName()) && !Uses(strings.Join(others, " "), p.GetName()) {
+			names = append(names, p.GetName())
+		}
+	}
+	return names
 }
 
 // firstLink is the address of a node's first link. It is not valid if the node has none.

@@ -42,7 +42,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	if err != nil {
 		return nil, err
 	}
-	o := recipe.Read(r, q, cfg.GetNodes())
+	o := recipe.Read(r, withNotedPorts(cfg, r, q), cfg.GetNodes())
 	p := newPlan(cluster, "create", q.GetName())
 	p.run.Command = printable(createCommand(r, q))
 	p.afterFailure = "The same command checks everything again, and goes on from there if it can"
@@ -131,9 +131,10 @@ func (c *creation) difference(main *v1.Group) string {
 	if !slices.Equal(slices.Sorted(slices.Values(main.GetSystemList())), slices.Sorted(slices.Values(c.Nodes))) {
 		return "the nodes " + human.List(main.GetSystemList())
 	}
+	mayChange := recipe.PortParameters(c.Recipe)
 	for _, parameters := range []map[string]string{have.GetParameters(), want.GetParameters()} {
 		for _, name := range slices.Sorted(maps.Keys(parameters)) {
-			if have.GetParameters()[name] != want.GetParameters()[name] {
+			if have.GetParameters()[name] != want.GetParameters()[name] && !slices.Contains(mayChange, name) {
 				return "another value for " + name
 			}
 		}

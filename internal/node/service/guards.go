@@ -22,11 +22,42 @@ func namesPorts(origin *v1.ServiceOrigin) bool {
 	return len(origin.GetClientPorts())+len(origin.GetPeerPorts()) > 0
 }
 
-// mainWithPorts is the main group with the ports that this run opens and checks. A group that names some keeps them.
+// withNotedPorts completes a request with the ports that an earlier run was given.
+func withNotedPorts(cfg *v1.Configuration, r *v1.Recipe, q *v1.CreateServiceRequest) *v1.CreateServiceRequest {
+	noted := groupNamed(cfg, q.GetName()).GetService().GetParameters()
+	parameters := map[string]string{}
+	for _, name := range recipe.PortParameters(r) {
+		parameters[name] = noted[name]
+	}
+	maps.Copy(parameters, q.GetParameters())
+	q = proto.CloneOf(q)
+	q.Parameters = parameters
+	return q
+}
+
+// notePorts gives a service the ports of this order, and the parameters that name them.
+func (c *creation) notePorts(origin *v1.ServiceOrigin) {
+	origin.ClientPorts, origin.PeerPorts = c.ClientPorts, c.PeerPorts
+	for _, name := range recipe.PortParameters(c.Recipe) {
+		delete(origin.Parameters, name)
+		if c.Values[name] == "" {
+			continue
+		}
+		if origin.Parameters == nil {
+			origin.Parameters = map[string]string{}
+		}
+		origin.Parameters[name] = c.Values[name]
+	}
+}
+
+// mainWithPorts is the main group with the ports that this run opens and checks. A group that names some keeps them,
+// unless the command names others than before.
 func (c *creation) mainWithPorts() *v1.Group {
 	main := proto.CloneOf(c.mainGroup())
-	if origin := main.GetService(); c.noFirewall || !namesPorts(origin) {
-		origin.ClientPorts, origin.PeerPorts = c.ClientPorts, c.PeerPorts
+	origin := main.GetService()
+	changed := func(name string) bool { return origin.GetParameters()[name] != c.Values[name] }
+	if c.noFirewall || !namesPorts(origin) || slices.ContainsFunc(recipe.PortParameters(c.Recipe), changed) {
+		c.notePorts(origin)
 	}
 	return main
 }
@@ -40,6 +71,7 @@ func (c *creation) checkGuards(ctx context.Context) {
 	if c.groups == nil {
 		return
 	}
+	c.warnOfDroppedPorts()
 	hasPorts := namesPorts(c.mainWithPorts().GetService())
 	if !hasPorts && !c.noFirewall {
 		c.warnOfUnnamedPorts()
@@ -77,6 +109,16 @@ func (c *creation) warnOfUnnamedPorts() {
 		c.warn("", text+"name those of its clients with --set ports=80,443")
 	case c.Address.IsValid():
 		c.warn("", text+"the recipe has no clientPorts")
+	}
+}
+
+func (c *creation) warnOfDroppedPorts() {
+	kept := c.mainWithPorts().GetService().GetClientPorts()
+	dropped := slices.DeleteFunc(slices.Clone(c.mainGroup().GetService().GetClientPorts()),
+		func(ports string) bool { return slices.Contains(kept, ports) })
+	if len(dropped) > 0 && !c.noFirewall {
+		c.warn("", "firewalld's rules for %s stay until the service is deleted, or you remove them",
+			human.List(dropped))
 	}
 }
 
@@ -128,10 +170,9 @@ func profileCommands(node string, profiles []string) (commands []string) {
 	return commands
 }
 
-// addPortsToGroup lets the nodes check a service that was made without its ports, or ends their checks.
+// addPortsToGroup lets the nodes check a service whose ports are new, or ends their checks.
 func (c *creation) addPortsToGroup() {
-	want := c.mainWithPorts().GetService()
-	if proto.Equal(c.mainGroup().GetService(), want) {
+	if proto.Equal(c.mainGroup(), c.mainWithPorts()) {
 		return
 	}
 	title := "note its ports in the group "
@@ -143,7 +184,7 @@ func (c *creation) addPortsToGroup() {
 		if origin == nil {
 			return errors.New("somebody has deleted the service meanwhile")
 		}
-		origin.ClientPorts, origin.PeerPorts = want.GetClientPorts(), want.GetPeerPorts()
+		c.notePorts(origin)
 		return nil
 	}), c.first()+"# holdfast export >all.yaml; editor all.yaml; holdfast apply -f all.yaml")
 }
