@@ -73,7 +73,10 @@ func TestFirewalldLetsClientsIn(t *testing.T) {
 		"firewall-offline-cmd --add-rich-rule "+pageRule)
 	r.startFirewalld("n1", "n2")
 	r.says("n1", "firewall-cmd --add-service mdns; firewall-cmd --add-port 9000/tcp") // a reload would drop these
-	r.says("n2", "firewall-cmd --zone internal --add-source 10.77.1.0/24")
+	r.says("n2", "for p in '' --permanent; do firewall-cmd $p --zone internal --add-source 10.77.1.0/24; done")
+	// A rule for a range and a peer does not let clients in.
+	r.says("n1", `firewall-cmd --add-rich-rule \
+		'rule family="ipv4" source address="10.77.1.9" port port="1024-65535" protocol="tcp" accept'`)
 
 	r.says("n3", createPage+" --dry-run",
 		"n2# firewall-cmd --permanent --zone internal --add-rich-rule "+pageRule,
@@ -92,6 +95,19 @@ func TestFirewalldLetsClientsIn(t *testing.T) {
 	r.refuses("n3", "holdfast service test page", "could not check that n2 could run page: n2: "+closed)
 	r.says("n3", createPage, "open 8080/tcp to 10.77.1.150 in zone internal of firewalld on n2")
 	r.says("n3", "holdfast group switch page --to n2; "+getPage, "gloves")
+
+	r.says("n1", `p="firewall-cmd --permanent"
+		$p --zone internal --add-source 10.77.1.3
+		$p --direct --add-rule ipv4 filter INPUT 0 -s 10.77.1.8 -j DROP
+		$p --add-forward-port port=8080:proto=tcp:toport=81
+		$p --new-policy wall
+		$p --policy wall --add-ingress-zone internal
+		$p --policy wall --add-egress-zone HOST
+		$p --policy wall --set-target REJECT`)
+	r.says("n1", "holdfast doctor", "8080/tcp to 10.77.1.150 in zone internal after its next reload",
+		"firewall-cmd --permanent --policy wall --add-rich-rule "+pageRule,
+		"the direct rule ipv4 filter INPUT 0", "the forward of port 8080/tcp of zone public")
+	r.says("n1", "firewall-cmd --permanent --remove-forward-port port=8080:proto=tcp:toport=81")
 
 	r.says("n2", "kill $(cat /run/firewalld.pid)")
 	r.await(func(*v1.StatusResponse) string { return r.shell("n2", "nft list tables | grep firewalld || true") })

@@ -22,6 +22,9 @@ func (s *setupRun) offerFirewall(ctx context.Context) error {
 	openings := s.Openings(ctx)
 	var commands []string
 	err := withGaps(ctx, openings, func(_ *firewall.Firewalld, g firewall.Gap) error {
+		if refusal := g.Refusal(); refusal != "" {
+			fmt.Fprintf(s.Err, "  %-8s%s\n", setup.Warning, refusal)
+		}
 		if command := g.AddPortsCommand(); !slices.Contains(commands, command) {
 			commands = append(commands, command)
 		}
@@ -56,8 +59,8 @@ func withGaps(ctx context.Context, openings []*v1.Opening, do func(*firewall.Fir
 		return err
 	}
 	defer f.Close()
-	gaps, err := f.Gaps(openings)
-	for _, g := range gaps {
+	j, err := f.Judge(openings)
+	for _, g := range j.Gaps {
 		err = errors.Join(err, do(f, g))
 	}
 	return err

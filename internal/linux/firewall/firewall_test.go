@@ -66,10 +66,12 @@ func TestRichRules(t *testing.T) {
 	} {
 		var rules []rule
 		for _, text := range c.rules {
-			rules = append(rules, parseRule(text))
+			r := parseRule(text)
+			r.late = r.priority > 0
+			rules = append(rules, r)
 		}
-		if open, refusal := judge(inOrder(rules), clients); open != c.open || (refusal != "") != c.refused {
-			t.Errorf("%q: open %v, refused by %q", c.rules, open, refusal)
+		if v := judge(inOrder(rules), clients); v.closed == c.open || (v.refusal != nil) != c.refused {
+			t.Errorf("%q: %+v", c.rules, v)
 		}
 	}
 }

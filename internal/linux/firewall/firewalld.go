@@ -29,10 +29,12 @@ var ErrNotRunning = errors.New("firewalld does not run")
 
 // Firewalld is a session with the daemon. It reads each setting once, until it changes something.
 type Firewalld struct {
-	ctx  context.Context
-	conn *dbus.Conn
-	end  context.CancelFunc
-	read map[item]settings
+	// send calls a method by its full name.
+	send func(path dbus.ObjectPath, method string, args ...any) *dbus.Call
+	// managedZone is the zone that NetworkManager gives a card; empty: none.
+	managedZone func(card string) string
+	end         context.CancelFunc
+	read        map[item]settings
 }
 
 // An item is a zone, a service or a policy.
@@ -53,7 +55,11 @@ func Connect(ctx context.Context) (*Firewalld, error) {
 		err = conn.BusObject().CallWithContext(ctx, "org.freedesktop.DBus.NameHasOwner", 0, busName).Store(&runs)
 	}
 	if runs {
-		return &Firewalld{ctx: ctx, conn: conn, end: end, read: map[item]settings{}}, nil
+		send := func(path dbus.ObjectPath, method string, args ...any) *dbus.Call {
+			return conn.Object(busName, path).CallWithContext(ctx, method, dbus.FlagNoAutoStart, args...)
+		}
+		managedZone := func(card string) string { return zoneInNetworkManager(ctx, card) }
+		return &Firewalld{send: send, managedZone: managedZone, end: end, read: map[item]settings{}}, nil
 	}
 	end()
 	if err == nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ECONNREFUSED) { // it needs the bus
@@ -67,7 +73,10 @@ func (f *Firewalld) Close() { f.end() }
 
 // call a method, and store its result unless that is nil.
 func (f *Firewalld) call(path dbus.ObjectPath, method string, result any, args ...any) error {
-	c := f.conn.Object(busName, path).CallWithContext(f.ctx, busName+"."+method, dbus.FlagNoAutoStart, args...)
+	return store(f.send(path, busName+"."+method, args...), result)
+}
+
+func store(c *dbus.Call, result any) error {
 	err := c.Err
 	if err == nil && result != nil {
 		err = c.Store(result)
@@ -84,11 +93,15 @@ func says(err error, codes ...string) bool {
 	return err != nil && slices.ContainsFunc(codes, has)
 }
 
-// methods of each kind of item get its running settings, its permanent object, and that one's settings.
-var methods = map[string]struct{ running, find, permanent string }{
-	"zone":    {"zone.getZoneSettings2", "config.getZoneByName", "config.zone.getSettings2"},
-	"service": {"getServiceSettings2", "config.getServiceByName", "config.service.getSettings2"},
-	"policy":  {"policy.getPolicySettings", "config.getPolicyByName", "config.policy.getSettings"},
+// methods of each kind of item get its running settings, its permanent object, and that one's settings. Two more list
+// the running items that are active, and all permanent ones.
+var methods = map[string]struct{ running, find, permanent, active, all string }{
+	"zone": {"zone.getZoneSettings2", "config.getZoneByName", "config.zone.getSettings2",
+		"zone.getActiveZones", "config.getZoneNames"},
+	"policy": {"policy.getPolicySettings", "config.getPolicyByName", "config.policy.getSettings",
+		"policy.getActivePolicies", "config.getPolicyNames"},
+	"service": {running: "getServiceSettings2", find: "config.getServiceByName",
+		permanent: "config.service.getSettings2"},
 }
 
 // settings of an item are empty if there is no such item: each configuration may have some that the other lacks.
@@ -109,11 +122,15 @@ func (f *Firewalld) settings(it item) (s settings, err error) {
 	return s, nil
 }
 
-// active are the names of the zones or the policies that get packets, sorted.
-func (f *Firewalld) active(method string) ([]string, error) {
-	var all map[string]map[string][]string
-	err := f.call(rootPath, method, &all)
-	return slices.Sorted(maps.Keys(all)), err
+// names of the zones or the policies, sorted. Of the running ones, only those that get packets are named.
+func (f *Firewalld) names(kind string, permanent bool) (names []string, err error) {
+	if permanent {
+		err = f.call(configPath, methods[kind].all, &names)
+		return slices.Sorted(slices.Values(names)), err
+	}
+	var active map[string]map[string][]string
+	err = f.call(rootPath, methods[kind].active, &active)
+	return slices.Sorted(maps.Keys(active)), err
 }
 
 func (s settings) list(key string) []string {
@@ -126,13 +143,21 @@ func (s settings) number(key string) int {
 	return int(n)
 }
 
+// tuples returns the first two members of each: ports, and their protocol.
+func (s settings) tuples(key string) (all [][2]string) {
+	tuples, _ := s[key].Value().([][]any)
+	for _, tuple := range tuples {
+		if len(tuple) >= 2 {
+			all = append(all, [2]string{fmt.Sprint(tuple[0]), fmt.Sprint(tuple[1])})
+		}
+	}
+	return all
+}
+
 // ports has those that are listed, and all of each protocol that is.
 func (s settings) ports() (all []Ports) {
-	pairs, _ := s["ports"].Value().([][]any)
-	for _, pair := range pairs {
-		if len(pair) == 2 {
-			all = append(all, rangeOf(fmt.Sprint(pair[0]), fmt.Sprint(pair[1])))
-		}
+	for _, pair := range s.tuples("ports") {
+		all = append(all, rangeOf(pair[0], pair[1]))
 	}
 	for _, protocol := range s.list("protocols") {
 		all = append(all, allPorts(protocol))

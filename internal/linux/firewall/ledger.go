@@ -2,17 +2,15 @@ package firewall
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/linux/ledger"
 )
 
 // A Ledger knows which rules of firewalld were added for which service. docs/formats/services.md describes its file.
@@ -30,27 +28,10 @@ type entries map[string][]*v1.FirewallRule
 func (l Ledger) path() string { return filepath.Join(l.StateDir, "firewall.json") }
 
 func (l Ledger) read() (entries, error) {
-	all := entries{}
-	text, err := os.ReadFile(l.path())
-	if errors.Is(err, fs.ErrNotExist) {
-		return all, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := json.Unmarshal(text, &all); err != nil || all == nil {
-		return nil, fmt.Errorf("%s is damaged: remove it, and close the ports of deleted services by hand", l.path())
-	}
-	return all, nil
+	return ledger.Read[*v1.FirewallRule](l.path(), "close the ports of deleted services")
 }
 
-func (l Ledger) write(all entries) error {
-	text, err := json.MarshalIndent(all, "", "  ")
-	if err != nil {
-		return err
-	}
-	return atomicfile.Write(l.path(), append(text, '\n'), 0o600)
-}
+func (l Ledger) write(all entries) error { return ledger.Write(l.path(), all) }
 
 // ofOthers are the rules of all services but one. That one can't rely on them: they go with their services.
 func (all entries) ofOthers(service string) (rules []*v1.FirewallRule) {
@@ -71,18 +52,36 @@ func (l Ledger) Opened(service string) ([]*v1.FirewallRule, error) {
 }
 
 // needed returns the rules that a service still lacks.
-func (all entries) needed(f *Firewalld, service string, openings []*v1.Opening) (rules []*v1.FirewallRule, err error) {
-	gaps, err := f.gapsWithout(all.ofOthers(service), openings)
-	for _, g := range gaps {
-		if g.refusal == "" && !hasRule(rules, g.rule()) {
+func (all entries) needed(f *Firewalld, service string, openings []opening) (rules []*v1.FirewallRule, err error) {
+	j, err := f.judgeWithout(all.ofOthers(service), openings)
+	for _, g := range j.Gaps {
+		if g.refusal == nil && !hasRule(rules, g.rule()) {
 			rules = append(rules, g.rule())
 		}
 	}
 	return rules, err
 }
 
+// enter notes a rule for a service. A reload makes a running rule of a permanent one, so it notes that too, unless
+// somebody has added it already.
+func (all entries) enter(f *Firewalld, service string, r *v1.FirewallRule) error {
+	if !hasRule(all[service], r) {
+		all[service] = append(all[service], r)
+	}
+	zone, err := f.settings(item{kind: "zone", name: r.GetZone()})
+	running := &v1.FirewallRule{Zone: r.GetZone(), Text: r.GetText(), Purpose: r.GetPurpose()}
+	if !hasRule(all[service], running) && !slices.Contains(zone.list("rules_str"), r.GetText()) {
+		all[service] = append(all[service], running)
+	}
+	return err
+}
+
 // Open adds the rules that a service lacks, and checks the result.
-func (l Ledger) Open(ctx context.Context, service string, openings []*v1.Opening) error {
+func (l Ledger) Open(ctx context.Context, service string, q []*v1.Opening) error {
+	openings, err := readOpenings(q)
+	if err != nil {
+		return err
+	}
 	ledgerLock.Lock()
 	defer ledgerLock.Unlock()
 	all, err := l.read()
@@ -99,8 +98,8 @@ func (l Ledger) Open(ctx context.Context, service string, openings []*v1.Opening
 		return err
 	}
 	for _, r := range rules {
-		if !hasRule(all[service], r) {
-			all[service] = append(all[service], r)
+		if err := all.enter(f, service, r); err != nil {
+			return err
 		}
 	}
 	if err := l.write(all); err != nil { // F3
@@ -111,9 +110,9 @@ func (l Ledger) Open(ctx context.Context, service string, openings []*v1.Opening
 			return err
 		}
 	}
-	gaps, err := f.Gaps(openings)
-	if len(gaps) > 0 {
-		return errors.New(describe(gaps))
+	j, err := f.judgeWithout(nil, openings)
+	if len(j.Gaps) > 0 {
+		return errors.New(j.Closed())
 	}
 	return err
 }

@@ -14,12 +14,25 @@ type opening struct {
 	from                 netip.Prefix
 	to                   netip.Addr
 	onlyFrom, anyAddress bool
+	// anySender: nobody has named the senders, so from is only the network of the nearest ones.
+	anySender bool
 	// card at which its packets arrive.
 	card string
 }
 
+func readOpenings(openings []*v1.Opening) (all []opening, err error) {
+	for _, q := range openings {
+		o, err := readOpening(q)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, o)
+	}
+	return all, nil
+}
+
 func readOpening(q *v1.Opening) (o opening, err error) {
-	o.onlyFrom, o.anyAddress = q.GetOnlyFrom(), q.GetAnyAddress()
+	o.onlyFrom, o.anyAddress, o.anySender = q.GetOnlyFrom(), q.GetAnyAddress(), q.GetFrom() == ""
 	if o.ports, err = ParsePorts(q.GetPorts()); err != nil {
 		return o, err
 	}
@@ -100,7 +113,7 @@ func networkText(p netip.Prefix) string {
 // networkOf reads an address or a network as firewalld takes them. For a set or a hardware address it is not valid.
 func networkOf(text string) netip.Prefix {
 	if a, err := netip.ParseAddr(text); err == nil {
-		return netip.PrefixFrom(a, a.BitLen())
+		return single(a)
 	}
 	p, _ := netip.ParsePrefix(text)
 	return p

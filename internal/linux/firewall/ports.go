@@ -20,7 +20,7 @@ func ParsePorts(text string) (Ports, error) {
 		protocol = "tcp"
 	}
 	p := rangeOf(numbers, protocol)
-	if p.First < 1 || p.Last < p.First || protocol != "tcp" && protocol != "udp" {
+	if !p.valid() || protocol != "tcp" && protocol != "udp" {
 		return Ports{}, fmt.Errorf("%q is no port: write ports as in 80 53/udp 8000-8010", text)
 	}
 	return p, nil
@@ -42,8 +42,23 @@ func rangeOf(numbers, protocol string) Ports {
 	return Ports{number(first), number(last), protocol}
 }
 
+// rangeOrAll returns all ports of the protocol if it can't read the numbers: firewalld takes names too.
+func rangeOrAll(numbers, protocol string) (p Ports, readable bool) {
+	if p = rangeOf(numbers, protocol); p.valid() {
+		return p, true
+	}
+	return allPorts(protocol), false
+}
+
+// protocolAliases are the other names that firewalld takes from protocols(5).
+var protocolAliases = map[string]string{"6": "tcp", "TCP": "tcp", "17": "udp", "UDP": "udp"}
+
 // allPorts of a protocol. Empty: of each.
-func allPorts(protocol string) Ports { return Ports{1, 65535, protocol} }
+func allPorts(protocol string) Ports {
+	return Ports{1, 65535, cmp.Or(protocolAliases[protocol], protocol)}
+}
+
+func (p Ports) valid() bool { return 1 <= p.First && p.First <= p.Last }
 
 func (p Ports) has(port int, protocol string) bool {
 	return p.First <= port && port <= p.Last && cmp.Or(p.Protocol, protocol) == protocol

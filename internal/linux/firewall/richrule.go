@@ -2,74 +2,110 @@ package firewall
 
 import (
 	"cmp"
+	"fmt"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 )
 
-// A rule accepts or refuses packets. The ports and services of a zone are rules too.
+// A rule accepts or refuses packets. The ports, services and target of a zone or a policy are rules too.
 type rule struct {
-	// text is that of a rich rule.
-	text     string
-	priority int
-	accepts  bool
-	family   string
+	// owner is its zone or policy.
+	owner item
+	// text is that of a rich rule. Other rules that may refuse have a title.
+	text, title string
+	priority    int
+	accepts     bool
+	family      string
 	// source and destination are nil if any will do.
 	source, destination *addresses
 	ports               []Ports
 	// service has further ports.
 	service string
+	// rate is how often it applies at most; empty: always.
+	rate string
+	// vague: it has a condition or an effect that is not modelled here.
+	vague bool
+	// first: it may take a packet before any zone or policy filters it.
+	first bool
+	// late: a rule that we add comes before it.
+	late bool
+}
+
+func (r rule) String() string {
+	return fmt.Sprintf("%s of %s %s", cmp.Or(r.title, "'"+r.text+"'"), r.owner.kind, r.owner.name)
+}
+
+// mayTake makes a rule one that may take the packets for some ports, for all that we know.
+func (r rule) mayTake(ports Ports) rule {
+	r.accepts, r.vague, r.first, r.ports = false, true, true, []Ports{ports}
+	return r
 }
 
 // addresses of a rich rule. The network of a set or a hardware address is not valid.
 type addresses struct {
 	network netip.Prefix
 	not     bool
+	// name is for people.
+	name string
 }
 
-// The parts of a rich rule as firewalld prints it. See firewalld.richlanguage(5).
-var (
-	logPrefix    = regexp.MustCompile(` prefix="[^"]*"`)
-	priorityPart = regexp.MustCompile(` priority="(-?\d+)"`)
-	familyPart   = regexp.MustCompile(` family="(\w+)"`)
-	addressPart  = regexp.MustCompile(` (source|destination)( NOT| not)? \w+="([^"]*)"`)
-	portPart     = regexp.MustCompile(` port port="([^"]*)" protocol="(\w+)"`)
-	servicePart  = regexp.MustCompile(` service name="([^"]*)"`)
-	protocolPart = regexp.MustCompile(` protocol value="(\w+)"`)
-	otherPart    = regexp.MustCompile(` (icmp-block|icmp-type|source-port|forward-port|masquerade|tcp-mss-clamp)\b`)
-	actionPart   = regexp.MustCompile(` (accept|reject|drop)\b`)
-)
+// richRule matches all of a rich rule as firewalld prints it. See firewalld.richlanguage(5).
+var richRule = regexp.MustCompile(`^rule(?: priority="(?P<priority>-?\d+)")?(?: family="(?P<family>ipv[46])")?` +
+	`(?: source(?P<sourceNot> NOT)? (?P<sourceKind>address|mac|ipset)="(?P<source>[^"]*)")?` +
+	`(?: destination(?P<destinationNot> NOT)? (?P<destinationKind>address|ipset)="(?P<destination>[^"]*)")?` +
+	`(?: (?P<element>port|source-port|forward-port) port="(?P<ports>[^"]*)" protocol="(?P<protocol>\w+)"` +
+	`(?: to-(?:port|addr)="[^"]*")*` +
+	`| service name="(?P<service>[^"]*)"` +
+	`| protocol value="(?P<wholeProtocol>[^"]*)"` +
+	`| (?P<portless>icmp-block|icmp-type|masquerade|tcp-mss-clamp)(?: (?:name|value)="[^"]*")?)?` +
+	`(?: (?:log|nflog|audit)(?: (?:prefix|level|group|queue-size|limit value|burst)="[^"]*")*)*` +
+	`(?: (?P<action>accept|drop|reject|mark)(?: type="[^"]*"| set=\S+)?` +
+	`(?: limit value="(?P<rate>[^"]*)"(?: burst=\S+)?)?)?$`)
 
 // parseRule returns a rule without ports for one that decides nothing about them.
 func parseRule(text string) rule {
-	r, bare := rule{text: text}, logPrefix.ReplaceAllString(text, "")
-	part := func(pattern *regexp.Regexp) string {
-		if m := pattern.FindStringSubmatch(bare); m != nil {
-			return m[1]
-		}
-		return ""
+	r, m := rule{text: text}, richRule.FindStringSubmatch(text)
+	if m == nil {
+		return r.mayTake(allPorts(""))
 	}
-	r.priority, _ = strconv.Atoi(part(priorityPart)) // 0 without one
-	r.family, r.accepts = part(familyPart), part(actionPart) == "accept"
-	for _, m := range addressPart.FindAllStringSubmatch(bare, -1) {
-		if a := (&addresses{networkOf(m[3]), strings.EqualFold(m[2], " not")}); m[1] == "source" {
-			r.source = a
-		} else {
-			r.destination = a
-		}
+	part := func(name string) string { return m[richRule.SubexpIndex(name)] }
+	side := func(name string) *addresses {
+		return addressesOf(part(name+"Kind"), part(name), part(name+"Not") != "")
 	}
-	switch port := portPart.FindStringSubmatch(bare); {
-	case part(actionPart) == "" || part(otherPart) != "":
-	case port != nil:
-		r.ports = []Ports{rangeOf(port[1], port[2])}
-	case part(servicePart) != "":
-		r.service = part(servicePart)
+	r.priority, _ = strconv.Atoi(part("priority")) // 0 without one
+	r.family, r.rate, r.accepts = part("family"), part("rate"), part("action") == "accept"
+	r.source, r.destination = side("source"), side("destination")
+	ports, readable := rangeOrAll(part("ports"), part("protocol"))
+	switch element := part("element"); {
+	case element == "forward-port":
+		return r.mayTake(ports)
+	case part("action") == "" || part("action") == "mark" || part("portless") != "":
+	case element == "port" && readable:
+		r.ports = []Ports{ports}
+	case element != "": // a source port, or a port with a name
+		r.ports, r.vague = []Ports{allPorts(part("protocol"))}, true
+	case part("service") != "":
+		r.service = part("service")
 	default:
-		r.ports = []Ports{allPorts(part(protocolPart))}
+		r.ports = []Ports{allPorts(part("wholeProtocol"))}
 	}
 	return r
+}
+
+func addressesOf(kind, value string, not bool) *addresses {
+	if kind == "" {
+		return nil
+	}
+	a := &addresses{not: not, name: strings.TrimPrefix(kind+" "+value, "address ")}
+	if kind == "address" {
+		a.network = networkOf(value)
+	}
+	if not {
+		a.name = "all but " + a.name
+	}
+	return a
 }
 
 // hasAll says whether the addresses surely include a whole network.
@@ -83,43 +119,19 @@ func (a *addresses) hasAll(network netip.Prefix) bool {
 	return covers(a.network, network)
 }
 
-// decides says whether the rule applies to one port of an opening.
-func (r rule) decides(o opening, port int) bool {
-	hasPort := slices.ContainsFunc(r.ports, func(p Ports) bool { return p.has(port, o.ports.Protocol) })
-	if !hasPort || cmp.Or(r.family, o.family()) != o.family() {
-		return false
-	}
-	if r.destination != nil && (o.anyAddress || !r.destination.hasAll(netip.PrefixFrom(o.to, o.to.BitLen()))) {
-		return false
-	}
-	// Who has opened this very port for some clients has chosen them (F2).
-	chosen := r.accepts && !o.onlyFrom && !slices.Contains(r.ports, allPorts("")) &&
-		!slices.Contains(r.ports, allPorts(o.ports.Protocol))
-	return chosen || r.source.hasAll(o.from)
+// hasNone says whether the addresses surely include nothing of a network.
+func (a *addresses) hasNone(network netip.Prefix) bool {
+	return a != nil && (&addresses{network: a.network, not: !a.not}).hasAll(network)
 }
 
-// inOrder sorts the rules of a zone as firewalld tries them: by priority, and refusals first.
-func inOrder(rules []rule) []rule {
-	rank := func(r rule) int {
-		if r.accepts {
-			return 2*r.priority + 1
-		}
-		return 2 * r.priority
+// senders says whom a rule is for.
+func (r rule) senders() string {
+	name := "anybody"
+	if r.source != nil {
+		name = r.source.name
 	}
-	slices.SortStableFunc(rules, func(a, b rule) int { return cmp.Compare(rank(a), rank(b)) })
-	return rules
-}
-
-// judge says whether rules let all ports of an opening in. If one of them refuses a port, it returns that one too.
-func judge(rules []rule, o opening) (open bool, refusal string) {
-	open = true
-	for port := o.ports.First; port <= o.ports.Last; port++ {
-		i := slices.IndexFunc(rules, func(r rule) bool { return r.decides(o, port) })
-		// Ours have the priority 0, so they come before a refusal with a higher one.
-		if i >= 0 && !rules[i].accepts && rules[i].priority <= 0 {
-			return false, rules[i].text
-		}
-		open = open && i >= 0 && rules[i].accepts
+	if r.rate != "" {
+		name += " at up to " + r.rate
 	}
-	return open, ""
+	return name
 }

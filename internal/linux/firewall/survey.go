@@ -20,21 +20,20 @@ func Runs(ctx context.Context) bool {
 	return !errors.Is(err, ErrNotRunning)
 }
 
-// Closed says which openings firewalld refuses, and what to type. It is empty if none, or if firewalld does not run.
-func Closed(ctx context.Context, openings []*v1.Opening) (string, error) {
+// Check judges some openings. The judgement is empty if firewalld does not run.
+func Check(ctx context.Context, openings []*v1.Opening) (Judgement, error) {
 	if len(openings) == 0 {
-		return "", nil
+		return Judgement{}, nil
 	}
 	f, err := Connect(ctx)
 	if errors.Is(err, ErrNotRunning) {
-		return "", nil
+		return Judgement{}, nil
 	}
 	if err != nil {
-		return "", err
+		return Judgement{}, err
 	}
 	defer f.Close()
-	gaps, err := f.Gaps(openings)
-	return describe(gaps), err
+	return f.Judge(openings)
 }
 
 // Survey says what this machine's firewalls do to the openings of a service.
@@ -64,47 +63,46 @@ func (l Ledger) surveyFirewalld(f *Firewalld, found *v1.SurveyedFirewall, servic
 	if err != nil {
 		return err
 	}
-	gaps, err := f.Gaps(q)
+	openings, err := readOpenings(q)
 	if err != nil {
 		return err
 	}
-	found.Firewalld, found.Closed = true, describe(gaps)
-	if refused := slices.DeleteFunc(gaps, func(g Gap) bool { return g.refusal == "" }); len(refused) > 0 {
-		found.Doubts = append(found.Doubts, describe(refused))
-	}
-	if found.Needed, err = all.needed(f, service, q); err != nil {
+	j, err := f.judgeWithout(nil, openings)
+	if err != nil {
 		return err
 	}
-	others, err := f.otherZones(q)
-	found.Doubts = append(found.Doubts, others...)
+	found.Firewalld, found.Closed = true, j.Closed()
+	if refused := slices.DeleteFunc(j.Gaps, func(g Gap) bool { return g.refusal == nil }); len(refused) > 0 {
+		found.Doubts = append(found.Doubts, describe(refused))
+	}
+	if found.Needed, err = all.needed(f, service, openings); err != nil {
+		return err
+	}
+	others, err := f.otherZones(openings)
+	found.Doubts = slices.Concat(found.Doubts, j.Doubts, j.Limits, others)
 	return err
 }
 
-// otherZones names the zones that clients from further networks, or from a set of addresses, would meet.
-func (f *Firewalld) otherZones(openings []*v1.Opening) (doubts []string, err error) {
-	bindings, err := f.bindings()
+// otherZones names the zones that clients from further networks would meet.
+func (f *Firewalld) otherZones(openings []opening) (doubts []string, err error) {
+	c, err := f.configuration(false)
 	if err != nil {
 		return nil, err
 	}
-	for _, q := range openings {
-		o, err := readOpening(q)
-		if err != nil {
-			return nil, err
-		}
+	for _, o := range openings {
 		if o.onlyFrom {
 			continue
 		}
-		met := zonesOf(o, bindings)
-		cardZone := bindings[slices.IndexFunc(bindings, func(b binding) bool { return b.hasCard(o.card) })]
-		for _, b := range bindings {
-			if b.source == "" && b != cardZone || b.bans() || slices.Contains(met, b.zone) {
+		met, cardZone := zonesOf(o, c.bindings), cardBinding(c.bindings, o.card)
+		for _, b := range c.bindings {
+			if !networkOf(b.source).IsValid() && b != cardZone || b.bans() || slices.Contains(met, b.zone) {
 				continue
 			}
-			rules, err := f.rulesOf(item{kind: "zone", name: b.zone})
+			v, err := c.verdict(b.zone, o)
 			if err != nil {
 				return nil, err
 			}
-			if open, _ := judge(rules, o); !open {
+			if v.closed {
 				doubts = appendNew(doubts,
 					fmt.Sprintf("zone %s of firewalld stays closed: if clients meet it, open %v there", b.zone, o))
 			}

@@ -46,10 +46,10 @@ func (n *node) inspectFirewall() {
 
 // closedPorts is short, since the commands that open them would not fit into a line of status.
 func closedPorts(ctx context.Context, openings []*v1.Opening) string {
-	switch closed, err := firewall.Closed(ctx, openings); {
+	switch j, err := firewall.Check(ctx, openings); {
 	case err != nil:
 		return "its firewall can't be checked: " + err.Error()
-	case closed != "":
+	case len(j.Gaps) > 0:
 		return "firewalld closes a port of a service, now or at its next reload: run holdfast doctor there"
 	}
 	return ""

@@ -29,13 +29,24 @@ func (m Machine) examineGuards(ctx context.Context, e *examination, s *survey) {
 	}
 	e.check("firewall", "firewalld has the ports of all services open", func(e *examination) {
 		for _, g := range cfg.GetGroups() {
-			switch closed, err := firewall.Closed(ctx, recipe.AccessOf(g, cfg.GetNodes()).Openings(node)); {
-			case err != nil:
-				e.found(Warning, "as root: firewall-cmd --list-all", "the ports of %s can't be checked: %v",
-					g.GetName(), err)
-			case closed != "":
-				e.found(Warning, "", "service %s: %s", g.GetName(), closed)
-			}
+			checkPorts(ctx, e, g.GetName(), recipe.AccessOf(g, cfg.GetNodes()).Openings(node))
 		}
 	})
+}
+
+func checkPorts(ctx context.Context, e *examination, service string, openings []*v1.Opening) {
+	j, err := firewall.Check(ctx, openings)
+	if err != nil {
+		e.found(Warning, "as root: firewall-cmd --list-all", "the ports of %s can't be checked: %v", service, err)
+		return
+	}
+	if closed := j.Closed(); closed != "" {
+		e.found(Warning, "", "service %s: %s", service, closed)
+	}
+	for _, doubt := range j.Doubts {
+		e.found(Warning, "connect to it from a client", "service %s: %s", service, doubt)
+	}
+	for _, limit := range j.Limits {
+		e.found(OK, "", "service %s: %s", service, limit)
+	}
 }
