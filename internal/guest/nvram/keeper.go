@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -24,6 +25,8 @@ const (
 	TPMSocket     = "tpm"
 	// ReadyFile appears when QEMU may start.
 	ReadyFile = "keeper.ready"
+	// ReceivedFile tells the keeper that a migration has ended with the guest and its volume on this node.
+	ReceivedFile = "keeper.received"
 
 	tpmDir  = "swtpm"
 	tpmFile = tpmDir + "/tpm2-00.permall"
@@ -48,6 +51,8 @@ func (s State) Unpack(dir string) error {
 // A keeper saves the files of its working directory.
 type keeper struct {
 	hasVariables, hasTPM bool
+	// answered: the TPM has served the guest here, and no migration has read or written its state since.
+	answered atomic.Bool
 
 	mu    sync.Mutex
 	store *Store
@@ -71,7 +76,7 @@ func Keep(ctx context.Context, device, swtpm string) error {
 		return err
 	}
 	if k.hasTPM {
-		stop, err := serveTPM(swtpm, k.saveTPM, ended)
+		stop, err := serveTPM(swtpm, relay{save: k.saveAnswered, migrating: k.migrating, ended: ended})
 		if err != nil {
 			return err
 		}
@@ -84,7 +89,7 @@ func Keep(ctx context.Context, device, swtpm string) error {
 	case <-ctx.Done():
 	case err = <-ended:
 	}
-	return errors.Join(err, k.saveVariables())
+	return errors.Join(err, k.saveVariables(), k.saveLastTPM())
 }
 
 // watchVariables saves them after each change. The guest does not wait for that: OVMF writes them byte by byte, and
@@ -125,7 +130,33 @@ func (k *keeper) saveVariables() error {
 	return k.saveIfChanged(VariablesFile, &k.saved.Variables)
 }
 
-func (k *keeper) saveTPM() error { return k.saveIfChanged(tpmFile, &k.saved.TPM) }
+// saveAnswered saves what a command has changed. QEMU's probe is none of the guest's, and finds an arriving TPM without
+// a file.
+func (k *keeper) saveAnswered() error {
+	k.answered.Store(exists(tpmFile))
+	return k.saveIfChanged(tpmFile, &k.saved.TPM)
+}
+
+// migrating notes that the guest may go on elsewhere.
+func (k *keeper) migrating() error {
+	k.answered.Store(false)
+	return os.RemoveAll(ReceivedFile)
+}
+
+// saveLastTPM saves the TPM2_Shutdown that swtpm 0.8 and later gives a TPM when QEMU quits. Without it the next start
+// may count towards a lockout. A copy that a migration has left or not completed must never be saved (S2, S4).
+func (k *keeper) saveLastTPM() error {
+	isOurs := k.answered.Load() || exists(ReceivedFile)
+	if !k.hasTPM || !isOurs {
+		return nil
+	}
+	return k.saveIfChanged(tpmFile, &k.saved.TPM)
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}
 
 // saveIfChanged saves all parts if a file differs from its part of the saved state.
 func (k *keeper) saveIfChanged(file string, part *[]byte) error {

@@ -164,3 +164,40 @@ func TestVariablesAreSaved(t *testing.T) {
 		t.Error("the last change is lost")
 	}
 }
+
+// S2 and S4. The test writes swtpm's file itself, since only newer versions do so at the end.
+func TestLastSaveOfTheTPM(t *testing.T) {
+	const getPermanent = getState + "\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00"
+	runs := func(q fakeQEMU) { q.ask(startup) }
+	leaves := func(q fakeQEMU) { q.order(getPermanent, nil) }
+	isReceived := func(q fakeQEMU) { must(q.t, os.WriteFile(ReceivedFile, nil, 0o600)) }
+	for name, c := range map[string]struct {
+		steps []func(fakeQEMU)
+		saves bool
+	}{
+		"it has run":         {[]func(fakeQEMU){runs}, true},
+		"it has not arrived": {nil, false},
+		"it has arrived":     {[]func(fakeQEMU){isReceived}, true},
+		"it has left":        {[]func(fakeQEMU){isReceived, runs, leaves}, false},
+		"it has stayed":      {[]func(fakeQEMU){runs, leaves, runs}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			swtpm, volume := findTPM(t), emptyVolume(t)
+			must(t, Format(volume, State{}))
+			stop := startKeeper(t, volume, swtpm)
+			q := connect(t)
+			q.ask(startup) // QEMU's probe
+			q.order(switchOn, nil)
+			for _, step := range c.steps {
+				step(q)
+			}
+			must(t, os.WriteFile(tpmFile, []byte("shut down"), 0o600))
+			stop()
+			s, err := load(volume)
+			must(t, err)
+			if saved := string(s.TPM) == "shut down"; saved != c.saves {
+				t.Errorf("saved: %t", saved)
+			}
+		})
+	}
+}

@@ -118,3 +118,10 @@ func TestFromFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestTPMOfVersion12IsRefused(t *testing.T) {
+	const beginning = "\x02\x01\x00\x0a\x00\x00\x00\x00\x00\x18\x00\x01\x00\x00\x00\x08\x00\x01\x00\x22\x00\x00\x00\x00"
+	if _, err := FromFiles(nil, []byte(beginning)); err == nil {
+		t.Error("it is taken in")
+	}
+}

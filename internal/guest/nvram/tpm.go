@@ -29,12 +29,16 @@ func FindTPM() (string, error) {
 
 // A relay carries the messages between QEMU and swtpm.
 type relay struct {
-	save  func() error
-	ended chan<- error
+	// save comes before each answer to the guest, and migrating before QEMU reads or writes the TPM's whole state.
+	save, migrating func() error
+	ended           chan<- error
 }
 
-// serveTPM starts swtpm, and listens for QEMU. ended gets nil when one of them ends in order.
-func serveTPM(swtpm string, save func() error, ended chan<- error) (stop func(), err error) {
+// The orders of swtpm's control channel by which QEMU does that: CMD_GET_STATEBLOB and CMD_SET_STATEBLOB.
+const getState, setState = "\x00\x00\x00\x0c", "\x00\x00\x00\x0d"
+
+// serveTPM starts swtpm, and listens for QEMU. r.ended gets nil when one of them ends in order.
+func serveTPM(swtpm string, r relay) (stop func(), err error) {
 	control, theirs, err := socketPair()
 	if err != nil {
 		return nil, err
@@ -55,10 +59,9 @@ func serveTPM(swtpm string, save func() error, ended chan<- error) (stop func(),
 		if err != nil {
 			err = fmt.Errorf("swtpm has ended: %w", err)
 		}
-		ended <- err
+		r.ended <- err
 	}()
-	r := relay{save: save, ended: ended}
-	go func() { ended <- r.control(l, control) }()
+	go func() { r.ended <- r.control(l, control) }()
 	return func() { _ = cmd.Process.Kill() }, nil
 }
 
@@ -96,6 +99,11 @@ func (r relay) control(l *net.UnixListener, swtpm *net.UnixConn) error {
 		n, rightsLength, _, _, err := qemu.ReadMsgUnix(order, rights)
 		if n == 0 || err != nil {
 			return nil
+		}
+		if code := string(order[:min(n, len(getState))]); code == getState || code == setState {
+			if err := r.migrating(); err != nil {
+				return err
+			}
 		}
 		if rightsLength > 0 {
 			err = r.connect(swtpm, order[:n], rights[:rightsLength])

@@ -16,6 +16,9 @@ import (
 // describe them in JSON (docs/interop/firmware.json of QEMU).
 const UEFI = "uefi"
 
+// Descriptors name only versioned machine types. These match the patterns for all versions.
+const anyQ35, anyPC = "pc-q35-0", "pc-i440fx-0"
+
 // descriptorDirs in rising order of precedence.
 var descriptorDirs = []string{"/usr/share/qemu/firmware", "/etc/qemu/firmware"}
 
@@ -80,7 +83,7 @@ func (c Config) FindFirmware() (Firmware, error) {
 		return Firmware{}, nil
 	}
 	machine := c.Machine
-	if versioned := map[string]string{"q35": "pc-q35-0", "pc": "pc-i440fx-0"}[machine]; versioned != "" {
+	if versioned := map[string]string{"q35": anyQ35, "pc": anyPC}[machine]; versioned != "" {
 		machine = versioned
 	}
 	own, ownErr := os.Stat(c.FirmwareVariables)
@@ -105,4 +108,24 @@ func (c Config) FindFirmware() (Firmware, error) {
 		}
 	}
 	return Firmware{}, missing
+}
+
+// CheckVariablesSize returns an error unless some guest could run with such variables on this node.
+func CheckVariablesSize(size int64) error {
+	var sizes []int64
+	for _, d := range descriptors() {
+		template, err := os.Stat(d.Mapping.Template.Filename)
+		if err == nil && (d.suits(anyQ35, false) || d.suits(anyQ35, true) || d.suits(anyPC, false)) {
+			sizes = append(sizes, template.Size())
+		}
+	}
+	switch {
+	case len(sizes) == 0:
+		return errors.New("this node has no UEFI firmware to check the variables against: use a node that may run " +
+			"the guest, or install " + distro.Package("ovmf"))
+	case !slices.Contains(sizes, size):
+		return fmt.Errorf("the variables have %d bytes, and fit no firmware of this node, whose variables have %d: "+
+			"install the firmware that the guest has run with, or begin with new variables", size, sizes[0])
+	}
+	return nil
 }

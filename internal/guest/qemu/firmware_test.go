@@ -41,6 +41,11 @@ func TestFindFirmware(t *testing.T) {
 			t.Errorf("%+v: %+v, %v", c, f, err)
 		}
 	}
+	for size, fits := range map[int64]bool{2: true, 3: false, 4: true} {
+		if err := CheckVariablesSize(size); (err == nil) != fits {
+			t.Errorf("variables of %d bytes: %v", size, err)
+		}
+	}
 	for want, c := range map[string]Config{
 		"50-enrolled": {SecureBoot: true}, "70-small": {VariablesSize: 2},
 		"do not fit": {SecureBoot: true, VariablesSize: 2},

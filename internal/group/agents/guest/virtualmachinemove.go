@@ -250,6 +250,7 @@ func (m machine) receive(ctx context.Context, call agent.Call) agent.Result {
 		m.failWrites(ctx)
 		return host.Failed(err)
 	}
+	m.tellKeeperReceived()
 	return agent.Result{}
 }
 

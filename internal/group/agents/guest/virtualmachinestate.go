@@ -153,6 +153,16 @@ func (m machine) keeperCommand(ctx context.Context) ([]string, error) {
 	return []string{"/proc/self/exe", nvram.KeeperCommand, device, swtpm}, nil
 }
 
+// tellKeeperReceived lets it save the TPM at the guest's end, even if the guest does not use that until then.
+func (m machine) tellKeeperReceived() {
+	if m.keeper().Pid == 0 {
+		return
+	}
+	if err := os.WriteFile(filepath.Join(m.dir(), nvram.ReceivedFile), nil, 0o600); err != nil {
+		m.Note("receive", "the TPM may count the guest's next power-off as unclean: "+err.Error())
+	}
+}
+
 // stopKeeper lets it save what the guest has changed last. The kill follows if its volume does not answer.
 func (m machine) stopKeeper(ctx context.Context, keeper host.Process) {
 	ctx, cancel := context.WithTimeout(ctx, min(3*answerTime, host.TimeLeft(ctx)/2))
