@@ -69,7 +69,7 @@ func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, target *v1
 		switch check.GetCheck() {
 		case api.DrillAction:
 			failed = failed && !migrates[check.GetResource()]
-		case api.StateCheck:
+		case state.LeftBehindCheck:
 			failed = false
 		case api.MigrationCheck:
 			failed = strings.HasPrefix(check.GetMessage(), state.CannotMigrate)

@@ -86,15 +86,35 @@ const (
 	StateKey = "(state)"
 	// LeftBehindKey says which of these lie on each node's own disk, and what to do about that.
 	LeftBehindKey = "(left behind)"
+	// WouldLose begins that text, and the warning of the guest's monitor.
+	WouldLose = "a failover or switch would lose "
 )
+
+// LeftBehindCheck is the check of a drill that fails for [Standby.LeftBehind]. It tells people, and must hold up no
+// command: the guest does start, and its owner may live with the loss.
+const LeftBehindCheck = "state"
 
 // LeftBehind says that a guest would start without its UEFI variables or its TPM; empty: nothing is known. A live
 // migration takes these along, so they do not count for [Standby.Unready], which would keep evacuations from it.
 func (s Standby) LeftBehind(r *v1.Resource) string {
-	if s.Node == s.Active || s.Group.GetParallel() {
+	here := s.statusOn(s.Node, r)
+	if s.Node == s.Active || s.Group.GetParallel() || here.GetUndrilled() {
 		return ""
 	}
-	return s.statusOn(s.Node, r).GetDisks()[LeftBehindKey]
+	return here.GetDisks()[LeftBehindKey]
+}
+
+// NeverMigrates says whether a group starts and stops several resources. Only one can move while it runs.
+func NeverMigrates(s *pb.State, group string) bool {
+	moving := 0
+	for _, r := range s.GetGroups()[group].GetResources() {
+		operations := s.GetTypes()[r.GetType()].GetOperations()
+		stays := operations == v1.Operations_OPERATIONS_NONE || operations == v1.Operations_OPERATIONS_ON_ONLY
+		if Enabled(r) && !r.GetMonitorOnly() && !stays {
+			moving++
+		}
+	}
+	return moving > 1
 }
 
 // missing returns the first name of a list that another node's list lacks; empty: none, or that is not known.

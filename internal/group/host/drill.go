@@ -73,7 +73,22 @@ var deviceTypes = []string{"DiskGroup", "Volume", "CVMVolDg", "Replica", "Replic
 	"LVMVolumeGroup", "MDArray", "ISCSISession"}
 
 // Provider names the pending resource that brings a path; empty: none does.
-func (d *Findings) Provider(path string) string {
+func (d *Findings) Provider(path string) string { return d.providerByName(d.intoMount(path)) }
+
+// intoMount follows a path's symbolic links if they lead into a pending mount.
+func (d *Findings) intoMount(path string) string {
+	if !d.Awaits("Mount") || d.providerByName(path) != "" {
+		return path
+	}
+	target := FollowLinks(path)
+	by := d.providerByName(target)
+	if slices.ContainsFunc(d.Pending, func(p agent.Pending) bool { return p.Name == by && p.Type == "Mount" }) {
+		return target
+	}
+	return path
+}
+
+func (d *Findings) providerByName(path string) string {
 	for _, p := range d.Pending {
 		point := filepath.Clean(p.Attributes["MountPoint"])
 		switch {
@@ -92,6 +107,7 @@ func (d *Findings) Provider(path string) string {
 func (d *Findings) Origin(path string) string {
 	for _, p := range d.Pending { // what a resource needs comes after it
 		if p.Attributes["FSType"] == "bind" && p.Name == d.Provider(path) {
+			path = d.intoMount(path)
 			path = p.Attributes["BlockDevice"] + strings.TrimPrefix(path, filepath.Clean(p.Attributes["MountPoint"]))
 		}
 	}

@@ -33,9 +33,6 @@ const (
 // MigrationCheck judges a node for a guest as it runs. Its message begins with [state.CannotMigrate] if that is so.
 const MigrationCheck = "migration"
 
-// StateCheck fails if a guest would start without its UEFI variables or its TPM. A migration takes these along.
-const StateCheck = "state"
-
 var drillActions = []string{DrillAction, "validate", "validate-all"}
 
 const (
@@ -99,7 +96,7 @@ func (d *drill) compare(ctx context.Context, active string) {
 			d.found("disks", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
 		if why := l.standby(d.g, d.node).LeftBehind(r); why != "" {
-			d.found(StateCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
+			d.found(state.LeftBehindCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
 		if active != "" && d.isGuest(r) {
 			d.sender(l, r, active)

@@ -34,16 +34,6 @@ func (l *look) unready(g *v1.Group, node string) string {
 	return cmp.Or(l.shortOfSpace(node), l.standby(g, node).Unready())
 }
 
-// leftBehind says that a guest of a group would start on a member without its UEFI variables or its TPM.
-func (l *look) leftBehind(g *v1.Group, node string) string {
-	for _, r := range g.GetResources() {
-		if why := l.standby(g, node).LeftBehind(r); why != "" && state.MemberOf(l.State, node) != nil {
-			return r.GetName() + ": " + why
-		}
-	}
-	return ""
-}
-
 // cannotSend says what a member lacks to migrate a group to others; empty: nothing that is known.
 func (l *look) cannotSend(g *v1.Group, node string) string {
 	if state.MemberOf(l.State, node) == nil {
@@ -61,7 +51,7 @@ func (l *look) judgeStandbys() (found []finding) {
 			continue
 		}
 		for _, node := range g.GetSystemList() {
-			if why := cmp.Or(l.unready(g, node), l.leftBehind(g, node)); why != "" {
+			if why := l.unready(g, node); why != "" {
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready for %s: %s", node, name, why)})
 			} else if why := l.cannotSend(g, node); why != "" && !strings.Contains(why, state.CannotMigrateAsItIs) {
 				found = append(found, finding{text: fmt.Sprintf("%s is not ready to send %s: %s", node, name, why)})
@@ -142,11 +132,15 @@ func (l *look) resourceWarnings() (out []*v1.Condition) {
 		for _, node := range state.SortedKeys(nodes) {
 			for _, r := range l.GetGroups()[group].GetResources() {
 				if text := nodes[node].GetResources()[r.GetName()].GetWarning(); text != "" {
-					out = append(out, &v1.Condition{Code: "resource-warning", Severity: v1.Severity_SEVERITY_WARNING,
-						Node: node, Message: fmt.Sprintf("%s on %s: %s", r.GetName(), node, text)})
+					out = append(out, resourceWarning(r, node, text))
 				}
 			}
 		}
 	}
 	return out
+}
+
+func resourceWarning(r *v1.Resource, node, text string) *v1.Condition {
+	return &v1.Condition{Code: "resource-warning", Severity: v1.Severity_SEVERITY_WARNING,
+		Node: node, Message: fmt.Sprintf("%s on %s: %s", r.GetName(), node, text)}
 }

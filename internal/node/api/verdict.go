@@ -443,6 +443,7 @@ func (l *look) conditions(nodes []*v1.NodeInfo, groups []*v1.GroupInfo) (out []*
 	}
 	out = append(out, leaderConditions(groups)...)
 	out = append(out, l.resourceWarnings()...)
+	out = append(out, l.leftBehindWarnings()...)
 	out = append(out, l.versionConditions()...)
 	out = append(out, l.quorumConditions()...)
 	out = append(out, l.fenceConditions()...)

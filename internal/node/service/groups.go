@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 const (
@@ -217,7 +218,7 @@ func (p *Plan) drill(ctx context.Context, g *v1.Group, node string) error {
 	switch {
 	case err != nil:
 		return err
-	case !r.GetWould():
+	case !r.GetWould() && !onlyLeavesBehind(r.GetChecks()):
 		return errors.New(r.GetVerdict())
 	}
 	if err := p.portsAreOpen(ctx, g, node); err != nil {
@@ -227,6 +228,19 @@ func (p *Plan) drill(ctx context.Context, g *v1.Group, node string) error {
 		return nil
 	}
 	return p.portsAreFree(ctx, g.GetService(), node)
+}
+
+// onlyLeavesBehind says whether a drill has failed only for what a guest would forget.
+func onlyLeavesBehind(checks []*v1.DrillCheck) (found bool) {
+	for _, c := range checks {
+		switch result := c.GetResult(); {
+		case c.GetCheck() == state.LeftBehindCheck:
+			found = true
+		case result == v1.DrillResult_DRILL_RESULT_FAILED, result == v1.DrillResult_DRILL_RESULT_UNKNOWN:
+			return false
+		}
+	}
+	return found
 }
 
 // portsAreFree looks at what only the recipe knows. A program may have taken a port since the service was made.

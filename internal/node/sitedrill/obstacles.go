@@ -39,6 +39,7 @@ func (p *Plan) RenewUnready(ctx context.Context, groups apiclient.GroupService, 
 	for _, check := range m.GetChecks() {
 		switch {
 		case check.GetResource() == "": // the group as a whole lacks its ticket
+		case check.GetCheck() == state.LeftBehindCheck:
 		case check.GetResult() == v1.DrillResult_DRILL_RESULT_UNKNOWN:
 			unready = cmp.Or(unready, p.Unready)
 		case check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED &&

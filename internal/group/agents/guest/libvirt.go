@@ -293,7 +293,7 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 	}
 	r.Attached = strings.Join(attached, "\n")
 	if leftBehind != "" && d.a["OwnDisks"] != "true" && r.Warning == "" {
-		r.Warning = "a failover or switch would lose " + leftBehind + ": move that to a Mount or shared storage"
+		r.Warning = wouldLose(leftBehind)
 	}
 	if transient && state == "running" {
 		r.Warning = "the domain is not defined on this node, so it could not start here again: run virsh define"

@@ -39,7 +39,7 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 		}
 		drillDisks(ctx, a, paths, f)
 		drillBackingFiles(ctx, a, c.Layered(), f)
-		drillMemories(a, c.Memories(), f)
+		drillMemories(ctx, a, c.Memories(), f)
 		drillUUID(ctx, c.UUID(), f)
 		media, err := c.Media()
 		if err != nil {
@@ -80,27 +80,6 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 	drillTargets(ctx, a, local, f)
 }
 
-// drillMemories notes the UEFI variables and the TPM that a start here would take from this node's own disk. The
-// cluster reports that for each node but the guest's, where the group's own mounts look local too.
-func drillMemories(a map[string]string, memories []virt.Memory, f *host.Findings) {
-	var own []virt.Memory
-	for _, m := range memories {
-		switch path := f.Origin(m.Path); {
-		case a["OwnDisks"] == "true" || f.Provider(path) != "":
-		case (virt.Memory{Path: path}).IsLocal():
-			own = append(own, m)
-			// An agent of another product may mount it first, and the cluster then ignores what is noted below.
-			f.Unchecked("%s in %s, which may differ between the nodes", m.What, m.Path)
-		default:
-			f.Unchecked("whether all nodes share %s in %s", m.What, m.Path)
-		}
-	}
-	if len(own) > 0 {
-		f.Disks[state.LeftBehindKey] = "a failover or switch would lose " + virt.Describe(own) + ": move that to a " +
-			"Mount that the guest requires or to shared storage, or accept the loss with OwnDisks: true"
-	}
-}
-
 // drillUUID notes the domain's UUID, and compares it with the running one's. libvirt refuses to migrate to another.
 func drillUUID(ctx context.Context, uuid string, f *host.Findings) {
 	f.Disks[state.HardwareKey] = uuid
@@ -135,6 +114,9 @@ func autostartAdvice(a map[string]string) string {
 // drillTargets notes the members that libvirt could not reach. It skips nodes that are away or leave. local are
 // files of this node that the running domain writes, and its definition lacks.
 func drillTargets(ctx context.Context, a map[string]string, local []string, f *host.Findings) {
+	if neverMigrates(ctx, f) {
+		return
+	}
 	var unreachable []string
 	for _, node := range f.Nodes {
 		if node == f.Host.Node || !isRunning(ctx, f.Host, node) {
@@ -153,6 +135,14 @@ func drillTargets(ctx context.Context, a map[string]string, local []string, f *h
 		f.Unready = strings.Join(unreachable, "; ")
 		f.OK("it could start, but %s", f.Unready)
 	}
+}
+
+func neverMigrates(ctx context.Context, f *host.Findings) (never bool) {
+	if f.Host.Cluster == nil {
+		return false
+	}
+	_ = f.Host.Cluster.Read(ctx, func(s *statepb.State) { never = state.NeverMigrates(s, f.Key.Group) })
+	return never
 }
 
 func isRunning(ctx context.Context, h *host.Host, node string) (running bool) {

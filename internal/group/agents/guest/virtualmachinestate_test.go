@@ -108,12 +108,12 @@ func TestDrillFindsWhatLibvirtLeavesBehind(t *testing.T) {
 	dir := t.TempDir()
 	memories := []virt.Memory{{What: "variables", Path: dir + "/nvram/vars"}, {What: "TPM", Path: dir + "/swtpm/uuid"}}
 	left := func(own string, mounts ...string) string {
-		f := &host.Findings{Disks: map[string]string{}}
+		f := &host.Findings{Host: &host.Host{}, Disks: map[string]string{}}
 		for _, point := range mounts {
 			f.Pending = append(f.Pending,
 				agent.Pending{Name: "m", Type: "Mount", Attributes: map[string]string{"MountPoint": dir + point}})
 		}
-		drillMemories(map[string]string{"OwnDisks": own}, memories, f)
+		drillMemories(t.Context(), map[string]string{"OwnDisks": own}, memories, f)
 		return f.Disks[state.LeftBehindKey]
 	}
 	if why := left("false"); !strings.Contains(why, "variables in "+dir+"/nvram/vars and TPM in") {
