@@ -295,7 +295,7 @@ func (g *group) newReplicaCreation(ctx context.Context, q *v1.CreateReplicaReque
 	if err != nil {
 		return nil, err
 	}
-	volumes = withGuestStates(c, volumes)
+	volumes = withGuestStates(c, volumes, guestStateOf)
 	name := cmp.Or(q.Replica, q.VolumeSet, volumes[0].Name)
 	if err := layout.CheckName("replica", name); err != nil {
 		return nil, err

@@ -82,7 +82,7 @@ func (g *group) newSnapshotBatch(q *v1.CreateSnapshotsRequest) (*snapshotBatch, 
 	if err != nil {
 		return nil, err
 	}
-	sources = withGuestStates(g.Config(), sources)
+	sources = withGuestStates(g.Config(), sources, guestStateOf)
 	for _, name := range slices.Sorted(maps.Keys(q.Names)) {
 		if !slices.Contains(volumeNames(sources), name) {
 			return nil, invalid("a name is given for the snapshot of %q, which is not one of the sources", name)
@@ -178,8 +178,10 @@ func (t *snapshotBatch) take(next *recordpb.Group, source *recordpb.Volume) (err
 	if t.Label != "" {
 		name = source.Name + "." + t.Label
 	}
-	if disk, isState := strings.CutSuffix(source.Name, guestStateSuffix); isState && t.Names[disk] != "" {
-		name = t.Names[disk] + guestStateSuffix
+	for _, disk := range t.sources {
+		if t.Names[disk.Name] != "" && guestStateOf(g.Config(), disk).GetName() == source.Name {
+			name = t.Names[disk.Name] + guestStateSuffix
+		}
 	}
 	name = cmp.Or(t.Names[source.Name], name)
 	if layout.Find(next, name) != nil {

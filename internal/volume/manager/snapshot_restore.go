@@ -37,7 +37,7 @@ func (s snapshotService) Restore(
 		for _, use := range g.openUses(ctx, r.sources) {
 			m.Risks = append(m.Risks, use+", where all reads and writes would fail (a node with GFS2 then resets)")
 		}
-		m.Risks = append(m.Risks, guestStatesLeftOut(g.Config(), r.sources)...)
+		m.Risks = append(m.Risks, guestStateRisks(g.Config(), list)...)
 		r.undo = &snapshotBatch{
 			CreateSnapshotsRequest: &v1.CreateSnapshotsRequest{ReadOnly: true, Comment: "the state before a restore"},
 			g:                      g, kind: layout.SpaceOptimised, suffix: "undo-" + s.timeLabel(),

@@ -18,15 +18,37 @@ func (g *group) deleteExpired(ctx context.Context, r *recordpb.Schedule) error {
 	list, undecided := expired(g.Config(), r, stateOf)
 	g.snapshots.undecided[r.Name] = undecided
 	var faults []error
-	for _, v := range list {
-		if g.isClusterFS(v) {
+	for _, together := range expiredTogether(g.Config(), list) {
+		if slices.ContainsFunc(together, g.isClusterFS) {
 			continue
 		}
-		one := []*recordpb.Volume{v}
-		p := snapshotPlan{why: cause{"vold", progress}, apply: editEach(one, deleteSnapshot), evicted: one}
+		p := snapshotPlan{why: cause{"vold", progress}, apply: editEach(together, deleteSnapshot), evicted: together}
 		faults = append(faults, g.executePlan(ctx, p))
 	}
 	return errors.Join(faults...)
+}
+
+// expiredTogether divides expired snapshots into those that go in one change. That of a guest's state stays as long as
+// its disk's does, unless it is broken.
+func expiredTogether(c *recordpb.Group, list []*recordpb.Volume) (batches [][]*recordpb.Volume) {
+	waitsForDisk := map[string]bool{}
+	for _, disk := range layout.Snapshots(c) {
+		if state := stateSiblingOf(c, disk); state != nil && !isDeleted(disk) && state.Snapshot.Broken == "" {
+			waitsForDisk[state.Name] = true
+		}
+	}
+	for _, v := range list {
+		if waitsForDisk[v.Name] {
+			continue
+		}
+		together := []*recordpb.Volume{v}
+		// A state that has not expired may be the last good copy of a TPM, and outlives a spoilt disk.
+		if state := stateSiblingOf(c, v); waitsForDisk[state.GetName()] && slices.Contains(list, state) {
+			together = append(together, state)
+		}
+		batches = append(batches, together)
+	}
+	return batches
 }
 
 // A retained snapshot is one of a schedule, with its state.
