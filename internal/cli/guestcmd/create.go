@@ -96,8 +96,12 @@ func (g *guestCreation) seed(ctx context.Context) (_ []byte, err error) {
 
 // make the volumes and the file, and return the volumes that exist by now.
 func (g *guestCreation) make(ctx context.Context, template *v1.VolumeInfo, seed []byte) (made []string, err error) {
+	mirrors, err := mirrorsOf(ctx, g.v, template)
+	if err != nil {
+		return nil, err
+	}
 	// The guest does not start without its seed.
-	name, rules := g.report.Guest, &v1.VolumeRules{Mirrors: mirrorsOf(template)}
+	name, rules := g.report.Guest, &v1.VolumeRules{Mirrors: mirrors}
 	if _, err := kit.Call(ctx, g.v.Client, g.v.Volumes.Create, &v1.CreateVolumeRequest{
 		Group: template.Group, Name: name + "-seed", Size: int64(len(seed)), Rules: rules,
 	}); err != nil {
@@ -133,6 +137,8 @@ func (g *guestCreation) make(ctx context.Context, template *v1.VolumeInfo, seed 
 		if err != nil {
 			return made, err
 		}
+		g.report.Warnings = append(g.report.Warnings, fmt.Sprintf("%s has no state volume of the same moment, so "+
+			"the guest begins with new UEFI variables and, if it has one, a new TPM", g.from))
 	}
 	return made, g.writeGroup(ctx)
 }
@@ -140,13 +146,12 @@ func (g *guestCreation) make(ctx context.Context, template *v1.VolumeInfo, seed 
 // separate a clone from the template, once it is filled.
 func (g *guestCreation) separate(ctx context.Context, group, name string) error {
 	return g.a.Wait(ctx, func(p *kit.Progress) (bool, error) {
-		m, err := kit.Call(ctx, g.v.Client, g.v.Snapshots.List, &v1.ListSnapshotsRequest{Group: group})
+		clone, err := snapshotInfo(ctx, g.v, group, name)
 		if err != nil {
 			return false, err
 		}
-		i := slices.Index(kit.NamesOf(m.Snapshots), name)
-		if i >= 0 && m.Snapshots[i].State == "filling" {
-			p.ShowCalmly(fmt.Sprintf("copying the template: %s left", kit.Size(m.Snapshots[i].Left)))
+		if clone.GetState() == "filling" {
+			p.ShowCalmly(fmt.Sprintf("copying the template: %s left", kit.Size(clone.Left)))
 			return false, nil
 		}
 		q := &v1.DissociateSnapshotsRequest{Group: group, Snapshots: []string{name}}

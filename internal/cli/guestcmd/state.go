@@ -14,6 +14,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
+	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 )
 
 func stateCommand(a *kit.App) *cobra.Command {
@@ -42,7 +44,9 @@ while the guest is off.`,
 				if err != nil {
 					return err
 				}
-				mirrors = mirrorsOf(m.Volume)
+				if mirrors, err = mirrorsOf(ctx, v, m.Volume); err != nil {
+					return err
+				}
 			}
 			name := args[0] + nvram.Suffix
 			if _, err := makeState(ctx, v, name, mirrors, state); err != nil {
@@ -72,7 +76,11 @@ func stateOfFiles(variables, tpm string) (_ nvram.State, err error) {
 	if err != nil {
 		return nvram.State{}, err
 	}
-	return nvram.FromFiles(flash, permanent)
+	state, err := nvram.FromFiles(flash, permanent)
+	if err == nil && len(flash) > 0 {
+		err = qemu.CheckVariablesSize(int64(len(flash)))
+	}
+	return state, err
 }
 
 func stateResetCommand(a *kit.App) *cobra.Command {
@@ -92,8 +100,33 @@ boot entries, and BitLocker may ask for its recovery key.`,
 	})
 }
 
-// mirrorsOf a volume.
-func mirrorsOf(v *v1.VolumeInfo) (mirrors uint32) {
+// mirrorsOf a volume. A snapshot without disks of its own has those of its cache, or one of its source's.
+func mirrorsOf(ctx context.Context, v *kit.VolumeClient, volume *v1.VolumeInfo) (uint32, error) {
+	if len(volume.Plexes) > 0 {
+		return countPlexes(volume), nil
+	}
+	snapshot, err := snapshotInfo(ctx, v, volume.Group, volume.Name)
+	if err != nil || snapshot.GetCache() == "" {
+		return 1, err
+	}
+	cache := volume.Group + "/" + snapshot.Cache
+	m, err := kit.Call(ctx, v.Client, v.Volumes.Show, &v1.ShowVolumeRequest{Volume: cache})
+	if err != nil {
+		return 0, err
+	}
+	return countPlexes(m.Volume), nil
+}
+
+// snapshotInfo of a volume; nil: it is no snapshot.
+func snapshotInfo(ctx context.Context, v *kit.VolumeClient, group, name string) (*v1.SnapshotInfo, error) {
+	m, err := kit.Call(ctx, v.Client, v.Snapshots.List, &v1.ListSnapshotsRequest{Group: group})
+	if i := slices.Index(kit.NamesOf(m.GetSnapshots()), name); i >= 0 {
+		return m.Snapshots[i], nil
+	}
+	return nil, err
+}
+
+func countPlexes(v *v1.VolumeInfo) (mirrors uint32) {
 	for _, p := range v.Plexes {
 		if p.Volume == v.Plexes[0].Volume {
 			mirrors++
@@ -121,10 +154,22 @@ func makeState(
 		if _, err := kit.Call(ctx, v.Client, v.Volumes.Create, &v1.CreateVolumeRequest{
 			Group: group, Name: name, Size: nvram.VolumeSize, Rules: &v1.VolumeRules{Mirrors: mirrors},
 		}); err != nil {
-			return false, withNext(err, "if the disk group is full, add a disk: the state needs 2M for each mirror")
+			return false, withRoomAdvice(err, volume, mirrors)
 		}
 	}
 	return made, withDevice(ctx, v, volume, func(device string) error { return nvram.Format(device, state) })
+}
+
+// withRoomAdvice says what to do if a disk group is too full for a state volume, as it is after a recipe's --size max.
+func withRoomAdvice(err error, volume string, mirrors uint32) error {
+	if !strings.Contains(err.Error(), layout.ErrNoSpace.Error()) { // it has no code of its own
+		return err
+	}
+	group, name, _ := strings.Cut(strings.TrimSuffix(volume, nvram.Suffix), "/")
+	f := *kit.FailureOf(err)
+	return f.Then(fmt.Sprintf("add a small disk for each copy with holdfast dg add-disk %s, or keep the state in "+
+		"another shared disk group, where snapshots and replicas of the disk lack it: "+
+		"holdfast guest state create OTHER/%s-%s --mirrors %d", group, group, name, max(mirrors, 1)))
 }
 
 // withDevice runs f on a state volume that no guest has.
