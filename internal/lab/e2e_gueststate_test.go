@@ -122,7 +122,7 @@ func TestGuestStateSurvives(t *testing.T) {
 	}
 
 	t.Log("a lost volume is no new TPM")
-	r.says("n3", `holdfast group offline win; holdfast snapshot delete win/data.early win/data.nvram.early
+	r.says("n3", `holdfast group offline win; holdfast snapshot delete win/data.early
 		holdfast volume delete win/data.nvram; holdfast volume create win/data.nvram --size 2M --mirrors 2`)
 	r.refuses("n3", "holdfast group online win --node n1", "it is empty, so the guest would lose")
 	r.says("n3", "holdfast service delete win --erase --yes", "deleted, with its data")
@@ -159,4 +159,42 @@ func TestGuestStateByGuestCommands(t *testing.T) {
 	r.refuses("n1", "holdfast guest state create win/none", "none")
 	r.refuses("n1", "holdfast guest state create win/copy-seed --variables old.yaml", "no raw image")
 	r.says("n1", "holdfast guest state create win/copy-seed --variables /usr/share/OVMF/OVMF_VARS_4M.fd", "is ready")
+}
+
+// No guest runs here. The commands must see through snapshots, and find a way out of a full disk group.
+func TestGuestStateVolumes(t *testing.T) {
+	s := newHostSite(t, 2*time.Minute)
+	s.makeDiskGroup("200M")
+	holdfast := func(line string) string {
+		return s.on("n1", append([]string{"holdfast"}, strings.Fields(line)...)...)
+	}
+	create := func(guest, from string) string {
+		return holdfast("guest create " + guest + " --from " + from + " --linked --memory 32M --set Firmware=uefi " +
+			"--set CPUModel=qemu64 --out " + s.file(guest+".yaml"))
+	}
+	holdfast("volume create data/a --size 8M --mirrors 2")
+	holdfast("volume snapshot data/a --name bare")
+	holdfast("guest state create data/a")
+	holdfast("volume snapshot data/a --name early")
+	create("c1", "data/a.early")
+	if listed := holdfast("snapshot list data"); !strings.Contains(listed, "c1.nvram") {
+		t.Errorf("the clone's state is no snapshot:\n%s", listed)
+	}
+	if said := create("c2", "data/a.bare"); !strings.Contains(said, "no state volume of the same moment") {
+		t.Errorf("a clone gets new variables without a word:\n%s", said)
+	}
+	for _, volume := range []string{"c1-seed", "c2.nvram"} {
+		if shown := holdfast("volume show -o json data/" + volume); strings.Count(shown, `"disks"`) != 2 {
+			t.Errorf("%s should have two copies:\n%s", volume, shown)
+		}
+	}
+
+	holdfast("volume create data/full --size max --mirrors 2")
+	s.refused("holdfast guest state create OTHER/data-full --mirrors 2", "guest", "state", "create", "data/full")
+	for _, node := range []string{"n1", "n2"} {
+		s.on(node, "holdfast", "disk", "init", "--create", "100M", s.file("small-"+node))
+		s.on(node, "holdfast", "disk", "share", s.file("small-"+node))
+	}
+	holdfast("dg create other --shared " + s.file("small-n1") + " n2:" + s.file("small-n2"))
+	holdfast("guest state create other/data-full --mirrors 2")
 }
