@@ -46,6 +46,7 @@ const rootFD = 3
 //	touch FILE                         open and close it
 //	resize DEVICE FILE                 after the volume has grown
 //	remove DEVICE FILE check|force     the loop device, if it is still there
+//	tune-nbd DEVICE
 //	resize-nbd DEVICE BACKEND SIZE
 //	remove-nbd DEVICE check|force
 //	unprotect DEVICE                   after somebody else has removed it
@@ -119,6 +120,8 @@ func help(args []string, out io.Writer) (string, error) {
 			return "", nil
 		}
 		return l.Device, l.Remove(force)
+	case "tune-nbd":
+		return name, blockdev.TuneNBD(name)
 	case "resize-nbd":
 		size, err := strconv.ParseInt(arg(3), 10, 64)
 		if err != nil {

@@ -35,15 +35,15 @@ func (d *Device) addNBD(ctx context.Context, device block.Device) error {
 		Size: info.Size, BlockSize: info.BlockSize, Flags: d.export.Flags(), Patience: withoutServer,
 		Backend: d.kept.File,
 	})
-	if path == "" {
-		return err
-	}
 	if err != nil {
-		d.manager.o.Log.Warn("pauses are longer after the death of iod", "error", err)
+		return err
 	}
 	d.kept.Device = path
 	if err := d.serveNBD(socket); err != nil {
 		return errors.Join(err, blockdev.RemoveNBD(path, true))
+	}
+	if _, err := d.manager.help(ctx, -1, "tune-nbd", path); err != nil {
+		d.manager.o.Log.Warn("a block device lacks a setting", "error", err)
 	}
 	return d.keep()
 }

@@ -75,7 +75,7 @@ func nbdFamilyID() (uint16, error) {
 }
 
 // AddNBD makes a device and returns its path and the socket on which the kernel
-// speaks to its server, in the transmission phase of the protocol.
+// speaks to its server, in the transmission phase of the protocol. Serve it, and then call [TuneNBD].
 func AddNBD(o NBDOptions) (device string, server int, err error) {
 	server, kernel, err := socketPair()
 	if err != nil {
@@ -92,11 +92,19 @@ func AddNBD(o NBDOptions) (device string, server int, err error) {
 		unix.Close(server)
 		return "", -1, fmt.Errorf("make an nbd device: %w", err)
 	}
-	timeout := fmt.Sprint(lostAfter.Milliseconds())
-	if err := os.WriteFile("/sys/block/"+strings.TrimPrefix(device, "/dev/")+"/queue/io_timeout", []byte(timeout), 0); err != nil {
-		return device, server, fmt.Errorf("%s: requests of a server that is killed would be missed for 30 s: %w", device, err)
+	return device, server, nil
+}
+
+// TuneNBD sets the timeout of a new device, and has it pass flushes on. Its server must run: newer kernels wait for the
+// requests under way, and udev reads a device as soon as it appears.
+func TuneNBD(device string) error {
+	unflushed := passFlushes(device)
+	file := "/sys/block/" + strings.TrimPrefix(device, "/dev/") + "/queue/io_timeout"
+	err := os.WriteFile(file, fmt.Append(nil, lostAfter.Milliseconds()), 0)
+	if err != nil {
+		err = fmt.Errorf("%s: requests of a server that is killed would be missed for 30 s: %w", device, err)
 	}
-	return device, server, passFlushes(device)
+	return errors.Join(unflushed, err)
 }
 
 func socketPair() (server, kernel int, err error) {

@@ -79,6 +79,9 @@ func TestVMReconnect(t *testing.T) {
 		t.Fatal(err)
 	}
 	disconnect := s.serve(t, socket)
+	if err := TuneNBD(device); err != nil {
+		t.Fatal(err)
+	}
 	if found := FindNBD("data/vol"); found != device {
 		t.Errorf("found %q, not %s", found, device)
 	}

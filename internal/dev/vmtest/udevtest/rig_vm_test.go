@@ -82,6 +82,7 @@ func serveNBD(t *testing.T, loop *ring.Loop, name string, content block.Device) 
 	})
 	check(t, err)
 	check(t, loop.Call(func() { serve.Kernel(loop, socket, export, slog.New(slog.DiscardHandler)) }))
+	check(t, blockdev.TuneNBD(device))
 	t.Cleanup(func() { check(t, blockdev.RemoveNBD(device, true)) })
 	return device
 }
