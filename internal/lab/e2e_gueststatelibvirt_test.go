@@ -114,7 +114,9 @@ func TestGuestStateOfLibvirtOnAMount(t *testing.T) {
 		}
 	}
 	t.Log("on the Mount, both come to another node, and back when that loses the power")
-	remembers(func() { shell("n1", "holdfast group online box --node n2") })
+	remembers(func() { // the disk group counts as online on its master, once that is probed
+		shell("n1", "until holdfast group offline box && holdfast group online box --node n2; do sleep 0.2; done")
+	})
 	shell("n1", "holdfast group drill box --node n1")
 	remembers(func() {
 		_, err := s.Kill("n2")
