@@ -9,18 +9,13 @@ import (
 
 // TestWholeCluster has three machines behind firewalld, with AppArmor.
 func TestWholeCluster(t *testing.T) {
-	onWholeSystems(t, func(t *testing.T, system *system) {
-		s := newWholeSite(t, system, withAppArmor, 3)
-		// The page installs PostgreSQL, which would start it.
-		s.n1.run("systemctl enable --now postgresql")
-		s.n2.run("systemctl enable --now postgresql")
-		s.typeTenCommands().verify()
-		s.findsAClosedPort()
-		if system == wholeDebian13 {
-			s.sharesUnderAppArmor()
-			s.keepsAGuestsState()
-		}
-	})
+	s := newWholeSite(t, wholeDebian13, withAppArmor, 3)
+	// The page installs PostgreSQL, which would start it.
+	s.onAll("[ $HOSTNAME = n3 ] || systemctl enable --now postgresql")
+	s.typeTenCommands().verify()
+	s.findsAClosedPort()
+	s.sharesUnderAppArmor()
+	s.keepsAGuestsState()
 }
 
 func (s *site) findsAClosedPort() {

@@ -10,21 +10,18 @@ import (
 
 // TestWholeDisks has one machine with LUNs, udev, LVM, md and multipathd. It begins with the last release.
 func TestWholeDisks(t *testing.T) {
-	t.Parallel()
-	onWholeSystems(t, func(t *testing.T, system *system) {
-		old := releasePackage(t, thirdRelease)
-		m := newWholeSite(t, system, withAppArmor, 1).n1
-		m.upload(old, "old.deb")
-		m.upgradesUnderAMount()
-		m.keepsDevices()
-		m.leavesGuestsLVMAlone()
-		m.losesItsLUNToMultipathd()
-	})
-}
-
-func onWholeSystems(t *testing.T, test func(*testing.T, *system)) {
-	t.Run("12", func(t *testing.T) { test(t, wholeDebian12) })
-	t.Run("13", func(t *testing.T) { test(t, wholeDebian13) })
+	old := releasePackage(t, thirdRelease)
+	for name, system := range map[string]*system{"12": wholeDebian12, "13": wholeDebian13} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			m := newWholeSite(t, system, withAppArmor, 1).n1
+			m.upload(old, "old.deb")
+			m.upgradesUnderAMount()
+			m.keepsDevices()
+			m.leavesGuestsLVMAlone()
+			m.losesItsLUNToMultipathd()
+		})
+	}
 }
 
 // releasePackage returns the .deb of an earlier commit. It stays in the cache.
@@ -62,7 +59,7 @@ func (m *machine) startWriter(volume string) {
 func (m *machine) writerGoesOn() {
 	m.t.Helper()
 	m.run(`written() { systemctl -q is-active writer && echo $((0 + $(cat /run/written 2>/dev/null) + 0)); }
-		before=$(written); while now=$(written); ((now < before + 20)); do sleep 1; test "$now"; done`)
+		before=$(written); while now=$(written); ((now < before + 20)); do sleep 0.2; test "$now"; done`)
 }
 
 // endWriter finds each line that was durable, without the cache.
