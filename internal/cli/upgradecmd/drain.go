@@ -2,10 +2,13 @@ package upgradecmd
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/iod"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 )
@@ -21,6 +24,22 @@ func (u *upgradeRun) checkDevices(ctx context.Context) error {
 		return notDrained(err.Error() + "; nothing was changed")
 	}
 	return nil
+}
+
+// checkDevicesGoBack refuses while the kernel needs iod's journal to keep a device, which earlier releases can't read.
+func checkDevicesGoBack(ctx context.Context) error {
+	links, err := attach.WithJournal(ctx, runDir)
+	if err != nil {
+		return fmt.Errorf("the block devices can't be checked: %w; nothing was changed", err)
+	}
+	if len(links) == 0 {
+		return nil
+	}
+	return &kit.Failure{
+		Code:    errcode.Conflict,
+		Message: "on this kernel the previous program can't take over " + human.List(links) + "; nothing was changed",
+		Next:    "move their groups away, or unmount and detach the volumes; then repeat this command",
+	}
 }
 
 func notDrained(why string) error {

@@ -266,6 +266,9 @@ func (u *upgradeRun) checkWayBack(ctx context.Context) error {
 	if err := u.record.MayGoBack(protocol); err != nil {
 		return &kit.Failure{Code: errcode.Conflict, Message: "there is no way back: " + err.Error()}
 	}
+	if err := checkDevicesGoBack(ctx); err != nil {
+		return err
+	}
 	return u.checkLevels(ctx)
 }
 

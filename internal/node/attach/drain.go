@@ -31,6 +31,18 @@ import (
 // mayLackResend says whether the kernel is older than 6.9. To try it out would repeat requests that are in service.
 var mayLackResend = func() bool { return kernelIsBefore(6, 9) }
 
+// WithJournal returns the links of the devices that an iod of a release without journals could not take over.
+func WithJournal(ctx context.Context, runDir string) (links []string, _ error) {
+	items, err := handedOver(ctx, runDir)
+	for _, i := range items {
+		if d := Attached(i); d != nil && len(i.Files) > journalFile {
+			links = append(links, d.Link)
+		}
+		_ = i.Close()
+	}
+	return links, err
+}
+
 // Drained are the devices whose requests are held back.
 type Drained struct {
 	// Volumes are their identities.

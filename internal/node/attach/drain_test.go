@@ -65,6 +65,15 @@ func TestDrain(t *testing.T) {
 	}
 }
 
+// The way back to a release without journals must know which devices have one.
+func TestWithJournal(t *testing.T) {
+	t.Setenv(journalVariable, "1")
+	n := startNode(t, 16, "")
+	if links, err := WithJournal(t.Context(), n.dir); len(links) != 1 || err != nil {
+		t.Errorf("these have a journal: %q, %v", links, err)
+	}
+}
+
 // A drain that fails says so, and its iod serves on.
 func TestFailedDrain(t *testing.T) {
 	t.Setenv(oldKernelVariable, "1")
