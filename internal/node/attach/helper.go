@@ -127,6 +127,8 @@ func help(args []string, out io.Writer) (string, error) {
 		if err != nil {
 			return "", err
 		}
+		// A resize waits for open requests while it holds a lock that a reconnection needs. This waits without it.
+		_ = blockdev.TuneNBD(name)
 		return name, blockdev.ResizeNBD(name, arg(2), size)
 	case "remove-nbd":
 		return name, blockdev.RemoveNBD(name, force)
