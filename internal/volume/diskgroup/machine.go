@@ -272,7 +272,8 @@ func (m *Machine) Commit(g *recordpb.Group, cause *recordpb.Cause) ([]*IO, error
 	}
 	copies := spread(g, m.own, m.usable)
 	if len(copies) == 0 {
-		return nil, &RefusedError{ErrMissing, "no disk that can hold a copy of the configuration would be left" + m.faults(g), ""}
+		why := "no disk that can hold a copy of the configuration would be left" + m.faults(g)
+		return nil, &RefusedError{ErrMissing, why, ""}
 	}
 	if !equalCopies(copies, g.GetCopies()) {
 		g.Copies, g.Before = copies, last.GetCopies()

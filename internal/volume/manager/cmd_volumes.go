@@ -233,8 +233,8 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 	return nil
 }
 
-// leftoverWarning says what a forced start would show of earlier volumes; empty: the volume needs no force. Such a start
-// is the last resort, so it zeroes nothing: the records can't tell for certain which places hold no data.
+// leftoverWarning says what a forced start would show of earlier volumes; empty: the volume needs no force. Such a
+// start is the last resort, so it zeroes nothing: the records can't tell for certain which places hold no data.
 func (g *group) leftoverWarning(c *recordpb.Group, v *recordpb.Volume) (warning string) {
 	const leftovers = "what its disks held before, which may be a deleted volume's data"
 	away := func(p *recordpb.Plex) bool { return g.unopenedDiskOf(c, p) != "" }

@@ -29,7 +29,8 @@ func TestForcedStartZeroesNothing(t *testing.T) {
 			s.c.runFor(time.Minute, nil)
 
 			var refusal error
-			s.Go(func() { _, refusal = s.m.Do(context.Background(), Caller{}, &v1.StartVolumeRequest{Volume: "data/v"}) })
+			start := &v1.StartVolumeRequest{Volume: "data/v"}
+			s.Go(func() { _, refusal = s.m.Do(context.Background(), Caller{}, start) })
 			s.c.runFor(time.Minute, func() bool { return refusal != nil })
 			started := s.do(&v1.StartVolumeRequest{Volume: "data/v", Force: true}).(*v1.StartVolumeResponse)
 			for _, text := range []string{fmt.Sprint(refusal), fmt.Sprint(started.Volume.Conditions)} {

@@ -41,11 +41,26 @@ func stateSiblingOf(c *recordpb.Group, v *recordpb.Volume) *recordpb.Volume {
 	}
 	// One refresh can give several pairs the same moment.
 	for _, s := range siblings {
-		if s.Name == v.Name+guestStateSuffix || s.Name == state.Name+strings.TrimPrefix(v.Name, disk.Name) {
+		if areNamesakes(c, v, s) {
 			return s
 		}
 	}
 	return nil
+}
+
+// namesakeSiblingOf is the sibling that a command may delete or overwrite unasked. One that has a name of its own is
+// somebody's to keep.
+func namesakeSiblingOf(c *recordpb.Group, v *recordpb.Volume) *recordpb.Volume {
+	if s := stateSiblingOf(c, v); s != nil && areNamesakes(c, v, s) {
+		return s
+	}
+	return nil
+}
+
+// areNamesakes says whether the snapshot of a state has the name that it gets when it is taken with that of its disk.
+func areNamesakes(c *recordpb.Group, disk, state *recordpb.Volume) bool {
+	label := strings.TrimPrefix(disk.Name, layout.SourceOf(c, disk).Name)
+	return state.Name == disk.Name+guestStateSuffix || state.Name == layout.SourceOf(c, state).Name+label
 }
 
 // takenWith are the snapshots of a source that have the moment of another snapshot.
@@ -57,7 +72,7 @@ func takenWith(c *recordpb.Group, source, other *recordpb.Volume) []*recordpb.Vo
 
 func sameMoment(a, b *recordpb.Volume) bool { return a.Snapshot.Generation == b.Snapshot.Generation }
 
-// A pairing is [guestStateOf] or [stateSiblingOf].
+// A pairing is [guestStateOf], [stateSiblingOf] or [namesakeSiblingOf].
 type pairing func(c *recordpb.Group, disk *recordpb.Volume) *recordpb.Volume
 
 // guestDiskOf is the reverse of a pairing; nil: the volume is no disk's state.
@@ -93,7 +108,7 @@ func withGuestStates(c *recordpb.Group, disks []*recordpb.Volume, stateOf pairin
 // checkNoStateAlone refuses to refresh a state's snapshot without that of its disk, which would lose its sibling.
 func checkNoStateAlone(c *recordpb.Group, list []*recordpb.Volume) error {
 	for _, v := range list {
-		disk := guestDiskOf(c, v, stateSiblingOf)
+		disk := guestDiskOf(c, v, namesakeSiblingOf)
 		if disk != nil && !slices.Contains(volumeNames(list), disk.Name) {
 			return refused("snapshot %s has the UEFI variables and TPM of %s: refresh that, which includes both",
 				v.Name, disk.Name)

@@ -79,6 +79,14 @@ func TestGuestStateSnapshotIsDeleted(t *testing.T) {
 	s.has("db.late.nvram", "..")
 }
 
+func TestGuestStateWithItsOwnNameStays(t *testing.T) {
+	s := guestSite(t, "early")
+	s.do(&v1.SetVolumeRequest{Volume: "data/db.nvram.early", NewName: new("precious")})
+	s.do(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"db.early"}})
+	s.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: []string{"db.early"}})
+	s.has("precious", "e.")
+}
+
 func TestGuestStateSnapshotIsRefreshed(t *testing.T) {
 	s := guestSite(t, "early", "late")
 	s.refuses(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"db.nvram.early"}}, "TPM of db.early")

@@ -37,7 +37,7 @@ func (s snapshotService) Delete(
 	ctx context.Context, q *v1.DeleteSnapshotsRequest,
 ) (*v1.DeleteSnapshotsResponse, error) {
 	err := s.withSnapshots(ctx, q, "delete", func(g *group, list []*recordpb.Volume, why cause) error {
-		list = withGuestStates(g.Config(), list, stateSiblingOf)
+		list = withGuestStates(g.Config(), list, namesakeSiblingOf)
 		if err := g.checkNoClusterFS(ctx, list...); err != nil {
 			return err
 		}
@@ -146,7 +146,7 @@ func (s snapshotService) Refresh(
 		if err := checkNoStateAlone(g.Config(), list); err != nil {
 			return err
 		}
-		list = withGuestStates(g.Config(), list, stateSiblingOf)
+		list = withGuestStates(g.Config(), list, namesakeSiblingOf)
 		g.replicas.awaitApplied(ctx, sourcesOfSnapshots(g.Config(), list))
 		state := s.observe(ctx, g).state
 		equip := editEach(list, func(next *recordpb.Group, v *recordpb.Volume) error {
@@ -230,7 +230,7 @@ func (s snapshotService) Reattach(
 ) (*v1.ReattachSnapshotsResponse, error) {
 	m := &v1.ReattachSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "reattach", func(g *group, list []*recordpb.Volume, why cause) error {
-		list = withGuestStates(g.Config(), list, stateSiblingOf)
+		list = withGuestStates(g.Config(), list, namesakeSiblingOf)
 		if err := g.checkNoClusterFS(ctx, list...); err != nil {
 			return err
 		}

@@ -17,12 +17,18 @@ func (g *group) deleteExpired(ctx context.Context, r *recordpb.Schedule) error {
 	stateOf := func(v *recordpb.Volume) string { return g.judgeSnapshot(v, state).State }
 	list, undecided := expired(g.Config(), r, stateOf)
 	g.snapshots.undecided[r.Name] = undecided
+	unlessKept := func(next *recordpb.Group, v *recordpb.Volume) error {
+		if v.Snapshot.GetSchedule() != r.Name { // a new name takes it out of its schedule
+			return stale("snapshot %s was renamed meanwhile", v.Name)
+		}
+		return deleteSnapshot(next, v)
+	}
 	var faults []error
 	for _, together := range expiredTogether(g.Config(), list) {
 		if slices.ContainsFunc(together, g.isClusterFS) {
 			continue
 		}
-		p := snapshotPlan{why: cause{"vold", progress}, apply: editEach(together, deleteSnapshot), evicted: together}
+		p := snapshotPlan{why: cause{"vold", progress}, apply: editEach(together, unlessKept), evicted: together}
 		faults = append(faults, g.executePlan(ctx, p))
 	}
 	return errors.Join(faults...)
