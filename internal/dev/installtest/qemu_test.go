@@ -28,7 +28,7 @@ const (
 )
 
 // slowClocks make time pass five times slower in QEMU. Emulation is about 15 times slower, and the machines share the
-// host's processors. At the real pace, their daemons would spend all their time on heartbeats and on what has timed out.
+// host's processors. At the real pace, their daemons would spend all their time on heartbeats and on repeated calls.
 var slowClocks = []string{"LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1", "FAKETIME=+0 x0.2"}
 
 // emulated is a machine in QEMU, with the kernel of its system. It takes commands by ssh.

@@ -55,7 +55,8 @@ func (s *site) keepsAGuestsState() {
 	s.n1.upload(image, "rememberer.img")
 	s.onAll("truncate -s 200M /srv/disk")
 	s.n1.run(`holdfast service create guest win --yes --disk n1:/srv/disk --disk n2:/srv/disk --size 16M \
-		--from /root/rememberer.img --set memory=256M --set cpus=1 --set stop_wait=1ms --set firmware=uefi --set tpm=true`)
+		--from /root/rememberer.img --set memory=256M --set cpus=1 --set stop_wait=1ms \
+		--set firmware=uefi --set tpm=true`)
 	s.n1.await("holdfast resource action win-vm logs --node n1", "…found 0 0, now 3 3.")
 	s.n1.run("holdfast group switch win --to n2")
 	s.n2.await("holdfast resource action win-vm logs --node n2 | grep -E 'found [1-9][0-9]* [1-9]'")

@@ -74,7 +74,7 @@ func (s *site) runsAConfinedDatabase() {
 	s.step("the recipe's PostgreSQL is confined, and has its log")
 	s.n1.run("holdfast service create postgresql shop --yes --disk n1:/srv/disk2 --disk n2:/srv/disk2 --size 128M "+
 		"--address 10.0.1.100/24", "shop runs on n1, and n2 can take it over")
-	s.n1.run("ps -o label= -C postgres; holdfast resource action shop-server logs --node n1",
+	s.n1.run("ps -o label= -C postgres; cat /var/lib/holdfast/log/shop.shop-server.log",
 		"…:postgresql_t:…", "…ready to accept connections")
 	s.n1.run("holdfast doctor || true", nothingRefused)
 	s.n2.run("holdfast doctor || true", nothingRefused)
