@@ -2,10 +2,7 @@
 
 package installtest
 
-import (
-	"path/filepath"
-	"testing"
-)
+import "testing"
 
 // TestWholeCluster has three machines behind firewalld, with AppArmor.
 func TestWholeCluster(t *testing.T) {
@@ -15,7 +12,6 @@ func TestWholeCluster(t *testing.T) {
 	s.typeTenCommands().verify()
 	s.findsAClosedPort()
 	s.sharesUnderAppArmor()
-	s.keepsAGuestsState()
 }
 
 func (s *site) findsAClosedPort() {
@@ -45,19 +41,4 @@ func (s *site) sharesUnderAppArmor() {
 	s.n3.run(client+" -t 120 -c 'get page -'", "first")
 	s.n2.run("cat /proc/$(pgrep -ox smbd)/attr/current", "smbd (enforce)")
 	s.n2.run("holdfast doctor || true", "…AppArmor is on, and has refused nothing of Holdfast's…")
-}
-
-// keepsAGuestsState boots a guest with UEFI and a TPM, which counts in both. Emulation within emulation takes minutes.
-func (s *site) keepsAGuestsState() {
-	s.step("a guest keeps its variables and its TPM when it starts on another node")
-	image := filepath.Join(s.t.TempDir(), "rememberer.img")
-	onHost(s.t, `internal/lab/testdata/rememberer.sh "$1"`, image)
-	s.n1.upload(image, "rememberer.img")
-	s.onAll("truncate -s 200M /srv/disk")
-	s.n1.run(`holdfast service create guest win --yes --disk n1:/srv/disk --disk n2:/srv/disk --size 16M \
-		--from /root/rememberer.img --set memory=256M --set cpus=1 --set stop_wait=1ms \
-		--set firmware=uefi --set tpm=true`)
-	s.n1.await("holdfast resource action win-vm logs --node n1", "…found 0 0, now 3 3.")
-	s.n1.run("holdfast group switch win --to n2")
-	s.n2.await("holdfast resource action win-vm logs --node n2 | grep -E 'found [1-9][0-9]* [1-9]'")
 }

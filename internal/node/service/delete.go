@@ -137,7 +137,7 @@ func (d *deletion) addCleanup(ctx context.Context, r *v1.Recipe, origin *v1.Serv
 			d.warn(node, "it is not in the cluster now, so what the recipe has prepared there stays")
 		}
 	}
-	d.addUnlabelling(ctx, r, nodes)
+	d.addUnlabelling(ctx, r, given["dir"], nodes)
 	if r.GetCleanup() != "" {
 		d.add("clean up on "+human.List(nodes), d.onEach(nodes, scriptWork(r.GetCleanup()), nil),
 			scriptCommand(nodes, r.GetCleanup(), d.values, nil))

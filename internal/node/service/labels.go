@@ -45,8 +45,13 @@ func (c *creation) addLabels() {
 }
 
 // addUnlabelling needs the values of the deletion.
-func (d *deletion) addUnlabelling(ctx context.Context, r *v1.Recipe, running []string) {
-	label := &v1.WorkRequest_Label{LabelLike: recipe.LabelLike(r, d.values), Remove: true}
+func (d *deletion) addUnlabelling(ctx context.Context, r *v1.Recipe, dir string, running []string) {
+	// A deletion names no disks, so its values lack the directory if the recipe also works without them.
+	values := maps.Clone(d.values)
+	if dir != "" {
+		values["dir"], values["data"] = dir, dir+"/"+recipe.DataDir
+	}
+	label := &v1.WorkRequest_Label{LabelLike: recipe.LabelLike(r, values), Remove: true}
 	if len(label.LabelLike) == 0 {
 		return
 	}
