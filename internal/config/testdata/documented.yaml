@@ -21,3 +21,10 @@ kind: Group
 name: db
 systemList: [n1, n2, n3]
 resources: [{name: db-server, type: Process, attributes: {PathName: /usr/sbin/db}}]
+---
+kind: Group
+name: cvm
+parallel: true
+systemList: [n1, n2, n3]
+resources:
+- {name: cvm-vold, type: VolumeDaemon}
