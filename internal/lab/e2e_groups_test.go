@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -42,7 +41,11 @@ func (s *site) await(group, not string) string {
 	return at
 }
 
-var restartEnded = regexp.MustCompile(`(?s)resource\.restarted.*resource\.online`)
+// restartEnded judges a group's events. A restart between two reports of its node has neither an offline nor an online.
+func restartEnded(events string) bool {
+	isOnline := strings.LastIndex(events, "resource.online") > strings.LastIndex(events, "resource.offline")
+	return isOnline && strings.Contains(events, "resource.restarted")
+}
 
 // kill what matches on a node, so often that it is not restarted in place any more.
 func (s *site) killTwice(node, group string, is func([]string) bool) {
@@ -64,7 +67,7 @@ func (s *site) killTwice(node, group string, is func([]string) bool) {
 			s.must(s.untilNew(node, is, pids))
 			// A process that dies before its monitor has seen it is a failed start, which has a limit of its own.
 			s.eventually("the restart has ended", func() bool {
-				return restartEnded.MatchString(s.cli(node, "events", "--group", group))
+				return restartEnded(s.cli(node, "events", "--group", group))
 			})
 		}
 	}
