@@ -198,7 +198,7 @@ bench-replica: ## two sites beside a plain volume; REPLICA="-jobs floor" for one
 	$(BUILD) -o bin/volbench ./internal/dev/volbench
 	./bin/volbench -groups replica -size 512 $(REPLICA)
 
-bench-fs: build ## the cluster file system beside XFS and GlusterFS; FS="--jobs tar" for one row
+bench-fs: build ## the cluster file system beside XFS, FUSE, GlusterFS and MooseFS; FS="--jobs tar" for one row
 	$(TESTRUN) -only needs,peers
 	./bin/holdfast lab bench fs $(FS)
 

@@ -19,8 +19,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/linux/thread"
 )
 
-// fsBench measures the cluster file system beside XFS on a volume like its own, and beside GlusterFS. All three have a
-// copy on n1 and on n2. n1 has the disk group.
+// fsBench measures the cluster file system beside XFS on a volume like its own, that XFS through FUSE, GlusterFS and
+// MooseFS. All have a copy on n1 and on n2. n1 has the disk group, and the master of MooseFS.
 type fsBench struct {
 	fsLab
 	files, repeats int
@@ -30,17 +30,28 @@ type fsBench struct {
 // fsTarget is a directory to measure, and the same one through another node; other is empty for XFS.
 type fsTarget struct{ dir, other string }
 
+// The targets, in the order of their columns.
+const (
+	onXFS = iota
+	onRelay
+	onServer
+	onOtherNode
+	onGluster
+	onMoose
+)
+
 const plainVolume = "data/plain"
 
 func (c *commandLine) benchFS() *cobra.Command {
 	var b fsBench
 	cmd := &cobra.Command{
 		Use: "fs", Args: cobra.NoArgs,
-		Short: "Measure the cluster file system beside XFS on a volume, and beside GlusterFS",
+		Short: "Measure the cluster file system beside XFS on a volume, plain FUSE, GlusterFS and MooseFS",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			for _, program := range []string{"glusterd", "dbench"} {
+			for _, program := range []string{"glusterd", "dbench", "mfsmaster", "mfschunkserver", "mfsmount"} {
 				if _, err := exec.LookPath(program); err != nil || os.Geteuid() != 0 {
-					return bad("it needs root, and: apt-get install glusterfs-server dbench")
+					return bad("it needs root, and: apt-get install glusterfs-server dbench " +
+						"moosefs-master moosefs-chunkserver moosefs-client")
 				}
 			}
 			ctx, stop := interruptible(cmd)
@@ -70,8 +81,9 @@ func (b *fsBench) run(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(out, "| job | XFS | on the server | on another node | GlusterFS there | × GlusterFS |")
-	fmt.Fprintln(out, "|---|---|---|---|---|---|")
+	fmt.Fprintln(out, "| job | XFS | XFS through FUSE | on the server | on another node | GlusterFS there | "+
+		"MooseFS there | × XFS | × GlusterFS |")
+	fmt.Fprintln(out, "|---|---|---|---|---|---|---|---|---|")
 	for _, job := range b.allJobs(ctx) {
 		if !chosen.MatchString(job.name) {
 			continue
@@ -80,8 +92,11 @@ func (b *fsBench) run(ctx context.Context, out io.Writer) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", job.name, err)
 		}
-		fmt.Fprintf(out, "| %s | %.0f | %.0f | %.0f | %.0f | %.2f |\n", job.name,
-			rates[0], rates[1], rates[2], rates[3], rates[2]/rates[3])
+		fmt.Fprintf(out, "| %s |", job.name)
+		for _, rate := range rates {
+			fmt.Fprintf(out, " %.0f |", rate)
+		}
+		fmt.Fprintf(out, " %.2f | %.2f |\n", rates[onOtherNode]/rates[onXFS], rates[onOtherNode]/rates[onGluster])
 	}
 	mebibytes, err := b.peakOfClient("n2")
 	if err != nil {
@@ -119,7 +134,8 @@ func (f fsLab) through(node, dir string) string {
 	return fmt.Sprintf("/proc/%d/root%s", r.Init.PID, dir)
 }
 
-// prepareScripts run in the lab's directory. Each node needs its own place for GlusterFS's state.
+// prepareScripts run in the lab's directory. Each node needs its own place for GlusterFS's state. MooseFS would
+// raise its own priority above that of the jobs.
 var prepareScripts = []struct{ nodes, script string }{
 	{"n1 n2", `holdfast disk init --create $((2 * SIZE + 256))M $PWD/disk-$NODE
 		holdfast disk share $PWD/disk-$NODE
@@ -137,6 +153,23 @@ var prepareScripts = []struct{ nodes, script string }{
 		gluster --mode=script volume create home replica 2 $N1:$PWD/brick-n1 $N2:$PWD/brick-n2 force
 		gluster volume start home`},
 	{"n1 n2", `mount -t glusterfs $N1:/home gluster`},
+	{"n1", `mkdir plain/relayed relay
+		holdfast lab relay-fs $PWD/plain/relayed $PWD/relay >relay.log 2>&1 &
+		until mountpoint -q relay; do kill -0 $!; sleep 0.1; done`},
+	{"n1", `mkdir moose moose-master; cd moose-master
+		printf 'MFSM NEW' >metadata.mfs
+		printf '%s / rw,maproot=0\n' $N1 $N2 >exports
+		printf '%s\n' WORKING_{USER,GROUP}=root NICE_LEVEL=0 DATA_PATH=$PWD EXPORTS_FILENAME=$PWD/exports >config
+		mfsmaster -c $PWD/config start`},
+	{"n1 n2", `mkdir -p moose-$NODE/chunks; cd moose-$NODE
+		echo $PWD/chunks >disks
+		printf '%s\n' WORKING_{USER,GROUP}=root NICE_LEVEL=0 DATA_PATH=$PWD HDD_CONF_FILENAME=$PWD/disks >config
+		echo MASTER_HOST=$N1 >>config
+		mfschunkserver -c $PWD/config start
+		mfsmount -H $N1 -o mfsnice=0 ../moose`},
+	{"n2", `mfssetgoal 2 moose
+		mfssettrashtime 0 moose
+		timeout 60 sh -c 'until echo >moose/probe; mfsfileinfo moose/probe | grep -q "copy 2"; do sleep 0.1; done'`},
 }
 
 func (b *fsBench) prepare(ctx context.Context) ([]fsTarget, error) {
@@ -156,11 +189,14 @@ func (b *fsBench) prepare(ctx context.Context) ([]fsTarget, error) {
 		return nil, err
 	}
 	gluster := filepath.Join(dir, "gluster")
+	moose := filepath.Join(dir, "moose")
 	return []fsTarget{
-		{dir: b.through("n1", filepath.Join(dir, "plain"))},
-		{b.through("n1", b.point()), b.through("n2", b.point())},
-		{b.through("n2", b.point()), b.through("n1", b.point())},
-		{b.through("n2", gluster), b.through("n1", gluster)},
+		onXFS:       {dir: b.through("n1", filepath.Join(dir, "plain"))},
+		onRelay:     {dir: b.through("n1", filepath.Join(dir, "relay"))},
+		onServer:    {b.through("n1", b.point()), b.through("n2", b.point())},
+		onOtherNode: {b.through("n2", b.point()), b.through("n1", b.point())},
+		onGluster:   {b.through("n2", gluster), b.through("n1", gluster)},
+		onMoose:     {b.through("n2", moose), b.through("n1", moose)},
 	}, nil
 }
 

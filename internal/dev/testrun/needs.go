@@ -108,6 +108,9 @@ var peers = []need{
 	{"nbdkit", "nbdkit"},
 	{"nbdfuse", "libnbd-bin"},
 	{"glusterd", "glusterfs-server"},
+	{"mfsmaster", "moosefs-master"},
+	{"mfschunkserver", "moosefs-chunkserver"},
+	{"mfsmount", "moosefs-client"},
 }
 
 // missing returns the needs that this machine lacks, each once.
