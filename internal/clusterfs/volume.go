@@ -5,6 +5,8 @@ import "strings"
 const (
 	// MountType is the type of the resources that mount a cluster file system.
 	MountType = "CFSMount"
+	// ShareType is that of the resources that export one by NFS.
+	ShareType = "CFSShare"
 	// DeviceDir has the block devices of volumes.
 	DeviceDir = "/dev/holdfast/"
 )

@@ -47,6 +47,7 @@ const (
 	EINTR     Errno = 4
 	EIO       Errno = 5
 	EAGAIN    Errno = 11
+	EBUSY     Errno = 16
 	EEXIST    Errno = 17
 	EINVAL    Errno = 22
 	EROFS     Errno = 30

@@ -178,6 +178,65 @@ func (Quota_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{20, 0}
 }
 
+type Export_Step int32
+
+const (
+	Export_STEP_LOOK Export_Step = 0
+	// The session's node is about to start its NFS server.
+	Export_STEP_BEGIN Export_Step = 1
+	// Since a look, that server was found running and out of its grace period.
+	Export_STEP_SETTLE Export_Step = 2
+	// It has stopped.
+	Export_STEP_END Export_Step = 3
+	// No client may reclaim a lock any more.
+	Export_STEP_FORGET Export_Step = 4
+)
+
+// Enum value maps for Export_Step.
+var (
+	Export_Step_name = map[int32]string{
+		0: "STEP_LOOK",
+		1: "STEP_BEGIN",
+		2: "STEP_SETTLE",
+		3: "STEP_END",
+		4: "STEP_FORGET",
+	}
+	Export_Step_value = map[string]int32{
+		"STEP_LOOK":   0,
+		"STEP_BEGIN":  1,
+		"STEP_SETTLE": 2,
+		"STEP_END":    3,
+		"STEP_FORGET": 4,
+	}
+)
+
+func (x Export_Step) Enum() *Export_Step {
+	p := new(Export_Step)
+	*p = x
+	return p
+}
+
+func (x Export_Step) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Export_Step) Descriptor() protoreflect.EnumDescriptor {
+	return file_internal_clusterfs_fspb_fs_proto_enumTypes[3].Descriptor()
+}
+
+func (Export_Step) Type() protoreflect.EnumType {
+	return &file_internal_clusterfs_fspb_fs_proto_enumTypes[3]
+}
+
+func (x Export_Step) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Export_Step.Descriptor instead.
+func (Export_Step) EnumDescriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22, 0}
+}
+
 type Time struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seconds       int64                  `protobuf:"zigzag64,1,opt,name=seconds,proto3" json:"seconds,omitempty"`
@@ -411,6 +470,7 @@ type Request struct {
 	//	*Request_Quota
 	//	*Request_Spares
 	//	*Request_Project
+	//	*Request_Export
 	Op            isRequest_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -700,6 +760,15 @@ func (x *Request) GetProject() *Project {
 	return nil
 }
 
+func (x *Request) GetExport() *Export {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Export); ok {
+			return x.Export
+		}
+	}
+	return nil
+}
+
 type isRequest_Op interface {
 	isRequest_Op()
 }
@@ -795,6 +864,10 @@ type Request_Project struct {
 	Project *Project `protobuf:"bytes,40,opt,name=project,proto3,oneof"`
 }
 
+type Request_Export struct {
+	Export *Export `protobuf:"bytes,50,opt,name=export,proto3,oneof"`
+}
+
 func (*Request_Hello) isRequest_Op() {}
 
 func (*Request_Recovered) isRequest_Op() {}
@@ -838,6 +911,8 @@ func (*Request_Quota) isRequest_Op() {}
 func (*Request_Spares) isRequest_Op() {}
 
 func (*Request_Project) isRequest_Op() {}
+
+func (*Request_Export) isRequest_Op() {}
 
 type Empty struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1970,7 +2045,9 @@ type Lock struct {
 	Last  uint64   `protobuf:"varint,5,opt,name=last,proto3" json:"last,omitempty"`
 	Pid   uint32   `protobuf:"varint,6,opt,name=pid,proto3" json:"pid,omitempty"`
 	// In replies: the session that has it.
-	Session       uint64 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`
+	Session uint64 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`
+	// The kernel's NFS server sets or releases it for a client. A release by a close never says so.
+	Exported      bool `protobuf:"varint,50,opt,name=exported,proto3" json:"exported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2052,6 +2129,13 @@ func (x *Lock) GetSession() uint64 {
 		return x.Session
 	}
 	return 0
+}
+
+func (x *Lock) GetExported() bool {
+	if x != nil {
+		return x.Exported
+	}
+	return false
 }
 
 type SetLock struct {
@@ -2319,6 +2403,236 @@ func (x *Project) GetEnd() bool {
 	return false
 }
 
+// Export is about the file system's export by NFS (docs/design/cluster-fs-share.md).
+type Export struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Step  Export_Step            `protobuf:"varint,1,opt,name=step,proto3,enum=holdfast.fs.v1.Export_Step" json:"step,omitempty"`
+	// With STEP_BEGIN: the resource, and a number that no export has had.
+	Name       string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	FreshEpoch uint64 `protobuf:"fixed64,3,opt,name=fresh_epoch,json=freshEpoch,proto3" json:"fresh_epoch,omitempty"`
+	// With STEP_SETTLE: the reply to the look.
+	Seen          *ExportState `protobuf:"bytes,4,opt,name=seen,proto3" json:"seen,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Export) Reset() {
+	*x = Export{}
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Export) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Export) ProtoMessage() {}
+
+func (x *Export) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Export.ProtoReflect.Descriptor instead.
+func (*Export) Descriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Export) GetStep() Export_Step {
+	if x != nil {
+		return x.Step
+	}
+	return Export_STEP_LOOK
+}
+
+func (x *Export) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Export) GetFreshEpoch() uint64 {
+	if x != nil {
+		return x.FreshEpoch
+	}
+	return 0
+}
+
+func (x *Export) GetSeen() *ExportState {
+	if x != nil {
+		return x.Seen
+	}
+	return nil
+}
+
+type ExportState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: there is no export.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Names the list of the clients that may reclaim.
+	Epoch uint64 `protobuf:"fixed64,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	// The session that exports; 0: none does now.
+	Session uint64 `protobuf:"varint,3,opt,name=session,proto3" json:"session,omitempty"`
+	// How many files are reserved for reclaims.
+	Reserved uint64 `protobuf:"varint,4,opt,name=reserved,proto3" json:"reserved,omitempty"`
+	// The server's number, and how often it has reserved a file.
+	Server        uint64 `protobuf:"varint,5,opt,name=server,proto3" json:"server,omitempty"`
+	Losses        uint64 `protobuf:"varint,6,opt,name=losses,proto3" json:"losses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportState) Reset() {
+	*x = ExportState{}
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportState) ProtoMessage() {}
+
+func (x *ExportState) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
+func (*ExportState) Descriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ExportState) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExportState) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ExportState) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *ExportState) GetReserved() uint64 {
+	if x != nil {
+		return x.Reserved
+	}
+	return 0
+}
+
+func (x *ExportState) GetServer() uint64 {
+	if x != nil {
+		return x.Server
+	}
+	return 0
+}
+
+func (x *ExportState) GetLosses() uint64 {
+	if x != nil {
+		return x.Losses
+	}
+	return 0
+}
+
+// ExportRecord is what the volume keeps of an export.
+type ExportRecord struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Name    string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Epoch   uint64                 `protobuf:"fixed64,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Session uint64                 `protobuf:"varint,3,opt,name=session,proto3" json:"session,omitempty"`
+	// Those on which clients may have locks.
+	Files         []uint64 `protobuf:"fixed64,4,rep,packed,name=files,proto3" json:"files,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportRecord) Reset() {
+	*x = ExportRecord{}
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportRecord) ProtoMessage() {}
+
+func (x *ExportRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportRecord.ProtoReflect.Descriptor instead.
+func (*ExportRecord) Descriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *ExportRecord) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ExportRecord) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ExportRecord) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *ExportRecord) GetFiles() []uint64 {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
 // Reply goes from the server to a client.
 type Reply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2347,15 +2661,16 @@ type Reply struct {
 	Inspection *Inspection `protobuf:"bytes,15,opt,name=inspection,proto3" json:"inspection,omitempty"`
 	Quotas     []*Quota    `protobuf:"bytes,16,rep,name=quotas,proto3" json:"quotas,omitempty"`
 	// A counter on the volume that rises soon after each change. A volume whose age has fallen was restored.
-	Age           uint64   `protobuf:"varint,17,opt,name=age,proto3" json:"age,omitempty"`
-	Spares        []*Grant `protobuf:"bytes,18,rep,name=spares,proto3" json:"spares,omitempty"`
+	Age           uint64       `protobuf:"varint,17,opt,name=age,proto3" json:"age,omitempty"`
+	Spares        []*Grant     `protobuf:"bytes,18,rep,name=spares,proto3" json:"spares,omitempty"`
+	Export        *ExportState `protobuf:"bytes,50,opt,name=export,proto3" json:"export,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2367,7 +2682,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2380,7 +2695,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Reply) GetId() uint64 {
@@ -2509,6 +2824,13 @@ func (x *Reply) GetSpares() []*Grant {
 	return nil
 }
 
+func (x *Reply) GetExport() *ExportState {
+	if x != nil {
+		return x.Export
+	}
+	return nil
+}
+
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	File  uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -2523,7 +2845,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2535,7 +2857,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2548,7 +2870,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Grant) GetFile() uint64 {
@@ -2590,7 +2912,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2602,7 +2924,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2615,7 +2937,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{24}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Recall) GetFile() uint64 {
@@ -2646,7 +2968,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2658,7 +2980,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2671,7 +2993,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Entry) GetName() []byte {
@@ -2717,7 +3039,7 @@ type Space struct {
 
 func (x *Space) Reset() {
 	*x = Space{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2729,7 +3051,7 @@ func (x *Space) String() string {
 func (*Space) ProtoMessage() {}
 
 func (x *Space) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2742,7 +3064,7 @@ func (x *Space) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Space.ProtoReflect.Descriptor instead.
 func (*Space) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Space) GetBlockSize() uint32 {
@@ -2799,7 +3121,7 @@ type Inspection struct {
 
 func (x *Inspection) Reset() {
 	*x = Inspection{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +3133,7 @@ func (x *Inspection) String() string {
 func (*Inspection) ProtoMessage() {}
 
 func (x *Inspection) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +3146,7 @@ func (x *Inspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
 func (*Inspection) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Inspection) GetLocks() []*Inspection_Item {
@@ -2858,7 +3180,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2870,7 +3192,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2883,7 +3205,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{28}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Record) GetKind() isRecord_Kind {
@@ -2985,7 +3307,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2997,7 +3319,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3010,7 +3332,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{29}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Pending) GetRequest() uint64 {
@@ -3041,7 +3363,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3053,7 +3375,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3066,7 +3388,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Outcome) GetRequest() uint64 {
@@ -3107,7 +3429,7 @@ type Opened struct {
 
 func (x *Opened) Reset() {
 	*x = Opened{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3119,7 +3441,7 @@ func (x *Opened) String() string {
 func (*Opened) ProtoMessage() {}
 
 func (x *Opened) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3132,7 +3454,7 @@ func (x *Opened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Opened.ProtoReflect.Descriptor instead.
 func (*Opened) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{31}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Opened) GetFile() uint64 {
@@ -3163,7 +3485,7 @@ type Inspection_Item struct {
 
 func (x *Inspection_Item) Reset() {
 	*x = Inspection_Item{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3175,7 +3497,7 @@ func (x *Inspection_Item) String() string {
 func (*Inspection_Item) ProtoMessage() {}
 
 func (x *Inspection_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3188,7 +3510,7 @@ func (x *Inspection_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection_Item.ProtoReflect.Descriptor instead.
 func (*Inspection_Item) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27, 0}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30, 0}
 }
 
 func (x *Inspection_Item) GetFile() uint64 {
@@ -3242,7 +3564,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x05ctime\x18\v \x01(\v2\x14.holdfast.fs.v1.TimeR\x05ctime\x12\x1d\n" +
 	"\n" +
 	"has_xattrs\x18\f \x01(\bR\thasXattrs\x12\x1c\n" +
-	"\tbequeaths\x18\r \x01(\bR\tbequeaths\"\xdf\t\n" +
+	"\tbequeaths\x18\r \x01(\bR\tbequeaths\"\x91\n" +
+	"\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\x06R\x04file\x12#\n" +
@@ -3275,7 +3598,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04grow\x18\x1c \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\x04grow\x12-\n" +
 	"\x05quota\x18\x1d \x01(\v2\x15.holdfast.fs.v1.QuotaH\x00R\x05quota\x120\n" +
 	"\x06spares\x18\x1e \x01(\v2\x16.holdfast.fs.v1.SparesH\x00R\x06spares\x123\n" +
-	"\aproject\x18( \x01(\v2\x17.holdfast.fs.v1.ProjectH\x00R\aprojectB\x04\n" +
+	"\aproject\x18( \x01(\v2\x17.holdfast.fs.v1.ProjectH\x00R\aproject\x120\n" +
+	"\x06export\x182 \x01(\v2\x16.holdfast.fs.v1.ExportH\x00R\x06exportB\x04\n" +
 	"\x02op\"\a\n" +
 	"\x05Empty\"B\n" +
 	"\x06Spares\x12\x14\n" +
@@ -3358,7 +3682,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\bnew_name\x18\x04 \x01(\fR\anewName\x12\x16\n" +
 	"\x06victim\x18\x05 \x01(\x06R\x06victim\x12\x1a\n" +
 	"\bexchange\x18\x06 \x01(\bR\bexchange\x12\x15\n" +
-	"\x06in_use\x18\a \x01(\bR\x05inUse\"\xb6\x01\n" +
+	"\x06in_use\x18\a \x01(\bR\x05inUse\"\xd2\x01\n" +
 	"\x04Lock\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\x06R\x05owner\x12\x14\n" +
 	"\x05flock\x18\x02 \x01(\bR\x05flock\x12,\n" +
@@ -3366,7 +3690,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x05first\x18\x04 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x05 \x01(\x04R\x04last\x12\x10\n" +
 	"\x03pid\x18\x06 \x01(\rR\x03pid\x12\x18\n" +
-	"\asession\x18\a \x01(\x04R\asession\"G\n" +
+	"\asession\x18\a \x01(\x04R\asession\x12\x1a\n" +
+	"\bexported\x182 \x01(\bR\bexported\"G\n" +
 	"\aSetLock\x12(\n" +
 	"\x04lock\x18\x01 \x01(\v2\x14.holdfast.fs.v1.LockR\x04lock\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\bR\x04wait\"l\n" +
@@ -3396,7 +3721,32 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"_max_files\"/\n" +
 	"\aProject\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\fR\x04path\x12\x10\n" +
-	"\x03end\x18\x02 \x01(\bR\x03end\"\xff\x04\n" +
+	"\x03end\x18\x02 \x01(\bR\x03end\"\xf6\x01\n" +
+	"\x06Export\x12/\n" +
+	"\x04step\x18\x01 \x01(\x0e2\x1b.holdfast.fs.v1.Export.StepR\x04step\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1f\n" +
+	"\vfresh_epoch\x18\x03 \x01(\x06R\n" +
+	"freshEpoch\x12/\n" +
+	"\x04seen\x18\x04 \x01(\v2\x1b.holdfast.fs.v1.ExportStateR\x04seen\"U\n" +
+	"\x04Step\x12\r\n" +
+	"\tSTEP_LOOK\x10\x00\x12\x0e\n" +
+	"\n" +
+	"STEP_BEGIN\x10\x01\x12\x0f\n" +
+	"\vSTEP_SETTLE\x10\x02\x12\f\n" +
+	"\bSTEP_END\x10\x03\x12\x0f\n" +
+	"\vSTEP_FORGET\x10\x04\"\x9d\x01\n" +
+	"\vExportState\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\x12\x18\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\x12\x1a\n" +
+	"\breserved\x18\x04 \x01(\x04R\breserved\x12\x16\n" +
+	"\x06server\x18\x05 \x01(\x04R\x06server\x12\x16\n" +
+	"\x06losses\x18\x06 \x01(\x04R\x06losses\"h\n" +
+	"\fExportRecord\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\x12\x18\n" +
+	"\asession\x18\x03 \x01(\x04R\asession\x12\x14\n" +
+	"\x05files\x18\x04 \x03(\x06R\x05files\"\xb4\x05\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05errno\x18\x02 \x01(\rR\x05errno\x12\x1a\n" +
@@ -3419,7 +3769,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"inspection\x12-\n" +
 	"\x06quotas\x18\x10 \x03(\v2\x15.holdfast.fs.v1.QuotaR\x06quotas\x12\x10\n" +
 	"\x03age\x18\x11 \x01(\x04R\x03age\x12-\n" +
-	"\x06spares\x18\x12 \x03(\v2\x15.holdfast.fs.v1.GrantR\x06spares\"\x8a\x01\n" +
+	"\x06spares\x18\x12 \x03(\v2\x15.holdfast.fs.v1.GrantR\x06spares\x123\n" +
+	"\x06export\x182 \x01(\v2\x1b.holdfast.fs.v1.ExportStateR\x06export\"\x8a\x01\n" +
 	"\x05Grant\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12+\n" +
 	"\x05token\x18\x02 \x01(\x0e2\x15.holdfast.fs.v1.TokenR\x05token\x12\x16\n" +
@@ -3497,109 +3848,117 @@ func file_internal_clusterfs_fspb_fs_proto_rawDescGZIP() []byte {
 	return file_internal_clusterfs_fspb_fs_proto_rawDescData
 }
 
-var file_internal_clusterfs_fspb_fs_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_internal_clusterfs_fspb_fs_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_internal_clusterfs_fspb_fs_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
+var file_internal_clusterfs_fspb_fs_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_internal_clusterfs_fspb_fs_proto_goTypes = []any{
 	(Token)(0),              // 0: holdfast.fs.v1.Token
 	(LockKind)(0),           // 1: holdfast.fs.v1.LockKind
 	(Quota_Kind)(0),         // 2: holdfast.fs.v1.Quota.Kind
-	(*Time)(nil),            // 3: holdfast.fs.v1.Time
-	(*Attr)(nil),            // 4: holdfast.fs.v1.Attr
-	(*Request)(nil),         // 5: holdfast.fs.v1.Request
-	(*Empty)(nil),           // 6: holdfast.fs.v1.Empty
-	(*Spares)(nil),          // 7: holdfast.fs.v1.Spares
-	(*Hello)(nil),           // 8: holdfast.fs.v1.Hello
-	(*Release)(nil),         // 9: holdfast.fs.v1.Release
-	(*Span)(nil),            // 10: holdfast.fs.v1.Span
-	(*Seek)(nil),            // 11: holdfast.fs.v1.Seek
-	(*Flush)(nil),           // 12: holdfast.fs.v1.Flush
-	(*Change)(nil),          // 13: holdfast.fs.v1.Change
-	(*SetAttr)(nil),         // 14: holdfast.fs.v1.SetAttr
-	(*Allocate)(nil),        // 15: holdfast.fs.v1.Allocate
-	(*Create)(nil),          // 16: holdfast.fs.v1.Create
-	(*Link)(nil),            // 17: holdfast.fs.v1.Link
-	(*Remove)(nil),          // 18: holdfast.fs.v1.Remove
-	(*Rename)(nil),          // 19: holdfast.fs.v1.Rename
-	(*Lock)(nil),            // 20: holdfast.fs.v1.Lock
-	(*SetLock)(nil),         // 21: holdfast.fs.v1.SetLock
-	(*OwnerLocks)(nil),      // 22: holdfast.fs.v1.OwnerLocks
-	(*Quota)(nil),           // 23: holdfast.fs.v1.Quota
-	(*Project)(nil),         // 24: holdfast.fs.v1.Project
-	(*Reply)(nil),           // 25: holdfast.fs.v1.Reply
-	(*Grant)(nil),           // 26: holdfast.fs.v1.Grant
-	(*Recall)(nil),          // 27: holdfast.fs.v1.Recall
-	(*Entry)(nil),           // 28: holdfast.fs.v1.Entry
-	(*Space)(nil),           // 29: holdfast.fs.v1.Space
-	(*Inspection)(nil),      // 30: holdfast.fs.v1.Inspection
-	(*Record)(nil),          // 31: holdfast.fs.v1.Record
-	(*Pending)(nil),         // 32: holdfast.fs.v1.Pending
-	(*Outcome)(nil),         // 33: holdfast.fs.v1.Outcome
-	(*Opened)(nil),          // 34: holdfast.fs.v1.Opened
-	(*Inspection_Item)(nil), // 35: holdfast.fs.v1.Inspection.Item
+	(Export_Step)(0),        // 3: holdfast.fs.v1.Export.Step
+	(*Time)(nil),            // 4: holdfast.fs.v1.Time
+	(*Attr)(nil),            // 5: holdfast.fs.v1.Attr
+	(*Request)(nil),         // 6: holdfast.fs.v1.Request
+	(*Empty)(nil),           // 7: holdfast.fs.v1.Empty
+	(*Spares)(nil),          // 8: holdfast.fs.v1.Spares
+	(*Hello)(nil),           // 9: holdfast.fs.v1.Hello
+	(*Release)(nil),         // 10: holdfast.fs.v1.Release
+	(*Span)(nil),            // 11: holdfast.fs.v1.Span
+	(*Seek)(nil),            // 12: holdfast.fs.v1.Seek
+	(*Flush)(nil),           // 13: holdfast.fs.v1.Flush
+	(*Change)(nil),          // 14: holdfast.fs.v1.Change
+	(*SetAttr)(nil),         // 15: holdfast.fs.v1.SetAttr
+	(*Allocate)(nil),        // 16: holdfast.fs.v1.Allocate
+	(*Create)(nil),          // 17: holdfast.fs.v1.Create
+	(*Link)(nil),            // 18: holdfast.fs.v1.Link
+	(*Remove)(nil),          // 19: holdfast.fs.v1.Remove
+	(*Rename)(nil),          // 20: holdfast.fs.v1.Rename
+	(*Lock)(nil),            // 21: holdfast.fs.v1.Lock
+	(*SetLock)(nil),         // 22: holdfast.fs.v1.SetLock
+	(*OwnerLocks)(nil),      // 23: holdfast.fs.v1.OwnerLocks
+	(*Quota)(nil),           // 24: holdfast.fs.v1.Quota
+	(*Project)(nil),         // 25: holdfast.fs.v1.Project
+	(*Export)(nil),          // 26: holdfast.fs.v1.Export
+	(*ExportState)(nil),     // 27: holdfast.fs.v1.ExportState
+	(*ExportRecord)(nil),    // 28: holdfast.fs.v1.ExportRecord
+	(*Reply)(nil),           // 29: holdfast.fs.v1.Reply
+	(*Grant)(nil),           // 30: holdfast.fs.v1.Grant
+	(*Recall)(nil),          // 31: holdfast.fs.v1.Recall
+	(*Entry)(nil),           // 32: holdfast.fs.v1.Entry
+	(*Space)(nil),           // 33: holdfast.fs.v1.Space
+	(*Inspection)(nil),      // 34: holdfast.fs.v1.Inspection
+	(*Record)(nil),          // 35: holdfast.fs.v1.Record
+	(*Pending)(nil),         // 36: holdfast.fs.v1.Pending
+	(*Outcome)(nil),         // 37: holdfast.fs.v1.Outcome
+	(*Opened)(nil),          // 38: holdfast.fs.v1.Opened
+	(*Inspection_Item)(nil), // 39: holdfast.fs.v1.Inspection.Item
 }
 var file_internal_clusterfs_fspb_fs_proto_depIdxs = []int32{
-	3,  // 0: holdfast.fs.v1.Attr.atime:type_name -> holdfast.fs.v1.Time
-	3,  // 1: holdfast.fs.v1.Attr.mtime:type_name -> holdfast.fs.v1.Time
-	3,  // 2: holdfast.fs.v1.Attr.ctime:type_name -> holdfast.fs.v1.Time
-	10, // 3: holdfast.fs.v1.Request.also_read:type_name -> holdfast.fs.v1.Span
-	8,  // 4: holdfast.fs.v1.Request.hello:type_name -> holdfast.fs.v1.Hello
-	6,  // 5: holdfast.fs.v1.Request.recovered:type_name -> holdfast.fs.v1.Empty
+	4,  // 0: holdfast.fs.v1.Attr.atime:type_name -> holdfast.fs.v1.Time
+	4,  // 1: holdfast.fs.v1.Attr.mtime:type_name -> holdfast.fs.v1.Time
+	4,  // 2: holdfast.fs.v1.Attr.ctime:type_name -> holdfast.fs.v1.Time
+	11, // 3: holdfast.fs.v1.Request.also_read:type_name -> holdfast.fs.v1.Span
+	9,  // 4: holdfast.fs.v1.Request.hello:type_name -> holdfast.fs.v1.Hello
+	7,  // 5: holdfast.fs.v1.Request.recovered:type_name -> holdfast.fs.v1.Empty
 	0,  // 6: holdfast.fs.v1.Request.acquire:type_name -> holdfast.fs.v1.Token
-	9,  // 7: holdfast.fs.v1.Request.release:type_name -> holdfast.fs.v1.Release
-	10, // 8: holdfast.fs.v1.Request.read:type_name -> holdfast.fs.v1.Span
-	10, // 9: holdfast.fs.v1.Request.list:type_name -> holdfast.fs.v1.Span
-	6,  // 10: holdfast.fs.v1.Request.read_link:type_name -> holdfast.fs.v1.Empty
-	6,  // 11: holdfast.fs.v1.Request.list_xattrs:type_name -> holdfast.fs.v1.Empty
-	11, // 12: holdfast.fs.v1.Request.seek:type_name -> holdfast.fs.v1.Seek
-	6,  // 13: holdfast.fs.v1.Request.space:type_name -> holdfast.fs.v1.Empty
-	12, // 14: holdfast.fs.v1.Request.flush:type_name -> holdfast.fs.v1.Flush
-	13, // 15: holdfast.fs.v1.Request.change:type_name -> holdfast.fs.v1.Change
-	21, // 16: holdfast.fs.v1.Request.set_lock:type_name -> holdfast.fs.v1.SetLock
-	20, // 17: holdfast.fs.v1.Request.test_lock:type_name -> holdfast.fs.v1.Lock
-	6,  // 18: holdfast.fs.v1.Request.inspect:type_name -> holdfast.fs.v1.Empty
-	6,  // 19: holdfast.fs.v1.Request.grow:type_name -> holdfast.fs.v1.Empty
-	23, // 20: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
-	7,  // 21: holdfast.fs.v1.Request.spares:type_name -> holdfast.fs.v1.Spares
-	24, // 22: holdfast.fs.v1.Request.project:type_name -> holdfast.fs.v1.Project
-	22, // 23: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	0,  // 24: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
-	14, // 25: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
-	15, // 26: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
-	16, // 27: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
-	17, // 28: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
-	18, // 29: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
-	19, // 30: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
-	3,  // 31: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
-	3,  // 32: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
-	1,  // 33: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
-	20, // 34: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
-	20, // 35: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
-	2,  // 36: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
-	27, // 37: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
-	26, // 38: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
-	4,  // 39: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
-	28, // 40: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
-	29, // 41: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
-	20, // 42: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
-	30, // 43: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
-	23, // 44: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
-	26, // 45: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
-	0,  // 46: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
-	4,  // 47: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
-	0,  // 48: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
-	35, // 49: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
-	32, // 50: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
-	33, // 51: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
-	34, // 52: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
-	22, // 53: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	13, // 54: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
-	20, // 55: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
-	20, // 56: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
-	57, // [57:57] is the sub-list for method output_type
-	57, // [57:57] is the sub-list for method input_type
-	57, // [57:57] is the sub-list for extension type_name
-	57, // [57:57] is the sub-list for extension extendee
-	0,  // [0:57] is the sub-list for field type_name
+	10, // 7: holdfast.fs.v1.Request.release:type_name -> holdfast.fs.v1.Release
+	11, // 8: holdfast.fs.v1.Request.read:type_name -> holdfast.fs.v1.Span
+	11, // 9: holdfast.fs.v1.Request.list:type_name -> holdfast.fs.v1.Span
+	7,  // 10: holdfast.fs.v1.Request.read_link:type_name -> holdfast.fs.v1.Empty
+	7,  // 11: holdfast.fs.v1.Request.list_xattrs:type_name -> holdfast.fs.v1.Empty
+	12, // 12: holdfast.fs.v1.Request.seek:type_name -> holdfast.fs.v1.Seek
+	7,  // 13: holdfast.fs.v1.Request.space:type_name -> holdfast.fs.v1.Empty
+	13, // 14: holdfast.fs.v1.Request.flush:type_name -> holdfast.fs.v1.Flush
+	14, // 15: holdfast.fs.v1.Request.change:type_name -> holdfast.fs.v1.Change
+	22, // 16: holdfast.fs.v1.Request.set_lock:type_name -> holdfast.fs.v1.SetLock
+	21, // 17: holdfast.fs.v1.Request.test_lock:type_name -> holdfast.fs.v1.Lock
+	7,  // 18: holdfast.fs.v1.Request.inspect:type_name -> holdfast.fs.v1.Empty
+	7,  // 19: holdfast.fs.v1.Request.grow:type_name -> holdfast.fs.v1.Empty
+	24, // 20: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
+	8,  // 21: holdfast.fs.v1.Request.spares:type_name -> holdfast.fs.v1.Spares
+	25, // 22: holdfast.fs.v1.Request.project:type_name -> holdfast.fs.v1.Project
+	26, // 23: holdfast.fs.v1.Request.export:type_name -> holdfast.fs.v1.Export
+	23, // 24: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	0,  // 25: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
+	15, // 26: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
+	16, // 27: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
+	17, // 28: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
+	18, // 29: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
+	19, // 30: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
+	20, // 31: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
+	4,  // 32: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
+	4,  // 33: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
+	1,  // 34: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
+	21, // 35: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
+	21, // 36: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
+	2,  // 37: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
+	3,  // 38: holdfast.fs.v1.Export.step:type_name -> holdfast.fs.v1.Export.Step
+	27, // 39: holdfast.fs.v1.Export.seen:type_name -> holdfast.fs.v1.ExportState
+	31, // 40: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
+	30, // 41: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
+	5,  // 42: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
+	32, // 43: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
+	33, // 44: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
+	21, // 45: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
+	34, // 46: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
+	24, // 47: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
+	30, // 48: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
+	27, // 49: holdfast.fs.v1.Reply.export:type_name -> holdfast.fs.v1.ExportState
+	0,  // 50: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
+	5,  // 51: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
+	0,  // 52: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
+	39, // 53: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
+	36, // 54: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
+	37, // 55: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
+	38, // 56: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
+	23, // 57: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	14, // 58: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
+	21, // 59: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
+	21, // 60: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
+	61, // [61:61] is the sub-list for method output_type
+	61, // [61:61] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_internal_clusterfs_fspb_fs_proto_init() }
@@ -3630,6 +3989,7 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		(*Request_Quota)(nil),
 		(*Request_Spares)(nil),
 		(*Request_Project)(nil),
+		(*Request_Export)(nil),
 	}
 	file_internal_clusterfs_fspb_fs_proto_msgTypes[10].OneofWrappers = []any{
 		(*Change_Write)(nil),
@@ -3645,7 +4005,7 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 	}
 	file_internal_clusterfs_fspb_fs_proto_msgTypes[11].OneofWrappers = []any{}
 	file_internal_clusterfs_fspb_fs_proto_msgTypes[20].OneofWrappers = []any{}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[28].OneofWrappers = []any{
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[31].OneofWrappers = []any{
 		(*Record_Change)(nil),
 		(*Record_Outcome)(nil),
 		(*Record_Opened)(nil),
@@ -3657,8 +4017,8 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_clusterfs_fspb_fs_proto_rawDesc), len(file_internal_clusterfs_fspb_fs_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   33,
+			NumEnums:      4,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -146,7 +146,7 @@ func (s *Session) handleLock(r *request) fs.Errno {
 	in := at[fuse.LkIn](r.bytes)
 	lock := &fspb.Lock{
 		Owner: in.Owner, Flock: in.LkFlags&isFlock != 0, Kind: lockKinds[in.Lk.Typ], Pid: in.Lk.Pid,
-		First: in.Lk.Start, Last: min(in.Lk.End, locks.End),
+		First: in.Lk.Start, Last: min(in.Lk.End, locks.End), Exported: s.fromNFS(r),
 	}
 	set := client.Lock{File: r.NodeId, Descriptor: in.Fh, Lock: lock}
 	switch r.Opcode {

@@ -36,6 +36,8 @@ type Session struct {
 	Client  *client.Client
 	// IsKeeper says whether a thread is one that calls [Renew] and [CacheName].
 	IsKeeper func(thread uint32) bool
+	// IsNFSServer says whether a thread works for the clients of an export. May be nil.
+	IsNFSServer func(thread uint32) bool
 
 	device int
 	memory []byte
@@ -180,7 +182,7 @@ func (s *Session) dispatch(slot int) {
 
 func (s *Session) answer(slot int, r *request) {
 	var errno fs.Errno
-	s.Runtime.Do(func() { errno = s.handle(r) })
+	s.Runtime.Do(func() { errno = s.commitForNFS(r, s.handle(r)) })
 	if errno != fs.OK {
 		r.out, r.data = nil, nil
 	}

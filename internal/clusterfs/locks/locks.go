@@ -94,5 +94,6 @@ func (t Table) Without(session uint64) Table {
 func part(l *fspb.Lock, first, last uint64) *fspb.Lock {
 	return &fspb.Lock{
 		Session: l.Session, Owner: l.Owner, Flock: l.Flock, Kind: l.Kind, Pid: l.Pid, First: first, Last: last,
+		Exported: l.Exported,
 	}
 }

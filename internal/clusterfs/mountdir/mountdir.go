@@ -40,6 +40,15 @@ func Of(runDir, volume string) Dir { return Named(runDir, Name(volume)) }
 // Named is Of for a [Name].
 func Named(runDir, name string) Dir { return Dir(filepath.Join(runDir, "fs", name)) }
 
+// All returns the directories of a node's mounts.
+func All(runDir string) (all []Dir) {
+	entries, _ := os.ReadDir(string(Named(runDir, ""))) // the first mount makes it
+	for _, e := range entries {
+		all = append(all, Named(runDir, e.Name()))
+	}
+	return all
+}
+
 func (d Dir) file(name string) string { return filepath.Join(string(d), name) }
 
 // Lock is the file that a daemon holds while it runs.
@@ -99,6 +108,12 @@ const (
 	Waiting = "waiting"
 	// Lost names the last file that has lost writes.
 	Lost = "lost"
+	// Reserved says that locks wait for an export which no node runs.
+	Reserved = "reserved"
+	// Exports names the resource that exports this mount by NFS. This one the agent leaves for the client.
+	Exports = "exports"
+	// Silent lists the NFS clients whose lease was over at that resource's last monitor.
+	Silent = "silent"
 )
 
 // OnSecondary is why a server can't start on a volume that another site changes.

@@ -23,7 +23,7 @@ type waiter struct {
 func owned(n *session, l *fspb.Lock) *fspb.Lock {
 	return &fspb.Lock{
 		Session: n.id, Owner: l.GetOwner(), Flock: l.GetFlock(), Kind: l.GetKind(), Pid: l.GetPid(),
-		First: l.GetFirst(), Last: l.GetLast(),
+		First: l.GetFirst(), Last: l.GetLast(), Exported: l.GetExported(),
 	}
 }
 
@@ -33,8 +33,15 @@ func (s *Server) setLock(n *session, f *file, l *fspb.Lock) {
 }
 
 func (s *Server) blocker(h fs.Handle, l *fspb.Lock) *fspb.Lock {
+	if held := s.locksOn(h).Blocker(l); held != nil {
+		return held
+	}
+	return s.reservationAgainst(h, l)
+}
+
+func (s *Server) locksOn(h fs.Handle) locks.Table {
 	if f := s.files[h]; f != nil {
-		return f.locks.Blocker(l)
+		return f.locks
 	}
 	return nil
 }
@@ -45,11 +52,14 @@ func (s *Server) testLock(c *Conn, q *fspb.Request) {
 
 // lock sets, changes or releases a lock.
 func (s *Server) lock(c *Conn, q *fspb.Request) {
+	if !s.admitForExport(c, q) {
+		return
+	}
 	w := &waiter{c, q, owned(c.session, q.GetSetLock().GetLock())}
 	switch {
 	case s.tryLock(w):
 		s.wakeWaiters()
-	case !q.GetSetLock().GetWait():
+	case !q.GetSetLock().GetWait(), w.lock.GetExported(): // NFS clients poll, and their server has few threads
 		s.reply(c, q, &fspb.Reply{Errno: fs.EAGAIN})
 	case s.deadlocks(w):
 		s.reply(c, q, &fspb.Reply{Errno: fs.EDEADLK})
@@ -64,6 +74,7 @@ func (s *Server) tryLock(w *waiter) bool {
 		return false
 	}
 	f := s.file(h)
+	s.reserveIfClosed(f, w.lock)
 	s.setLock(w.conn.session, f, w.lock)
 	s.tidy(f)
 	s.reply(w.conn, w.request, &fspb.Reply{})
@@ -120,6 +131,9 @@ func (s *Server) inspect() *fspb.Inspection {
 	for _, w := range s.waiters {
 		h := w.request.GetFile()
 		items = append(items, &fspb.Inspection_Item{File: h, Lock: w.lock, Blocker: s.blocker(h, w.lock)})
+	}
+	for _, h := range s.reservedFiles() {
+		items = append(items, &fspb.Inspection_Item{File: h, Lock: reservation()})
 	}
 	for _, h := range slices.Sorted(maps.Keys(s.files)) {
 		for _, l := range s.files[h].locks {

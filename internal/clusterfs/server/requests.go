@@ -65,6 +65,8 @@ func (s *Server) carryOut(c *Conn, q *fspb.Request) {
 		s.reply(c, q, s.makeSpares(c.session, op.Spares))
 	case *fspb.Request_Quota:
 		s.reply(c, q, s.quota(q))
+	case *fspb.Request_Export:
+		s.reply(c, q, s.stepExport(c.session, op.Export))
 	case *fspb.Request_Inspect:
 		s.reply(c, q, &fspb.Reply{Inspection: s.inspect()})
 	default:

@@ -8,6 +8,8 @@
 //	S5  Nothing is sent without a lease, nor after an I/O error.
 //	S6  The requests of a session's former connection have ended before those of the next one begin.
 //	S7  A session that has seen a later state of the volume is not served: its cache and its changes do not fit.
+//	S8  An NFS client gets a lock only on a file that the volume lists. If the lock goes without the client's word, no
+//	    program gets one on that file until the client has reclaimed it, or never can.
 package server
 
 import (
@@ -44,6 +46,9 @@ type Config struct {
 	Number uint64
 	// Age is the one that the disk has.
 	Age uint64
+	// Export is the record that the disk has; nil: none. SetExport replaces it durably, or removes it.
+	Export    *fspb.ExportRecord
+	SetExport func(*fspb.ExportRecord) fs.Errno
 	// Expel asks the cluster to end a session. It must not wait.
 	Expel func(session uint64)
 	// Resign tells that this server has given up, with ErrRestored if no other could go on either. It must not wait.
@@ -70,6 +75,7 @@ type Server struct {
 	working int
 	// holds counts the snapshots that new changes wait for, and changing the changes that are under way.
 	holds, changing int
+	export          export
 }
 
 type session struct {
@@ -105,6 +111,7 @@ func New(c Config, sessions []uint64, hidden []fs.Handle) *Server {
 	for _, h := range hidden {
 		s.hidden[h] = true
 	}
+	s.resumeExport()
 	s.SetSessions(sessions)
 	s.Go(s.recover)
 	s.Go(s.watchSessions)
@@ -165,6 +172,7 @@ func (s *Server) strip(n *session) (files []*file) {
 	for _, h := range slices.Sorted(maps.Keys(n.files)) {
 		f := n.files[h]
 		f.setToken(n, fs.None, 0)
+		s.reserveIfExported(f, func(l *fspb.Lock) bool { return l.GetSession() == n.id })
 		f.locks = f.locks.Without(n.id)
 		files = append(files, f)
 	}

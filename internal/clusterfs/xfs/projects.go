@@ -48,7 +48,7 @@ func (d *Disk) readProjects(entries []os.DirEntry) error {
 	for _, e := range entries {
 		number, found := strings.CutPrefix(e.Name(), projectPrefix)
 		id, err := strconv.ParseUint(number, 10, 32)
-		if !found || err != nil {
+		if !found || err != nil || e.Name() == exportName {
 			continue
 		}
 		target := make([]byte, 16)

@@ -47,6 +47,8 @@ type clientDaemon struct {
 	core *client.Client
 	// lastError is why the last connection has failed. The runtime guards it.
 	lastError error
+	// exports: this node's NFS server may use the mount. The runtime guards it.
+	exports bool
 }
 
 // Answer is fs-client. It ends with ctx or with the mount, and needs no time for that.
@@ -88,6 +90,7 @@ func Answer(ctx context.Context, o Options) error {
 		c.rt.Go(func() { c.tellConnection(keeper) })
 	})
 	session.Runtime, session.Client, session.IsKeeper = c.rt, c.core, keeper.isKeeper
+	c.exports, session.IsNFSServer = d.dir.Noted(mountdir.Exports) != "", c.isNFSServer
 	go c.keepConnected(ctx)
 	go accept(questions, c.answerQuestion)
 	failed := make(chan error, 1)
@@ -248,6 +251,8 @@ func (c *clientDaemon) answerQuestion(conn *net.UnixConn) {
 			r.Errno = c.core.Sync()
 		case *fspb.Request_Space, *fspb.Request_Inspect, *fspb.Request_Grow, *fspb.Request_Quota:
 			r = c.core.Ask(q)
+		case *fspb.Request_Export:
+			r = c.stepExport(q)
 		case *fspb.Request_Project:
 			r = c.core.Project(q.GetProject())
 		}

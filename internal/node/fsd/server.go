@@ -191,9 +191,14 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 		}
 		over <- &v1.ChangeMountedFSRequest{Kind: kind, Why: why.Error()}
 	}
+	export, err := disk.Export()
+	if err != nil {
+		return &v1.ChangeMountedFSRequest{Kind: v1.ChangeMountedFSRequest_KIND_RESIGN, Why: err.Error()}, nil
+	}
 	s.rt.Do(func() {
 		s.core = server.New(server.Config{
 			Runtime: s.rt, Disk: disk, Number: m.GetNumber(), Age: disk.Age(), Resign: resign,
+			Export: export, SetExport: disk.SetExport,
 			Expel: func(session uint64) { go s.expel(term, session) },
 		}, sessionIDs(m), disk.Hidden())
 	})
@@ -216,6 +221,7 @@ func (s *serverDaemon) serve(ctx context.Context, m *v1.MountedFS, disk *xfs.Dis
 	go accept(holds, func(conn *net.UnixConn) { mountdir.ServeHold(conn, s.hold, s.resume) })
 	go accept(local, func(conn *net.UnixConn) { s.talk(conn) })
 	go accept(arrivals, s.admit)
+	go s.tellReservations(term)
 	go func() {
 		s.followSessions(term, m.GetNumber())
 		over <- nil
