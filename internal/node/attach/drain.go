@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/linux/kernel"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
@@ -29,7 +30,7 @@ import (
 // a release must have answered all of them when it ends. Who replaces it sees to that: fuse/gate.go says how.
 
 // mayLackResend says whether the kernel is older than 6.9. To try it out would repeat requests that are in service.
-var mayLackResend = func() bool { return kernelIsBefore(6, 9) }
+var mayLackResend = func() bool { return kernel.IsBefore(6, 9) }
 
 // WithJournal returns the links of the devices that an iod of a release without journals could not take over.
 func WithJournal(ctx context.Context, runDir string) (links []string, _ error) {

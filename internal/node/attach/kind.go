@@ -11,8 +11,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/holdfast-ha/holdfast/internal/linux/kernel"
 	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
@@ -41,21 +40,13 @@ func (m *Manager) driver(ctx context.Context) (keeperpb.Driver, string, error) {
 		return chosen, KindFile + " says so", err
 	}
 	// These kernels have SELinux judge nbd's socket by the program that does the I/O, and end it for a confined one.
-	if selinux.Enabled() && !kernelIsBefore(6, 10) && kernelIsBefore(6, 18) {
+	if selinux.Enabled() && !kernel.IsBefore(6, 10) && kernel.IsBefore(6, 18) {
 		return keeperpb.Driver_DRIVER_FUSE, "SELinux may break nbd on this kernel", nil
 	}
 	if err := blockdev.HasNBD(); err != nil {
 		return keeperpb.Driver_DRIVER_FUSE, err.Error(), nil
 	}
 	return keeperpb.Driver_DRIVER_NBD, "this kernel has the nbd driver", nil
-}
-
-func kernelIsBefore(major, minor int) bool {
-	var u unix.Utsname
-	var own [2]int
-	_ = unix.Uname(&u)
-	_, _ = fmt.Sscanf(unix.ByteSliceToString(u.Release[:]), "%d.%d", &own[0], &own[1])
-	return own[0] < major || own[0] == major && own[1] < minor
 }
 
 // readKind takes the one word of a file, apart from comments. Without a word, or a file, it is "auto".

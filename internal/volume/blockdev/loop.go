@@ -263,3 +263,15 @@ func reset(device *os.File) {
 	limitDirty(device.Name(), 0)
 	_ = setReadOnly(device, false)
 }
+
+// Empty returns a block device without any block. It goes with its last user.
+func Empty() (*os.File, error) {
+	memory, err := unix.MemfdCreate("empty", unix.MFD_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	defer unix.Close(memory)
+	config := unix.LoopConfig{Fd: uint32(memory)}
+	config.Info.Flags = unix.LO_FLAGS_AUTOCLEAR
+	return configureLoop(&config)
+}
