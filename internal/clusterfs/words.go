@@ -22,9 +22,28 @@ const (
 	MaxName = 255
 	// MaxSpares of one request.
 	MaxSpares = 256
-	// Subtype names the file system in tables of mounts, after "fuse.".
+	// Subtype names the file system in tables of mounts, after "fuse." or "fuseblk.".
 	Subtype = "holdfs"
+	// HiddenName is the directory at the top that no client sees. It has the links of deleted, open files, and spares.
+	HiddenName = ".holdfast"
+	// Version of the protocol. Clients and servers also work with those of version 1.
+	Version = 2
+	// Credit is the most that a client's unanswered changes may [Cost], if their programs have gone on.
+	Credit = 4 << 20
 )
+
+// IsMountType says whether a type in a table of mounts is this file system's.
+func IsMountType(name string) bool { return name == "fuse."+Subtype || name == "fuseblk."+Subtype }
+
+// Cost is how much space a change may need, with the blocks that describe its data.
+func Cost(c *fspb.Change, data []byte) int64 {
+	const overhead, beyondAnyVolume, punchHole = 16 << 10, 1 << 50, 2
+	length := uint64(len(data)) + c.GetCopy().GetLength()
+	if c.GetAllocate().GetMode()&punchHole == 0 {
+		length += c.GetAllocate().GetLength()
+	}
+	return overhead + int64(min(length, beyondAnyVolume))
+}
 
 // Inode returns the number that stat shows.
 func Inode(h Handle) uint64 { return h & (1<<InodeBits - 1) }
@@ -43,6 +62,7 @@ type Errno = uint32
 // The errors that the cores decide on.
 const (
 	OK        Errno = 0
+	EPERM     Errno = 1
 	ENOENT    Errno = 2
 	EINTR     Errno = 4
 	EIO       Errno = 5
@@ -50,11 +70,14 @@ const (
 	EBUSY     Errno = 16
 	EEXIST    Errno = 17
 	EINVAL    Errno = 22
+	ENOSPC    Errno = 28
 	EROFS     Errno = 30
 	EDEADLK   Errno = 35
 	ENOLCK    Errno = 37
+	ENOSYS    Errno = 38
 	ENODATA   Errno = 61
 	EBADMSG   Errno = 74
+	ENOTSUP   Errno = 95
 	ESTALE    Errno = 116
 	EUCLEAN   Errno = 117
 	ESHUTDOWN Errno = 108
@@ -103,6 +126,16 @@ func FilesOf(c *fspb.Change) []Handle {
 	return files
 }
 
+// AttrOf returns a file's attributes after a change; nil if it is gone.
+func AttrOf(r *fspb.Reply, h Handle) *fspb.Attr {
+	for _, attr := range r.GetAttrs() {
+		if attr.GetFile() == h {
+			return attr
+		}
+	}
+	return nil
+}
+
 // A Runtime runs the procedures of a core one at a time, each until it waits. A procedure whose condition holds
 // continues before the core hears of anything else.
 type Runtime interface {
@@ -124,6 +157,16 @@ func Sleep(r Runtime, d time.Duration) {
 	over := false
 	r.After(d, func() { over = true })
 	r.Until(func() bool { return over })
+}
+
+// UntilWithin lets a procedure wait for a condition, but no longer than a limit.
+func UntilWithin(r Runtime, limit time.Duration, holds func() bool) {
+	if holds() {
+		return
+	}
+	over := false
+	r.After(limit, func() { over = true })
+	r.Until(func() bool { return over || holds() })
 }
 
 // AwaitLease waits until this node may act. After the end of a lease, guard ends the process instead.

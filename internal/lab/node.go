@@ -185,7 +185,7 @@ func clusterMounts(r *nodeRecord) (abort func()) {
 	}
 	return func() {
 		for _, m := range all {
-			if m.FSType == "fuse."+clusterfs.Subtype && !ownMount(m) {
+			if clusterfs.IsMountType(m.FSType) && !ownMount(m) {
 				_ = fuse.Abort(m.Device())
 			}
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
-	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
 )
 
 // minSize is that of the smallest XFS.
@@ -303,7 +302,7 @@ func (r run) remove(ctx context.Context, keepVolume bool) error {
 	}
 	if keepVolume {
 		if err := v.use(ctx, makePlain); err != nil {
-			fmt.Fprintf(r.Err, "The volume keeps its directory %s, which you may delete: %v\n", xfs.HiddenName, err)
+			fmt.Fprintf(r.Err, "The volume keeps its directory %s, which you may delete: %v\n", clusterfs.HiddenName, err)
 		}
 		return r.Did(name, name+" is a plain volume with XFS now")
 	}

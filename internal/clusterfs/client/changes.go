@@ -25,7 +25,9 @@ type change struct {
 	request uint64
 	files   []*file
 	// sent: some connection has carried it.
-	sent    bool
+	sent bool
+	// owed is its cost while its program has the answer, and the client has no reply.
+	owed    int64
 	outcome *fspb.Outcome
 	// outcomeRecord is the number of the stored outcome; 0: there is none.
 	outcomeRecord uint64
@@ -37,11 +39,17 @@ func (ch *change) change() *fspb.Change { return ch.Record.GetChange().GetChange
 // kernel's; 0 for a step that may be taken twice.
 func (c *Client) change(request uint64, what *fspb.Change, data []byte) *fspb.Outcome {
 	c.Until(func() bool { return c.ready() && c.unflushed < c.Limits.Unflushed })
+	if c.abandoned[request] {
+		return &fspb.Outcome{Errno: fs.EINTR}
+	}
+	what.Behind = c.mayWriteBehind(what, data)
 	record := &fspb.Record{Kind: &fspb.Record_Change{Change: &fspb.Pending{Request: request, Change: what}}}
 	ch := c.keep(c.Store.Put(record, data), request)
-	k := c.callOf(ch)
-	k.once = true // the recovery repeats it, in its order
-	c.start(k)
+	if what.Behind {
+		c.answerEarly(ch)
+		return ch.outcome
+	}
+	c.start(c.callOf(ch))
 	c.Until(func() bool { return ch.outcome != nil })
 	return ch.outcome
 }
@@ -70,6 +78,7 @@ func (c *Client) callOf(ch *change) *call {
 	return &call{
 		request: &fspb.Request{Data: ch.Data, Op: &fspb.Request_Change{Change: what}},
 		file:    ch.files[0],
+		once:    true, // the recovery repeats it, in its order
 		then:    func(r *fspb.Reply) { c.changed(ch, r) },
 	}
 }
@@ -79,24 +88,20 @@ func (c *Client) changed(ch *change, r *fspb.Reply) {
 	failed := r.GetErrno() != fs.OK
 	short := r.GetCount() < uint64(len(ch.Data)) && ch.change().GetSetXattr() == nil
 	if ch.outcome == nil {
-		ch.outcome = &fspb.Outcome{Request: ch.request, Errno: r.GetErrno(), File: r.GetFile(), Count: r.GetCount()}
-		what := ch.change()
-		if what.GetSetAttr() != nil || what.GetLink() != nil || what.GetCreate().GetSpare() != 0 {
-			described := ch.files[len(ch.files)-1] // the answer has its attributes, so it must not go before that
-			ch.outcome.File, described.lingerUntil = described.handle, c.Now()+linger
-		}
+		c.setOutcome(ch, &fspb.Outcome{Errno: r.GetErrno(), File: r.GetFile(), Count: r.GetCount()})
 	} else if (failed || short) && r.GetErrno() != fs.ESTALE { // the client itself has deleted a stale file
 		c.breakFiles(ch, r.GetErrno())
 	}
 	for _, f := range ch.files {
 		// In the middle of a repetition the server's file is older than what programs have seen.
 		if f.attr != nil && len(f.kept) > 0 && f.kept[len(f.kept)-1] == ch {
-			f.setAttr(attrOf(r, f.handle))
+			f.setAttr(fs.AttrOf(r, f.handle))
 		}
 		if failed {
 			c.forgetNames(f)
 		}
 	}
+	c.repay(ch)
 	if r.GetFlushed() {
 		c.forgetAll(changesOf(ch.files, func(earlier *change) bool { return earlier.Number <= ch.Number }))
 	} else if failed {
@@ -104,13 +109,14 @@ func (c *Client) changed(ch *change, r *fspb.Reply) {
 	}
 }
 
-func attrOf(r *fspb.Reply, h fs.Handle) *fspb.Attr {
-	for _, attr := range r.GetAttrs() {
-		if attr.GetFile() == h {
-			return attr
-		}
+// setOutcome decides what a change's program is told.
+func (c *Client) setOutcome(ch *change, o *fspb.Outcome) {
+	o.Request, ch.outcome = ch.request, o
+	what := ch.change()
+	if what.GetSetAttr() != nil || what.GetLink() != nil || what.GetCreate().GetSpare() != 0 {
+		described := ch.files[len(ch.files)-1] // the answer has its attributes, so it must not go before that
+		o.File, described.lingerUntil = described.handle, c.Now()+linger
 	}
-	return nil
 }
 
 // changesOf returns some of the kept changes of files.
@@ -174,6 +180,18 @@ func (c *Client) Finish(request uint64) {
 		c.Store.Delete(ch.outcomeRecord)
 	}
 	delete(c.unfinished, request)
+	delete(c.abandoned, request)
+}
+
+// Abandon tells that the kernel gets an error for a request that still runs, because its program was killed. If its
+// change has not begun, it never will: it could overwrite a later one.
+func (c *Client) Abandon(request uint64) {
+	c.abandoned[request] = true
+	if ch := c.unfinished[request]; ch != nil {
+		for _, f := range ch.files {
+			c.distrustKernel(f)
+		}
+	}
 }
 
 // repeated returns the outcome of a request that a predecessor has begun; nil if none has.
@@ -197,7 +215,7 @@ func (c *Client) resumeChange(s Stored, awaited bool) {
 		ch.outcome = &fspb.Outcome{}
 	}
 	for _, f := range ch.files {
-		f.token = fs.Write
+		f.token, f.appending = fs.Write, true
 	}
 }
 
@@ -235,6 +253,9 @@ func (c *Client) flushOld() {
 		c.Until(func() bool { return c.ready() && (due || c.unflushed >= c.Limits.Unflushed/2) })
 		c.Until(func() bool { return len(c.kept) == 0 || c.hasAnswered() })
 		c.flushFiles(c.dirtyFiles())
+		if len(c.kept) == 0 {
+			c.returnCredit() // so nobody waits for it, should this node die
+		}
 	}
 }
 

@@ -8,6 +8,8 @@
 //	C5  A recall waits for requests that have their tokens, and for the kernel's pages and names only a moment.
 //	C6  Requests that need several tokens take them in the order of their handles.
 //	C7  A successor that has the store gives a repeated request of the kernel no second effect.
+//	C8  It answers a change before the server only under a credit, and shows no attribute that it has only guessed.
+//	C9  A token stays until the last piece of an append has come.
 package client
 
 import (
@@ -29,6 +31,25 @@ type Kernel interface {
 	Renew(*fspb.Attr)
 	// CacheName has the kernel look a name up through [Client.LookupToCache], and returns when it has the answer.
 	CacheName(dir fs.Handle, name string)
+	// DropNames has the kernel forget the names that it still has for a deleted file.
+	DropNames(fs.Handle)
+	// WriteBack returns when the pages that mappings have changed until now are written.
+	WriteBack()
+	// PauseWrites calls [Client.BetweenWrites] while no program is within a write of a file.
+	PauseWrites(fs.Handle)
+	// AwaitCloses returns when [Client.Close] has run for each of a file's descriptors that is closed by now.
+	AwaitCloses(fs.Handle)
+}
+
+// Caller tells what the kernel's request does not say of its program. Asking is slow.
+type Caller interface {
+	// Privileged says whether it may change a file without clearing the setuid and setgid bits.
+	Privileged() bool
+	InGroup(gid uint32) bool
+	// ActsAs says whether it has the rights of a file's owner.
+	ActsAs(owner uint32) bool
+	// Appends says whether its write goes to the end. The call's own flags overrule those of the descriptor.
+	Appends(byDescriptor bool) bool
 }
 
 // Store keeps records beyond the death of the client's process. It does not block.
@@ -84,10 +105,20 @@ type Client struct {
 	names  int
 	hot    hotNames
 	spares map[ownerKey]*spares
+	// descriptors are all open ones.
+	descriptors map[uint64]*descriptor
+	// mappable files are open for reading and writing, and dropping ones lose their pages in the background.
+	mappable, dropping map[*file]bool
+	// moved are the directories that the kernel may have in an old place.
+	moved []fs.Handle
+	// outdated are the open files whose sizes are due for a renewal.
+	outdated []*file
 
 	conn   *Conn
 	calls  map[uint64]*call
 	lastID uint64
+	// version is that of the last server's protocol.
+	version uint32
 	// age is the highest that a server has told of the volume.
 	age uint64
 	// quietUntil is when the promises of a predecessor have ended.
@@ -102,6 +133,9 @@ type Client struct {
 	changedDirs map[*file]int
 	// unfinished are the changes whose requests the kernel may repeat.
 	unfinished map[uint64]*change
+	// abandoned are the requests whose programs were killed.
+	abandoned map[uint64]bool
+	writeBehind
 }
 
 // New starts the first client of a session.
@@ -110,10 +144,15 @@ func New(config Config) *Client {
 		Config: config, files: map[fs.Handle]*file{}, idle: map[fs.Handle]*file{}, calls: map[uint64]*call{},
 		kept: map[uint64]*change{}, unfinished: map[uint64]*change{}, changedDirs: map[*file]int{},
 		spares: map[ownerKey]*spares{}, hot: hotNames{lookups: map[dirName]int{}, caching: map[dirName]*promise{}},
+		descriptors: map[uint64]*descriptor{}, mappable: map[*file]bool{}, dropping: map[*file]bool{},
+		abandoned: map[uint64]bool{}, version: fs.Version,
 	}
 	c.Go(c.flushOld)
 	c.Go(c.releaseIdle)
 	c.Go(c.releaseSpares)
+	c.Go(c.writeBackMappings)
+	c.Go(c.followMoves)
+	c.Go(c.renewOutdated)
 	return c
 }
 
@@ -145,10 +184,17 @@ func Resume(config Config, records []Stored, awaited func(request uint64) bool) 
 			c.resumeLocks(s)
 		case *fspb.Record_Broken:
 			c.file(r.Broken).broken = s.Number
+		case *fspb.Record_Known:
+			c.resumeKnown(s)
 		}
 	}
 	for _, f := range c.sortedFiles() {
 		c.dropPagesSoon(f)
+		c.renewSoon(f)
+		c.releaseClosedLocks(f)
+		if f.known != 0 {
+			c.done(c.use(f.handle))
+		}
 	}
 	return c
 }
@@ -164,3 +210,6 @@ func (c *Client) Sync() fs.Errno {
 
 // Ask sends a request that needs no token, such as one for the free space.
 func (c *Client) Ask(q *fspb.Request) *fspb.Reply { return c.call(nil, q) }
+
+// AskNew is Ask for a request that a server of version 1 does not know. With such a server, the reply is ENOSYS.
+func (c *Client) AskNew(q *fspb.Request) *fspb.Reply { return c.callNew(&call{request: q}) }

@@ -69,6 +69,7 @@ func (c *Client) Disconnect(conn *Conn) {
 	conn.stage = closed
 	conn.link.Close()
 	c.conn = nil
+	c.credit, c.unsent = false, nil
 	maps.DeleteFunc(c.calls, func(_ uint64, k *call) bool { return k.once })
 }
 
@@ -81,12 +82,13 @@ func (c *Client) recover(conn *Conn, server uint64) {
 		return
 	}
 	conn.stage = greeting
-	if !c.exchange(conn, &call{request: &fspb.Request{Op: &fspb.Request_Hello{Hello: c.hello(server)}}}) {
+	hello := &call{request: &fspb.Request{Op: &fspb.Request_Hello{Hello: c.hello(server)}}}
+	if !c.exchange(conn, hello) {
 		return
 	}
-	conn.stage = repeating
+	conn.stage, c.version = repeating, hello.reply.GetVersion()
 	for _, number := range slices.Sorted(maps.Keys(c.kept)) {
-		if ch := c.kept[number]; ch != nil && !c.exchange(conn, c.callOf(ch)) {
+		if ch := c.kept[number]; ch != nil && !c.repeat(conn, ch) {
 			return
 		}
 	}
@@ -97,10 +99,21 @@ func (c *Client) recover(conn *Conn, server uint64) {
 	for _, id := range slices.Sorted(maps.Keys(c.calls)) {
 		conn.link.Send(c.calls[id].request)
 	}
+	c.recheckDirectories()
+}
+
+// repeat a change, and report whether the connection still lasts.
+func (c *Client) repeat(conn *Conn, ch *change) bool {
+	k := c.callOf(ch)
+	if !ch.change().GetBehind() || c.version < fs.Version {
+		return c.exchange(conn, k)
+	}
+	c.sendSoon(k) // the server keeps the order
+	return true
 }
 
 func (c *Client) hello(server uint64) *fspb.Hello {
-	hello := &fspb.Hello{Session: c.Session, Server: server, Age: c.age}
+	hello := &fspb.Hello{Session: c.Session, Server: server, Age: c.age, Version: fs.Version}
 	for _, f := range c.sortedFiles() {
 		f.grant = 0
 		switch f.token {
@@ -118,11 +131,11 @@ func (c *Client) hello(server uint64) *fspb.Hello {
 	return hello
 }
 
-// exchange sends a request of the recovery, and reports whether the connection has outlived its reply.
+// exchange sends a request on one connection, and reports whether that has outlived the reply.
 func (c *Client) exchange(conn *Conn, k *call) bool {
 	k.once = true
 	c.register(k)
-	conn.link.Send(k.request)
+	c.send(k.request)
 	c.Until(func() bool { return k.reply != nil || conn.stage == closed })
 	return conn.stage != closed
 }
@@ -140,7 +153,7 @@ func (c *Client) register(k *call) {
 func (c *Client) start(k *call) {
 	c.register(k)
 	if c.ready() {
-		c.conn.link.Send(k.request)
+		c.send(k.request)
 	}
 }
 
@@ -152,6 +165,18 @@ func (c *Client) call(f *file, q *fspb.Request) *fspb.Reply {
 	}
 	c.start(k)
 	c.Until(func() bool { return k.reply != nil })
+	return k.reply
+}
+
+// callNew is call for a request of version 2. An older server would not answer, so then the reply is ENOSYS.
+func (c *Client) callNew(k *call) *fspb.Reply {
+	for k.reply == nil {
+		c.Until(c.ready)
+		if c.version < fs.Version {
+			return &fspb.Reply{Errno: fs.ENOSYS}
+		}
+		c.exchange(c.conn, k)
+	}
 	return k.reply
 }
 
@@ -167,6 +192,11 @@ func (c *Client) Receive(conn *Conn, r *fspb.Reply) {
 		}
 		return
 	}
+	if notice := r.GetNotice(); notice != nil {
+		c.takeNotice(conn, notice)
+		return
+	}
+	c.credit = c.credit || r.GetCredit()
 	k := c.calls[r.GetId()]
 	switch {
 	case k == nil:
@@ -185,5 +215,23 @@ func (c *Client) Receive(conn *Conn, r *fspb.Reply) {
 		if k.then != nil {
 			k.then(r)
 		}
+	}
+}
+
+func (c *Client) takeNotice(conn *Conn, notice *fspb.Notice) {
+	switch kind := notice.GetKind().(type) {
+	case *fspb.Notice_Deleted:
+		c.noteDeleted(notice.GetFile())
+	case *fspb.Notice_Moved:
+		c.moved = append(c.moved, notice.GetFile())
+	case *fspb.Notice_RecallCredit:
+		c.returnCredit()
+	case *fspb.Notice_FinishCloses:
+		c.Go(func() {
+			c.finishCloses(notice.GetFile())
+			if conn.stage != closed {
+				c.send(&fspb.Request{Op: &fspb.Request_ClosesFinished{ClosesFinished: kind.FinishCloses}})
+			}
+		})
 	}
 }

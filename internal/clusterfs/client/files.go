@@ -1,7 +1,8 @@
 package client
 
 import (
-	"slices"
+	"bytes"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -9,66 +10,11 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 )
 
-// Bits of a mode.
-const (
-	setUID       = 0o4000
-	setGID       = 0o2000
-	groupExecute = 0o010
-)
-
-// Open keeps a file until Close, whatever happens to its names. The descriptor is a number that is never used again.
-func (c *Client) Open(h fs.Handle, descriptor uint64) fs.Errno {
-	stale := false
-	errno := c.with(h, fs.Read, func(f *file) fs.Errno {
-		if f.opens[descriptor] == 0 {
-			opened := &fspb.Opened{File: h, Descriptor_: descriptor}
-			f.addOpen(descriptor, c.Store.Put(&fspb.Record{Kind: &fspb.Record_Opened{Opened: opened}}, nil).Number)
-		}
-		stale = f.kernelStale()
-		return fs.OK
-	})
-	if errno != fs.OK || !stale {
-		return errno
-	}
-	if _, errno = c.GetAttr(h); errno != fs.OK {
-		c.Close(h, descriptor)
-	}
-	return errno
-}
-
-func (f *file) addOpen(descriptor, record uint64) {
-	if f.opens == nil {
-		f.opens = map[uint64]uint64{}
-	}
-	f.opens[descriptor] = record
-}
-
-func (c *Client) resumeOpen(s Stored) {
-	f := c.file(s.Record.GetOpened().GetFile())
-	f.addOpen(s.Record.GetOpened().GetDescriptor_(), s.Number)
-	f.token, f.paged = max(f.token, fs.Open), true
-}
-
-// Close ends a descriptor, and releases the locks that belong to it.
-func (c *Client) Close(h fs.Handle, descriptor uint64) {
-	f := c.use(h)
-	defer c.done(f)
-	for _, o := range slices.Clone(f.owners) {
-		if o.descriptor == descriptor {
-			c.unlockAll(f, o)
-		}
-	}
-	if record := f.opens[descriptor]; record != 0 {
-		c.Store.Delete(record)
-		delete(f.opens, descriptor)
-	}
-	if len(f.opens) == 0 {
-		f.opens, f.renewed = nil, nil
-	}
-}
-
 // Query asks the server about a file that nobody changes meanwhile: a read, a listing, a link's target or a hole.
 func (c *Client) Query(h fs.Handle, q *fspb.Request) (r *fspb.Reply) {
+	if f := c.files[h]; q.GetSeek() != nil && f != nil && f.mayHaveFilledHoles() {
+		c.Outside(c.Kernel.WriteBack)
+	}
 	errno := c.with(h, fs.Read, func(f *file) fs.Errno {
 		r = c.query(f, q)
 		return fs.OK
@@ -83,7 +29,7 @@ func (c *Client) Query(h fs.Handle, q *fspb.Request) (r *fspb.Reply) {
 func (c *Client) query(f *file, q *fspb.Request) *fspb.Reply {
 	switch op := q.GetOp().(type) {
 	case *fspb.Request_GetXattr:
-		if !f.attr.GetHasXattrs() {
+		if !f.attr.GetHasXattrs() && isXattrName(string(op.GetXattr)) {
 			return &fspb.Reply{Errno: fs.ENODATA}
 		}
 	case *fspb.Request_ListXattrs:
@@ -95,7 +41,7 @@ func (c *Client) query(f *file, q *fspb.Request) *fspb.Reply {
 			c.flushFile(f, false)
 		}
 	case *fspb.Request_Read:
-		f.paged = true
+		f.paged, f.wasRead = true, true
 		if op.Read.GetOffset() >= f.attr.GetSize() {
 			return &fspb.Reply{}
 		}
@@ -106,88 +52,34 @@ func (c *Client) query(f *file, q *fspb.Request) *fspb.Reply {
 	return c.call(f, q)
 }
 
-// Write is a request to write.
-type Write struct {
+// SetAttr is a request to change attributes.
+type SetAttr struct {
 	Request uint64
 	File    fs.Handle
-	Offset  uint64
-	Data    []byte
-	// Append: the end of the file counts, not the offset.
-	Append bool
-	// Mapped: it is a page of a mapping, which never makes a file longer.
-	Mapped bool
-	// Sync is O_SYNC, and with DataOnly O_DSYNC.
-	Sync, DataOnly bool
-	// Unprivileged: the writer may not keep the file's setuid and setgid bits.
-	Unprivileged bool
+	Set     *fspb.SetAttr
+	Caller  Caller
+	// ClearPrivileges: the setuid and setgid bits go, as with a change of the owner.
+	ClearPrivileges bool
+	// OwnerOnly is checked again here, since Linux judges by the owner that it has cached.
+	OwnerOnly bool
 }
 
-// Write returns how many bytes the server has taken.
-func (c *Client) Write(w Write) (written int, _ fs.Errno) {
-	if o := c.repeated(w.Request); o != nil && w.Mapped {
-		return len(w.Data), o.GetErrno()
-	} else if o != nil {
-		return int(o.GetCount()), o.GetErrno()
-	}
-	errno := c.with(w.File, fs.Write, func(f *file) fs.Errno {
-		if f.broken != 0 {
-			return fs.EIO
-		}
-		data, size := w.Data, f.attr.GetSize()
-		switch {
-		case w.Mapped:
-			data = data[:min(uint64(len(data)), size-min(size, w.Offset))]
-		case w.Append && w.Offset != size:
-			w.Offset = size
-			f.losses++ // the kernel will work out a wrong size
-		}
-		if mode, cleared := withoutPrivileges(f.attr); w.Unprivileged && cleared {
-			chmod := &fspb.Change{File: w.File, Kind: &fspb.Change_SetAttr{SetAttr: &fspb.SetAttr{Mode: &mode}}}
-			if errno := c.change(0, chmod, nil).GetErrno(); errno != fs.OK {
-				return errno
-			}
-			f.losses++
-			c.Kernel.ForgetAttr(w.File)
-		}
-		f.paged = f.paged || !w.Append
-		write := &fspb.Change{File: w.File, Flush: w.Sync, Kind: &fspb.Change_Write{Write: w.Offset}}
-		syncFollows := f.wrote() && !w.Sync
-		unlockFollows := syncFollows && f.takesTurns && f.lockedForWriting()
-		if syncFollows && !unlockFollows {
-			write.Flush, w.DataOnly = true, true
-		}
-		write.DataOnly = w.DataOnly && f.keepsOnlyWrites()
-		o := c.change(w.Request, write, data)
-		if unlockFollows {
-			c.flushAhead(f)
-		}
-		written = int(o.GetCount()) + len(w.Data) - len(data)
-		return o.GetErrno()
-	})
-	return written, errno
-}
-
-// withoutPrivileges returns a file's mode after an ordinary user has written it, and whether that is another one.
-func withoutPrivileges(attr *fspb.Attr) (mode uint32, cleared bool) {
-	before := attr.GetMode() &^ fs.TypeMask
-	mode = before &^ setUID
-	if mode&groupExecute != 0 {
-		mode &^= setGID
-	}
-	return mode, mode != before && fs.IsRegular(attr)
-}
-
-// SetAttr changes attributes. With unprivileged, the setuid and setgid bits go.
-func (c *Client) SetAttr(request uint64, h fs.Handle, set *fspb.SetAttr, unprivileged bool) (e Entry, _ fs.Errno) {
-	if o := c.repeated(request); o != nil {
+// SetAttr changes attributes.
+func (c *Client) SetAttr(s SetAttr) (e Entry, _ fs.Errno) {
+	if o := c.repeated(s.Request); o != nil {
 		return c.entryAfter(o)
 	}
-	errno := c.with(h, fs.Write, func(f *file) fs.Errno {
-		if mode, cleared := withoutPrivileges(f.attr); unprivileged && cleared && set.Mode == nil {
+	errno := c.with(s.File, fs.Write, func(f *file) fs.Errno {
+		set := s.Set
+		if s.ClearPrivileges && set.Mode == nil && hasPrivileges(f.attr) {
 			set = proto.CloneOf(set)
-			set.Mode = &mode
+			set.Mode = new(withoutPrivileges(f.attr, s.Caller))
+			s.OwnerOnly = s.OwnerOnly || set.Size == nil && *set.Mode != f.attr.GetMode()&^fs.TypeMask
 		}
-		o := c.change(request, &fspb.Change{File: h, Kind: &fspb.Change_SetAttr{SetAttr: set}}, nil)
+		if s.OwnerOnly && !s.Caller.ActsAs(f.attr.GetUid()) {
+			return fs.EPERM
+		}
+		o := c.change(s.Request, &fspb.Change{File: s.File, Kind: &fspb.Change_SetAttr{SetAttr: set}}, nil)
 		e.Attr = f.attr
 		return o.GetErrno()
 	})
@@ -195,21 +87,40 @@ func (c *Client) SetAttr(request uint64, h fs.Handle, set *fspb.SetAttr, unprivi
 }
 
 // entryAfter describes a file after a change that a predecessor has made.
-func (c *Client) entryAfter(o *fspb.Outcome) (Entry, fs.Errno) {
+func (c *Client) entryAfter(o *fspb.Outcome) (e Entry, _ fs.Errno) {
 	if o.GetErrno() != fs.OK {
 		return Entry{}, o.GetErrno()
 	}
-	return c.PlainAttr(o.GetFile())
+	errno := c.with(o.GetFile(), fs.Read, func(f *file) fs.Errno {
+		c.know(f)
+		e.Attr = f.attr
+		return fs.OK
+	})
+	return e, errno
 }
 
 // Allocate is fallocate.
-func (c *Client) Allocate(request uint64, h fs.Handle, a *fspb.Allocate) fs.Errno {
+func (c *Client) Allocate(request uint64, h fs.Handle, a *fspb.Allocate, caller Caller) fs.Errno {
 	if o := c.repeated(request); o != nil {
 		return o.GetErrno()
 	}
-	return c.with(h, fs.Write, func(*file) fs.Errno {
+	return c.with(h, fs.Write, func(f *file) fs.Errno {
+		if errno := c.clearPrivileges(f, caller); errno != fs.OK {
+			return errno
+		}
 		return c.change(request, &fspb.Change{File: h, Kind: &fspb.Change_Allocate{Allocate: a}}, nil).GetErrno()
 	})
+}
+
+const aclPrefix = "system.posix_acl_"
+
+// isXattrName says whether XFS would look for an attribute, and not refuse its name.
+func isXattrName(name string) bool {
+	switch space, rest, _ := strings.Cut(name, "."); space {
+	case "user", "trusted", "security":
+		return rest != ""
+	}
+	return name == aclPrefix+"access" || name == aclPrefix+"default"
 }
 
 // Xattr is a request to set or remove an extended attribute.
@@ -222,6 +133,7 @@ type Xattr struct {
 	MustExist, MustNotExist bool
 	// ClearSetGID: an ACL is set by somebody who may not keep that bit.
 	ClearSetGID bool
+	Caller      Caller
 }
 
 // SetXattr sets or removes an extended attribute.
@@ -230,6 +142,9 @@ func (c *Client) SetXattr(x Xattr) fs.Errno {
 		return o.GetErrno()
 	}
 	return c.with(x.File, fs.Write, func(f *file) fs.Errno {
+		if bytes.HasPrefix(x.Name, []byte(aclPrefix)) && !x.Caller.ActsAs(f.attr.GetUid()) {
+			return fs.EPERM // as with SetAttr.OwnerOnly
+		}
 		if x.MustExist || x.MustNotExist {
 			errno := c.query(f, &fspb.Request{Op: &fspb.Request_GetXattr{GetXattr: x.Name}}).GetErrno()
 			if errno == fs.OK && x.MustNotExist {

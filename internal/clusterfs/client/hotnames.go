@@ -83,11 +83,7 @@ func (c *Client) awaitCaching(h fs.Handle) {
 		}
 		return false
 	}
-	if caching() {
-		over := false
-		c.After(grace, func() { over = true })
-		c.Until(func() bool { return over || !caching() })
-	}
+	fs.UntilWithin(c, grace, func() bool { return !caching() })
 }
 
 // LookupToCache is Lookup for the request that [Kernel.CacheName] causes.

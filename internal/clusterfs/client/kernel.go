@@ -30,8 +30,9 @@ type kernelCopy struct {
 	// paged: the kernel has got pages since the last drop began. drops counts those under way.
 	paged bool
 	drops int
-	// dropping: a procedure drops pages in the background.
-	dropping   bool
+	// wasRead: the kernel may have pages of holes.
+	wasRead bool
+	follower
 	renewals   int
 	graceUntil time.Duration
 	// renewed is what the last renewal has given the kernel, as long as the file is open and all since have agreed.
@@ -42,6 +43,14 @@ type kernelCopy struct {
 func (f *file) setAttr(a *fspb.Attr) {
 	if f.attr = a; !agree(a, f.renewed) {
 		f.renewed = nil
+	}
+	if a == nil {
+		return
+	}
+	f.deleted = a.GetLinks() == 0
+	f.lowestEnd = min(f.lowestEnd, a.GetSize())
+	if fs.IsDirectory(a) {
+		f.lastAttr = a
 	}
 }
 
@@ -64,7 +73,10 @@ func (f *file) kernelStale() bool { return f.attrsAt != f.losses || f.pagesStale
 
 // entry describes a pinned file.
 func (c *Client) entry(f *file) Entry {
-	if f.kernelStale() {
+	if f.isOneHole() {
+		return Entry{Attr: f.withMappedBlocks()}
+	}
+	if f.kernelStale() || f.unanswered > 0 {
 		return Entry{Attr: f.attr}
 	}
 	return Entry{Attr: f.attr, Lifetime: max(0, min(c.Lease(), maxLifetime))}
@@ -76,8 +88,14 @@ func (c *Client) GetAttr(h fs.Handle) (e Entry, _ fs.Errno) {
 	f := c.use(h)
 	defer c.done(f)
 	if errno := c.pin(f, fs.Read); errno != fs.OK {
-		return e, errno
+		return c.entryOfGone(f, errno)
 	}
+	c.awaitAnswers(f) // C8
+	if f.attr == nil {
+		f.unpin()
+		return e, fs.ESTALE
+	}
+	c.know(f)
 	e = c.entry(f)
 	if !f.kernelStale() {
 		f.unpin()
@@ -125,9 +143,7 @@ func (c *Client) awaitRenewal(f *file) {
 	if f.renewals == 0 || c.Now() >= f.graceUntil {
 		return
 	}
-	over := false
-	c.After(f.graceUntil-c.Now(), func() { over = true })
-	c.Until(func() bool { return over || f.renewals == 0 })
+	fs.UntilWithin(c, f.graceUntil-c.Now(), func() bool { return f.renewals == 0 })
 }
 
 // forgetInKernel ends what the kernel was promised of a file whose token goes.
@@ -141,18 +157,26 @@ func (c *Client) forgetInKernel(f *file) {
 	c.dropPagesSoon(f)
 }
 
+// distrustKernel is for a change that has not come out as the kernel thinks.
+func (c *Client) distrustKernel(f *file) {
+	f.losses++
+	c.Kernel.ForgetAttr(f.handle)
+	c.dropPagesSoon(f)
+	c.renewSoon(f)
+}
+
 // dropPagesSoon is for mappings, whose readers ask for no attributes.
 func (c *Client) dropPagesSoon(f *file) {
-	if f.dropping || !f.pagesStale() || !f.paged {
+	if c.dropping[f] || !f.pagesStale() || !f.paged {
 		return
 	}
-	f.dropping = true
+	c.dropping[f] = true
 	f.users++
 	c.Go(func() {
 		for f.pagesStale() && f.paged {
 			c.dropPages(f)
 		}
-		f.dropping = false
+		delete(c.dropping, f)
 		c.done(f)
 	})
 }

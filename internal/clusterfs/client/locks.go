@@ -19,6 +19,8 @@ type owner struct {
 	descriptor uint64
 	table      locks.Table
 	stored     uint64
+	// closed: that descriptor has ended, and the release has begun.
+	closed bool
 }
 
 func (o *owner) record() *fspb.OwnerLocks {
@@ -51,6 +53,10 @@ func (c *Client) note(f *file, descriptor uint64, l *fspb.Lock) {
 		o.descriptor = descriptor
 	}
 	o.table = o.table.With(l)
+	c.storeLocks(f, o)
+}
+
+func (c *Client) storeLocks(f *file, o *owner) {
 	before := o.stored
 	if len(o.table) > 0 {
 		o.stored = c.Store.Put(&fspb.Record{Kind: &fspb.Record_Locks{Locks: o.record()}}, nil).Number
@@ -96,6 +102,7 @@ func (c *Client) SetLock(l Lock) fs.Errno {
 	f := c.use(l.File)
 	defer c.done(f)
 	wanted := l.Lock
+	c.succeedOwner(f, l)
 	o := f.owner(locks.OwnerOf(wanted))
 	switch {
 	case o == nil && wanted.GetKind() == locks.Unlock:
@@ -109,13 +116,19 @@ func (c *Client) SetLock(l Lock) fs.Errno {
 	case wanted.GetFlock() && o.table[0].GetKind() == locks.Shared:
 		c.unlockAll(f, o) // as on Linux; else two that convert would wait for each other
 	}
-	if errno := c.acquireLock(f, l); errno != fs.OK {
+	errno := c.acquireLock(f, l)
+	if errno == fs.EAGAIN || errno == fs.EDEADLK {
+		c.finishClosesEverywhere(l.File)
+		errno = c.acquireLock(f, l)
+	}
+	if errno != fs.OK {
 		return errno
 	}
 	// Another node may have written under this lock, and a mapping asks for no attributes.
 	if f.pagesStale() && f.mayHavePages() {
 		c.GetAttr(f.handle)
 	}
+	c.awaitAllDropped()
 	fs.AwaitLease(c)
 	return fs.OK
 }
@@ -150,12 +163,16 @@ func (c *Client) weaken(f *file, o *owner, l *fspb.Lock) {
 		if f.mayHavePages() {
 			c.dropPages(f)
 		}
+		if c.mayHaveMappings(f) { // the lock may stand for other files
+			c.Outside(c.Kernel.WriteBack)
+		}
 		f.synced()
 		c.awaitFlushAhead(f)
 		if len(f.kept) > 0 {
 			c.flushFile(f, true)
 		}
 		c.flushNames() // SQLite commits by an unlink
+		c.awaitAllAnswers()
 	}
 	c.note(f, o.descriptor, l) // C4
 	k := &call{request: &fspb.Request{File: f.handle, Op: &fspb.Request_SetLock{SetLock: &fspb.SetLock{Lock: l}}}}
@@ -177,17 +194,11 @@ func (c *Client) unlockAll(f *file, o *owner) {
 
 // TestLock returns a lock that is in the way of another one; nil if none is.
 func (c *Client) TestLock(h fs.Handle, l *fspb.Lock) (*fspb.Lock, fs.Errno) {
-	r := c.call(nil, &fspb.Request{File: h, Op: &fspb.Request_TestLock{TestLock: l}})
-	return r.GetLock(), r.GetErrno()
-}
-
-// Flush is a process's close. It releases the process's locks, and reports lost changes.
-func (c *Client) Flush(h fs.Handle, process uint64) fs.Errno {
-	c.awaitResumed()
-	f := c.use(h)
-	defer c.done(f)
-	if o := f.owner(locks.Owner{ID: process}); o != nil {
-		c.unlockAll(f, o)
+	test := &fspb.Request_TestLock{TestLock: l}
+	r := c.call(nil, &fspb.Request{File: h, Op: test})
+	if r.GetLock() != nil {
+		c.finishClosesEverywhere(h)
+		r = c.call(nil, &fspb.Request{File: h, Op: test})
 	}
-	return f.errno()
+	return r.GetLock(), r.GetErrno()
 }

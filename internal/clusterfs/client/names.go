@@ -99,6 +99,7 @@ func (c *Client) introduce(f *file) Entry {
 	if !f.introduced && f.losses == 1 {
 		f.attrsAt = f.losses // only a recall can overtake this answer, and that counts as a loss
 	}
+	c.know(f)
 	e := c.entry(f)
 	f.introduced = true
 	f.promisedUntil = max(f.promisedUntil, c.Now()+e.Lifetime)
@@ -129,11 +130,17 @@ func (c *Client) Create(request uint64, dir fs.Handle, create *fspb.Create) (e E
 		c.setName(d, name, o.GetFile())
 		f := c.files[o.GetFile()]
 		f.complete = fs.IsDirectory(f.attr)
-		f.introduced, f.attrsAt, f.pagesAt = true, f.losses, f.losses
-		e.Attr = f.attr
+		e = c.introduceNew(f)
 		return fs.OK
 	})
 	return e, errno
+}
+
+// introduceNew describes a file of which the kernel has nothing yet.
+func (c *Client) introduceNew(f *file) Entry {
+	c.know(f)
+	f.introduced, f.attrsAt, f.pagesAt = true, f.losses, f.losses
+	return Entry{Attr: f.attr}
 }
 
 // expect checks what a name of a pinned directory points to.
@@ -152,7 +159,7 @@ func (c *Client) Link(request uint64, dir fs.Handle, name string, target fs.Hand
 	}
 	errno := c.withAll([]fs.Handle{dir, target}, func() fs.Errno {
 		d, f := c.files[dir], c.files[target]
-		if f.attr.GetLinks() == 0 {
+		if f.attr.GetLinks() == 0 && !f.isUnnamed() {
 			return fs.ENOENT
 		}
 		if errno := c.expect(d, name, 0); errno == again {
@@ -201,12 +208,12 @@ func (c *Client) Remove(request uint64, dir fs.Handle, name string, directory bo
 			if errno := c.expect(d, name, victim); errno != fs.OK {
 				return errno
 			}
-			remove := &fspb.Remove{Name: []byte(name), Victim: victim, Directory: directory, InUse: len(f.opens) > 0}
+			remove := &fspb.Remove{Name: []byte(name), Victim: victim, Directory: directory, InUse: c.isHeld(f)}
 			what := &fspb.Change{File: dir, Flush: c.SyncNames, Kind: &fspb.Change_Remove{Remove: remove}}
 			o := c.change(request, what, nil)
 			if o.GetErrno() == fs.OK {
 				c.setName(d, name, 0)
-				f.unnamed()
+				f.lostName()
 			}
 			return o.GetErrno()
 		})
@@ -216,9 +223,10 @@ func (c *Client) Remove(request uint64, dir fs.Handle, name string, directory bo
 	}
 }
 
-// unnamed notes that a file has lost a name. Nobody can find a deleted one any more, so its token may go at once.
-func (f *file) unnamed() {
-	if f.attr == nil {
+// lostName notes that a file has lost a name. Nobody can find a deleted one any more, so it need not linger.
+func (f *file) lostName() {
+	if f.attr.GetLinks() == 0 {
+		f.deleted = true
 		f.lingerUntil, f.promisedUntil = 0, 0
 	}
 }
@@ -304,7 +312,7 @@ func (c *Client) rename(r Rename, source, victim fs.Handle) fs.Errno {
 	if r.Exchange {
 		c.setName(from, r.Name, victim)
 	} else if victim != 0 {
-		c.files[victim].unnamed()
+		c.files[victim].lostName()
 	}
 	return fs.OK
 }

@@ -50,6 +50,7 @@ func (c *Client) takeSpare(dir *file, create *fspb.Create) *file {
 		s.batch = min(max(4, 2*s.batch), fs.MaxSpares)
 		c.askForSpares(s, &fspb.Spares{Count: s.batch, Uid: uid, Gid: gid})
 	}
+	c.Until(func() bool { return len(s.files) > 0 || !s.asking }) // without one, it would wait for the disks too
 	if len(s.files) == 0 {
 		return nil
 	}

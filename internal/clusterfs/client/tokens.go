@@ -30,23 +30,30 @@ type file struct {
 	complete bool
 
 	// Requests pin the token: many to read, or one to change. A recall waits for them.
-	readers, writersWaiting int
-	changing                bool
+	readers, waiting, writersWaiting int
+	changing                         bool
 	// acquiring: a request asks for a token. entitled: it has got it, and pins it before any recall.
 	acquiring, entitled bool
 	returning           bool
 
 	kept []*change
+	// unanswered counts those that were written behind, and have no reply. Meanwhile attr has old times and blocks.
+	unanswered int
 	// failingUntil is set when a server resigns over it.
 	failingUntil time.Duration
 	// broken is the record which says that it has lost changes; 0: it has not.
 	broken uint64
 
-	// opens has the record of each descriptor.
-	opens       map[uint64]uint64
-	lingerUntil time.Duration
-	owners      []*owner
+	opens map[uint64]*descriptor
+	// readable and mappable count those of that kind.
+	readable, mappable int
+	lingerUntil        time.Duration
+	owners             []*owner
+	// closing counts the closes that still have locks to release.
+	closing int
 
+	holding
+	appends
 	turns
 	kernelCopy
 	promisedNames
@@ -89,11 +96,13 @@ func (c *Client) done(f *file) {
 	}
 	switch {
 	case f.token == fs.None:
+		c.letGo(f)
 		delete(c.files, f.handle)
 		delete(c.idle, f.handle)
-	case f.worthless() && c.inUse(f):
+	case c.worthless(f) && c.inUse(f):
+		c.unlist(f)
 		c.idle[f.handle] = f
-	case f.worthless():
+	case c.worthless(f):
 		c.giveUpSoon(f, fs.None)
 	case f.place == nil:
 		f.place = c.recent.PushBack(f)
@@ -101,12 +110,20 @@ func (c *Client) done(f *file) {
 	}
 }
 
-// worthless says whether a file's token caches nothing, or a deleted file.
-func (f *file) worthless() bool { return f.attr.GetLinks() == 0 }
+// worthless says whether a token is that of a deleted file, or neither caches a file nor keeps it for the kernel.
+func (c *Client) worthless(f *file) bool { return f.deleted || f.attr == nil && !c.isHeld(f) }
 
-func (c *Client) inUse(f *file) bool { return len(f.opens) > 0 || c.Now() < f.lingerUntil }
+func (c *Client) inUse(f *file) bool { return c.isHeld(f) || c.Now() < f.lingerUntil }
 
-// releaseIdle looks at the files again whose lookups were too recent.
+// unlist takes a file out of those that may be evicted.
+func (c *Client) unlist(f *file) {
+	if f.place != nil {
+		c.recent.Remove(f.place)
+		f.place = nil
+	}
+}
+
+// releaseIdle looks at the files again whose lookups were too recent, or which the kernel has held.
 func (c *Client) releaseIdle() {
 	for {
 		c.Until(func() bool { return len(c.idle) > 0 })
@@ -114,7 +131,9 @@ func (c *Client) releaseIdle() {
 		for _, h := range slices.Sorted(maps.Keys(c.idle)) {
 			if f := c.idle[h]; f != nil && c.Now() >= f.lingerUntil {
 				delete(c.idle, h)
-				c.done(c.use(h))
+				c.use(h)
+				c.checkHolders(f)
+				c.done(f)
 				// One at a time: the runtime looks at all waiting procedures after each step.
 				c.Until(func() bool { return !f.returning && f.users == 0 || c.inUse(f) || !c.ready() })
 			}
@@ -142,6 +161,7 @@ func (c *Client) evict() {
 	f := c.recent.Remove(c.recent.Front()).(*file)
 	f.place = nil
 	if len(f.opens) == 0 && f.users == 0 {
+		c.letGo(f)
 		c.giveUpSoon(f, fs.None)
 	}
 }
@@ -154,6 +174,8 @@ func (c *Client) pin(f *file, token fspb.Token) fs.Errno {
 		yields := token == fs.Read && f.writersWaiting > 0 && f.token == fs.Write
 		return !f.entitled && !yields && free()
 	}
+	f.waiting++
+	defer func() { f.waiting-- }()
 	if token == fs.Write {
 		f.writersWaiting++
 		defer func() { f.writersWaiting-- }()
@@ -239,7 +261,7 @@ func (c *Client) giveUp(f *file, keep fspb.Token) {
 	if keep < fs.Read {
 		c.awaitRenewal(f)
 	}
-	c.Until(func() bool { return !f.returning })
+	c.awaitWholeAppend(f)
 	if f.token <= keep {
 		return
 	}
@@ -251,6 +273,7 @@ func (c *Client) giveUp(f *file, keep fspb.Token) {
 	}
 	if keep < fs.Read && f.token >= fs.Read {
 		c.forgetInKernel(f)
+		c.awaitPagesDropped(f)
 	}
 	// The server takes nothing between a Hello and its reply.
 	c.Until(func() bool { return c.conn == nil || c.conn.stage != greeting })
@@ -260,10 +283,8 @@ func (c *Client) giveUp(f *file, keep fspb.Token) {
 		if c.inUse(f) {
 			keep = fs.Open
 		}
-		if f.place != nil {
-			c.recent.Remove(f.place)
-			f.place = nil
-		}
+		c.unlist(f)
+		c.renewSoon(f)
 	}
 	f.token, f.returning = keep, false
 	if c.conn != nil && c.conn.stage >= repeating {

@@ -175,7 +175,7 @@ func (x Quota_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Quota_Kind.Descriptor instead.
 func (Quota_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{20, 0}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type Export_Step int32
@@ -234,7 +234,7 @@ func (x Export_Step) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Export_Step.Descriptor instead.
 func (Export_Step) EnumDescriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22, 0}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type Time struct {
@@ -305,7 +305,9 @@ type Attr struct {
 	Ctime     *Time                  `protobuf:"bytes,11,opt,name=ctime,proto3" json:"ctime,omitempty"`
 	HasXattrs bool                   `protobuf:"varint,12,opt,name=has_xattrs,json=hasXattrs,proto3" json:"has_xattrs,omitempty"`
 	// A directory whose new files inherit more than its group. No spare fits there.
-	Bequeaths     bool `protobuf:"varint,13,opt,name=bequeaths,proto3" json:"bequeaths,omitempty"`
+	Bequeaths bool `protobuf:"varint,13,opt,name=bequeaths,proto3" json:"bequeaths,omitempty"`
+	// It has no flag or hint of XFS, so only a lack of space can make a change of it fail.
+	Plain         bool `protobuf:"varint,14,opt,name=plain,proto3" json:"plain,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +433,13 @@ func (x *Attr) GetBequeaths() bool {
 	return false
 }
 
+func (x *Attr) GetPlain() bool {
+	if x != nil {
+		return x.Plain
+	}
+	return false
+}
+
 // Request goes from a client to the server.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -446,6 +455,8 @@ type Request struct {
 	IfFree bool `protobuf:"varint,6,opt,name=if_free,json=ifFree,proto3" json:"if_free,omitempty"`
 	// With acquire: the reply to a grant also has these bytes, if they can be read.
 	AlsoRead *Span `protobuf:"bytes,7,opt,name=also_read,json=alsoRead,proto3" json:"also_read,omitempty"`
+	// Another message follows at once, so both can travel together.
+	More bool `protobuf:"varint,8,opt,name=more,proto3" json:"more,omitempty"`
 	// Types that are valid to be assigned to Op:
 	//
 	//	*Request_Hello
@@ -470,6 +481,11 @@ type Request struct {
 	//	*Request_Quota
 	//	*Request_Spares
 	//	*Request_Project
+	//	*Request_FinishCloses
+	//	*Request_ClosesFinished
+	//	*Request_ReturnCredit
+	//	*Request_Place
+	//	*Request_Unnamed
 	//	*Request_Export
 	Op            isRequest_Op `protobuf_oneof:"op"`
 	unknownFields protoimpl.UnknownFields
@@ -553,6 +569,13 @@ func (x *Request) GetAlsoRead() *Span {
 		return x.AlsoRead
 	}
 	return nil
+}
+
+func (x *Request) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
 }
 
 func (x *Request) GetOp() isRequest_Op {
@@ -760,6 +783,51 @@ func (x *Request) GetProject() *Project {
 	return nil
 }
 
+func (x *Request) GetFinishCloses() *Empty {
+	if x != nil {
+		if x, ok := x.Op.(*Request_FinishCloses); ok {
+			return x.FinishCloses
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetClosesFinished() uint64 {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ClosesFinished); ok {
+			return x.ClosesFinished
+		}
+	}
+	return 0
+}
+
+func (x *Request) GetReturnCredit() *Empty {
+	if x != nil {
+		if x, ok := x.Op.(*Request_ReturnCredit); ok {
+			return x.ReturnCredit
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetPlace() *Empty {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Place); ok {
+			return x.Place
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetUnnamed() *Create {
+	if x != nil {
+		if x, ok := x.Op.(*Request_Unnamed); ok {
+			return x.Unnamed
+		}
+	}
+	return nil
+}
+
 func (x *Request) GetExport() *Export {
 	if x != nil {
 		if x, ok := x.Op.(*Request_Export); ok {
@@ -864,6 +932,32 @@ type Request_Project struct {
 	Project *Project `protobuf:"bytes,40,opt,name=project,proto3,oneof"`
 }
 
+type Request_FinishCloses struct {
+	// The others need version 2.
+	// Have all sessions release the locks of the file's closed descriptors.
+	FinishCloses *Empty `protobuf:"bytes,41,opt,name=finish_closes,json=finishCloses,proto3,oneof"`
+}
+
+type Request_ClosesFinished struct {
+	// The number of a Notice.finish_closes that the client has carried out.
+	ClosesFinished uint64 `protobuf:"varint,42,opt,name=closes_finished,json=closesFinished,proto3,oneof"`
+}
+
+type Request_ReturnCredit struct {
+	// The client writes nothing behind any more, and has all replies to such changes.
+	ReturnCredit *Empty `protobuf:"bytes,43,opt,name=return_credit,json=returnCredit,proto3,oneof"`
+}
+
+type Request_Place struct {
+	// Find a directory's parent, and its name there.
+	Place *Empty `protobuf:"bytes,44,opt,name=place,proto3,oneof"`
+}
+
+type Request_Unnamed struct {
+	// Make a durable file without a name, which inherits from the directory.
+	Unnamed *Create `protobuf:"bytes,45,opt,name=unnamed,proto3,oneof"`
+}
+
 type Request_Export struct {
 	Export *Export `protobuf:"bytes,50,opt,name=export,proto3,oneof"`
 }
@@ -911,6 +1005,16 @@ func (*Request_Quota) isRequest_Op() {}
 func (*Request_Spares) isRequest_Op() {}
 
 func (*Request_Project) isRequest_Op() {}
+
+func (*Request_FinishCloses) isRequest_Op() {}
+
+func (*Request_ClosesFinished) isRequest_Op() {}
+
+func (*Request_ReturnCredit) isRequest_Op() {}
+
+func (*Request_Place) isRequest_Op() {}
+
+func (*Request_Unnamed) isRequest_Op() {}
 
 func (*Request_Export) isRequest_Op() {}
 
@@ -1023,7 +1127,9 @@ type Hello struct {
 	Write []uint64      `protobuf:"fixed64,5,rep,packed,name=write,proto3" json:"write,omitempty"`
 	Locks []*OwnerLocks `protobuf:"bytes,6,rep,name=locks,proto3" json:"locks,omitempty"`
 	// The highest that the client was told.
-	Age           uint64 `protobuf:"varint,7,opt,name=age,proto3" json:"age,omitempty"`
+	Age uint64 `protobuf:"varint,7,opt,name=age,proto3" json:"age,omitempty"`
+	// Of the protocol; 0 means 1.
+	Version       uint32 `protobuf:"varint,8,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1107,11 +1213,20 @@ func (x *Hello) GetAge() uint64 {
 	return 0
 }
 
+func (x *Hello) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 // Release gives up a token, but for what it keeps. It counts only if it names the newest grant.
 type Release struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Keep          Token                  `protobuf:"varint,1,opt,name=keep,proto3,enum=holdfast.fs.v1.Token" json:"keep,omitempty"`
-	Grant         uint64                 `protobuf:"varint,2,opt,name=grant,proto3" json:"grant,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Keep  Token                  `protobuf:"varint,1,opt,name=keep,proto3,enum=holdfast.fs.v1.Token" json:"keep,omitempty"`
+	Grant uint64                 `protobuf:"varint,2,opt,name=grant,proto3" json:"grant,omitempty"`
+	// The file is deleted, and the client does not use it. It keeps the token only for its unflushed changes.
+	Discard       bool `protobuf:"varint,3,opt,name=discard,proto3" json:"discard,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1158,6 +1273,13 @@ func (x *Release) GetGrant() uint64 {
 		return x.Grant
 	}
 	return 0
+}
+
+func (x *Release) GetDiscard() bool {
+	if x != nil {
+		return x.Discard
+	}
+	return false
 }
 
 // Span is bytes of a file, or entries of a directory from a cookie on.
@@ -1330,6 +1452,8 @@ type Change struct {
 	Repeated bool `protobuf:"varint,3,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	// The flush is as fdatasync.
 	DataOnly bool `protobuf:"varint,4,opt,name=data_only,json=dataOnly,proto3" json:"data_only,omitempty"`
+	// The program has its answer already. Later requests of the connection wait for this one.
+	Behind bool `protobuf:"varint,5,opt,name=behind,proto3" json:"behind,omitempty"`
 	// Types that are valid to be assigned to Kind:
 	//
 	//	*Change_Write
@@ -1342,6 +1466,7 @@ type Change struct {
 	//	*Change_Remove
 	//	*Change_Rename
 	//	*Change_JoinProject
+	//	*Change_Copy
 	Kind          isChange_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1401,6 +1526,13 @@ func (x *Change) GetRepeated() bool {
 func (x *Change) GetDataOnly() bool {
 	if x != nil {
 		return x.DataOnly
+	}
+	return false
+}
+
+func (x *Change) GetBehind() bool {
+	if x != nil {
+		return x.Behind
 	}
 	return false
 }
@@ -1502,6 +1634,15 @@ func (x *Change) GetJoinProject() uint64 {
 	return 0
 }
 
+func (x *Change) GetCopy() *Copy {
+	if x != nil {
+		if x, ok := x.Kind.(*Change_Copy); ok {
+			return x.Copy
+		}
+	}
+	return nil
+}
+
 type isChange_Kind interface {
 	isChange_Kind()
 }
@@ -1549,6 +1690,10 @@ type Change_JoinProject struct {
 	JoinProject uint64 `protobuf:"fixed64,30,opt,name=join_project,json=joinProject,proto3,oneof"`
 }
 
+type Change_Copy struct {
+	Copy *Copy `protobuf:"bytes,31,opt,name=copy,proto3,oneof"`
+}
+
 func (*Change_Write) isChange_Kind() {}
 
 func (*Change_SetAttr) isChange_Kind() {}
@@ -1569,6 +1714,77 @@ func (*Change_Rename) isChange_Kind() {}
 
 func (*Change_JoinProject) isChange_Kind() {}
 
+func (*Change_Copy) isChange_Kind() {}
+
+// Copy is copy_file_range. It needs only the read token of its source.
+type Copy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Source        uint64                 `protobuf:"fixed64,1,opt,name=source,proto3" json:"source,omitempty"`
+	SourceOffset  uint64                 `protobuf:"varint,2,opt,name=source_offset,json=sourceOffset,proto3" json:"source_offset,omitempty"`
+	Offset        uint64                 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length        uint64                 `protobuf:"varint,4,opt,name=length,proto3" json:"length,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Copy) Reset() {
+	*x = Copy{}
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Copy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Copy) ProtoMessage() {}
+
+func (x *Copy) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Copy.ProtoReflect.Descriptor instead.
+func (*Copy) Descriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Copy) GetSource() uint64 {
+	if x != nil {
+		return x.Source
+	}
+	return 0
+}
+
+func (x *Copy) GetSourceOffset() uint64 {
+	if x != nil {
+		return x.SourceOffset
+	}
+	return 0
+}
+
+func (x *Copy) GetOffset() uint64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Copy) GetLength() uint64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
 type SetAttr struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Size          *uint64                `protobuf:"varint,1,opt,name=size,proto3,oneof" json:"size,omitempty"`
@@ -1583,7 +1799,7 @@ type SetAttr struct {
 
 func (x *SetAttr) Reset() {
 	*x = SetAttr{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[11]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1811,7 @@ func (x *SetAttr) String() string {
 func (*SetAttr) ProtoMessage() {}
 
 func (x *SetAttr) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[11]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1824,7 @@ func (x *SetAttr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetAttr.ProtoReflect.Descriptor instead.
 func (*SetAttr) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{11}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *SetAttr) GetSize() uint64 {
@@ -1665,7 +1881,7 @@ type Allocate struct {
 
 func (x *Allocate) Reset() {
 	*x = Allocate{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[12]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +1893,7 @@ func (x *Allocate) String() string {
 func (*Allocate) ProtoMessage() {}
 
 func (x *Allocate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[12]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +1906,7 @@ func (x *Allocate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Allocate.ProtoReflect.Descriptor instead.
 func (*Allocate) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{12}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Allocate) GetMode() uint32 {
@@ -1733,7 +1949,7 @@ type Create struct {
 
 func (x *Create) Reset() {
 	*x = Create{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[13]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1745,7 +1961,7 @@ func (x *Create) String() string {
 func (*Create) ProtoMessage() {}
 
 func (x *Create) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[13]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1758,7 +1974,7 @@ func (x *Create) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Create.ProtoReflect.Descriptor instead.
 func (*Create) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{13}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Create) GetName() []byte {
@@ -1828,7 +2044,7 @@ type Link struct {
 
 func (x *Link) Reset() {
 	*x = Link{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[14]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +2056,7 @@ func (x *Link) String() string {
 func (*Link) ProtoMessage() {}
 
 func (x *Link) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[14]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +2069,7 @@ func (x *Link) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Link.ProtoReflect.Descriptor instead.
 func (*Link) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{14}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Link) GetName() []byte {
@@ -1884,7 +2100,7 @@ type Remove struct {
 
 func (x *Remove) Reset() {
 	*x = Remove{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[15]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1896,7 +2112,7 @@ func (x *Remove) String() string {
 func (*Remove) ProtoMessage() {}
 
 func (x *Remove) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[15]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1909,7 +2125,7 @@ func (x *Remove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Remove.ProtoReflect.Descriptor instead.
 func (*Remove) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{15}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Remove) GetName() []byte {
@@ -1957,7 +2173,7 @@ type Rename struct {
 
 func (x *Rename) Reset() {
 	*x = Rename{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[16]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2185,7 @@ func (x *Rename) String() string {
 func (*Rename) ProtoMessage() {}
 
 func (x *Rename) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[16]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2198,7 @@ func (x *Rename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rename.ProtoReflect.Descriptor instead.
 func (*Rename) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{16}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Rename) GetName() []byte {
@@ -2054,7 +2270,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[17]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2066,7 +2282,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[17]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2079,7 +2295,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{17}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Lock) GetOwner() uint64 {
@@ -2148,7 +2364,7 @@ type SetLock struct {
 
 func (x *SetLock) Reset() {
 	*x = SetLock{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[18]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2376,7 @@ func (x *SetLock) String() string {
 func (*SetLock) ProtoMessage() {}
 
 func (x *SetLock) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[18]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2389,7 @@ func (x *SetLock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLock.ProtoReflect.Descriptor instead.
 func (*SetLock) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{18}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *SetLock) GetLock() *Lock {
@@ -2203,7 +2419,7 @@ type OwnerLocks struct {
 
 func (x *OwnerLocks) Reset() {
 	*x = OwnerLocks{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[19]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2431,7 @@ func (x *OwnerLocks) String() string {
 func (*OwnerLocks) ProtoMessage() {}
 
 func (x *OwnerLocks) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[19]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2444,7 @@ func (x *OwnerLocks) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerLocks.ProtoReflect.Descriptor instead.
 func (*OwnerLocks) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{19}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *OwnerLocks) GetFile() uint64 {
@@ -2271,7 +2487,7 @@ type Quota struct {
 
 func (x *Quota) Reset() {
 	*x = Quota{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[20]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2283,7 +2499,7 @@ func (x *Quota) String() string {
 func (*Quota) ProtoMessage() {}
 
 func (x *Quota) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[20]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2296,7 +2512,7 @@ func (x *Quota) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quota.ProtoReflect.Descriptor instead.
 func (*Quota) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{20}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Quota) GetKind() Quota_Kind {
@@ -2361,7 +2577,7 @@ type Project struct {
 
 func (x *Project) Reset() {
 	*x = Project{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2373,7 +2589,7 @@ func (x *Project) String() string {
 func (*Project) ProtoMessage() {}
 
 func (x *Project) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[21]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2386,7 +2602,7 @@ func (x *Project) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Project.ProtoReflect.Descriptor instead.
 func (*Project) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{21}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Project) GetPath() []byte {
@@ -2418,7 +2634,7 @@ type Export struct {
 
 func (x *Export) Reset() {
 	*x = Export{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2646,7 @@ func (x *Export) String() string {
 func (*Export) ProtoMessage() {}
 
 func (x *Export) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[22]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2659,7 @@ func (x *Export) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Export.ProtoReflect.Descriptor instead.
 func (*Export) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{22}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Export) GetStep() Export_Step {
@@ -2493,7 +2709,7 @@ type ExportState struct {
 
 func (x *ExportState) Reset() {
 	*x = ExportState{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2505,7 +2721,7 @@ func (x *ExportState) String() string {
 func (*ExportState) ProtoMessage() {}
 
 func (x *ExportState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[23]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2518,7 +2734,7 @@ func (x *ExportState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
 func (*ExportState) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{23}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ExportState) GetName() string {
@@ -2577,7 +2793,7 @@ type ExportRecord struct {
 
 func (x *ExportRecord) Reset() {
 	*x = ExportRecord{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2589,7 +2805,7 @@ func (x *ExportRecord) String() string {
 func (*ExportRecord) ProtoMessage() {}
 
 func (x *ExportRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[24]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2602,7 +2818,7 @@ func (x *ExportRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRecord.ProtoReflect.Descriptor instead.
 func (*ExportRecord) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{24}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ExportRecord) GetName() string {
@@ -2636,7 +2852,7 @@ func (x *ExportRecord) GetFiles() []uint64 {
 // Reply goes from the server to a client.
 type Reply struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Of the request; 0: a recall, an age, or a sign of life.
+	// Of the request; 0: a recall, a notice, an age, or a sign of life.
 	Id    uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Errno uint32 `protobuf:"varint,2,opt,name=errno,proto3" json:"errno,omitempty"`
 	// The server has met an I/O error and resigns. The request goes to the next one.
@@ -2661,8 +2877,15 @@ type Reply struct {
 	Inspection *Inspection `protobuf:"bytes,15,opt,name=inspection,proto3" json:"inspection,omitempty"`
 	Quotas     []*Quota    `protobuf:"bytes,16,rep,name=quotas,proto3" json:"quotas,omitempty"`
 	// A counter on the volume that rises soon after each change. A volume whose age has fallen was restored.
-	Age           uint64       `protobuf:"varint,17,opt,name=age,proto3" json:"age,omitempty"`
-	Spares        []*Grant     `protobuf:"bytes,18,rep,name=spares,proto3" json:"spares,omitempty"`
+	Age    uint64   `protobuf:"varint,17,opt,name=age,proto3" json:"age,omitempty"`
+	Spares []*Grant `protobuf:"bytes,18,rep,name=spares,proto3" json:"spares,omitempty"`
+	// After Hello: as there.
+	Version uint32 `protobuf:"varint,19,opt,name=version,proto3" json:"version,omitempty"`
+	// As in Request.
+	More bool `protobuf:"varint,20,opt,name=more,proto3" json:"more,omitempty"`
+	// After a change: the client may write behind on this connection.
+	Credit        bool         `protobuf:"varint,21,opt,name=credit,proto3" json:"credit,omitempty"`
+	Notice        *Notice      `protobuf:"bytes,22,opt,name=notice,proto3" json:"notice,omitempty"`
 	Export        *ExportState `protobuf:"bytes,50,opt,name=export,proto3" json:"export,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2670,7 +2893,7 @@ type Reply struct {
 
 func (x *Reply) Reset() {
 	*x = Reply{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2682,7 +2905,7 @@ func (x *Reply) String() string {
 func (*Reply) ProtoMessage() {}
 
 func (x *Reply) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[25]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2695,7 +2918,7 @@ func (x *Reply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reply.ProtoReflect.Descriptor instead.
 func (*Reply) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{25}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Reply) GetId() uint64 {
@@ -2824,12 +3047,166 @@ func (x *Reply) GetSpares() []*Grant {
 	return nil
 }
 
+func (x *Reply) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Reply) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
+func (x *Reply) GetCredit() bool {
+	if x != nil {
+		return x.Credit
+	}
+	return false
+}
+
+func (x *Reply) GetNotice() *Notice {
+	if x != nil {
+		return x.Notice
+	}
+	return nil
+}
+
 func (x *Reply) GetExport() *ExportState {
 	if x != nil {
 		return x.Export
 	}
 	return nil
 }
+
+// Notice goes to clients of version 2.
+type Notice struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	File  uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	// Types that are valid to be assigned to Kind:
+	//
+	//	*Notice_Deleted
+	//	*Notice_Moved
+	//	*Notice_FinishCloses
+	//	*Notice_RecallCredit
+	Kind          isNotice_Kind `protobuf_oneof:"kind"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Notice) Reset() {
+	*x = Notice{}
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Notice) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Notice) ProtoMessage() {}
+
+func (x *Notice) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Notice.ProtoReflect.Descriptor instead.
+func (*Notice) Descriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *Notice) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *Notice) GetKind() isNotice_Kind {
+	if x != nil {
+		return x.Kind
+	}
+	return nil
+}
+
+func (x *Notice) GetDeleted() *Empty {
+	if x != nil {
+		if x, ok := x.Kind.(*Notice_Deleted); ok {
+			return x.Deleted
+		}
+	}
+	return nil
+}
+
+func (x *Notice) GetMoved() *Empty {
+	if x != nil {
+		if x, ok := x.Kind.(*Notice_Moved); ok {
+			return x.Moved
+		}
+	}
+	return nil
+}
+
+func (x *Notice) GetFinishCloses() uint64 {
+	if x != nil {
+		if x, ok := x.Kind.(*Notice_FinishCloses); ok {
+			return x.FinishCloses
+		}
+	}
+	return 0
+}
+
+func (x *Notice) GetRecallCredit() *Empty {
+	if x != nil {
+		if x, ok := x.Kind.(*Notice_RecallCredit); ok {
+			return x.RecallCredit
+		}
+	}
+	return nil
+}
+
+type isNotice_Kind interface {
+	isNotice_Kind()
+}
+
+type Notice_Deleted struct {
+	// The file has lost its last name.
+	Deleted *Empty `protobuf:"bytes,2,opt,name=deleted,proto3,oneof"`
+}
+
+type Notice_Moved struct {
+	// The directory has a new name.
+	Moved *Empty `protobuf:"bytes,3,opt,name=moved,proto3,oneof"`
+}
+
+type Notice_FinishCloses struct {
+	// Release the locks of the file's closed descriptors, and then send this number back.
+	FinishCloses uint64 `protobuf:"varint,4,opt,name=finish_closes,json=finishCloses,proto3,oneof"`
+}
+
+type Notice_RecallCredit struct {
+	RecallCredit *Empty `protobuf:"bytes,5,opt,name=recall_credit,json=recallCredit,proto3,oneof"`
+}
+
+func (*Notice_Deleted) isNotice_Kind() {}
+
+func (*Notice_Moved) isNotice_Kind() {}
+
+func (*Notice_FinishCloses) isNotice_Kind() {}
+
+func (*Notice_RecallCredit) isNotice_Kind() {}
 
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2845,7 +3222,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2857,7 +3234,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[26]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2870,7 +3247,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{26}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Grant) GetFile() uint64 {
@@ -2912,7 +3289,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2924,7 +3301,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[27]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2937,7 +3314,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{27}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Recall) GetFile() uint64 {
@@ -2968,7 +3345,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2980,7 +3357,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[28]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2993,7 +3370,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{28}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Entry) GetName() []byte {
@@ -3039,7 +3416,7 @@ type Space struct {
 
 func (x *Space) Reset() {
 	*x = Space{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3051,7 +3428,7 @@ func (x *Space) String() string {
 func (*Space) ProtoMessage() {}
 
 func (x *Space) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[29]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3064,7 +3441,7 @@ func (x *Space) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Space.ProtoReflect.Descriptor instead.
 func (*Space) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{29}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Space) GetBlockSize() uint32 {
@@ -3121,7 +3498,7 @@ type Inspection struct {
 
 func (x *Inspection) Reset() {
 	*x = Inspection{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3133,7 +3510,7 @@ func (x *Inspection) String() string {
 func (*Inspection) ProtoMessage() {}
 
 func (x *Inspection) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[30]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3146,7 +3523,7 @@ func (x *Inspection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection.ProtoReflect.Descriptor instead.
 func (*Inspection) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Inspection) GetLocks() []*Inspection_Item {
@@ -3173,6 +3550,7 @@ type Record struct {
 	//	*Record_Opened
 	//	*Record_Locks
 	//	*Record_Broken
+	//	*Record_Known
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3180,7 +3558,7 @@ type Record struct {
 
 func (x *Record) Reset() {
 	*x = Record{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3192,7 +3570,7 @@ func (x *Record) String() string {
 func (*Record) ProtoMessage() {}
 
 func (x *Record) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[31]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3205,7 +3583,7 @@ func (x *Record) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Record.ProtoReflect.Descriptor instead.
 func (*Record) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{31}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Record) GetKind() isRecord_Kind {
@@ -3260,6 +3638,15 @@ func (x *Record) GetBroken() uint64 {
 	return 0
 }
 
+func (x *Record) GetKnown() *Known {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Known); ok {
+			return x.Known
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -3285,6 +3672,10 @@ type Record_Broken struct {
 	Broken uint64 `protobuf:"fixed64,5,opt,name=broken,proto3,oneof"`
 }
 
+type Record_Known struct {
+	Known *Known `protobuf:"bytes,6,opt,name=known,proto3,oneof"`
+}
+
 func (*Record_Change) isRecord_Kind() {}
 
 func (*Record_Outcome) isRecord_Kind() {}
@@ -3294,6 +3685,61 @@ func (*Record_Opened) isRecord_Kind() {}
 func (*Record_Locks) isRecord_Kind() {}
 
 func (*Record_Broken) isRecord_Kind() {}
+
+func (*Record_Known) isRecord_Kind() {}
+
+// Known is a file that the kernel may hold without a descriptor.
+type Known struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Directory     bool                   `protobuf:"varint,2,opt,name=directory,proto3" json:"directory,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Known) Reset() {
+	*x = Known{}
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Known) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Known) ProtoMessage() {}
+
+func (x *Known) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Known.ProtoReflect.Descriptor instead.
+func (*Known) Descriptor() ([]byte, []int) {
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Known) GetFile() uint64 {
+	if x != nil {
+		return x.File
+	}
+	return 0
+}
+
+func (x *Known) GetDirectory() bool {
+	if x != nil {
+		return x.Directory
+	}
+	return false
+}
 
 // Pending is a change that is not known to be durable. Its data lie beside the record.
 type Pending struct {
@@ -3307,7 +3753,7 @@ type Pending struct {
 
 func (x *Pending) Reset() {
 	*x = Pending{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3319,7 +3765,7 @@ func (x *Pending) String() string {
 func (*Pending) ProtoMessage() {}
 
 func (x *Pending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[32]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3332,7 +3778,7 @@ func (x *Pending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pending.ProtoReflect.Descriptor instead.
 func (*Pending) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{32}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Pending) GetRequest() uint64 {
@@ -3363,7 +3809,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[33]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3375,7 +3821,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[33]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3388,7 +3834,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{33}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Outcome) GetRequest() uint64 {
@@ -3420,16 +3866,20 @@ func (x *Outcome) GetCount() uint64 {
 }
 
 type Opened struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
-	Descriptor_   uint64                 `protobuf:"varint,2,opt,name=descriptor,proto3" json:"descriptor,omitempty"`
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	File        uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Descriptor_ uint64                 `protobuf:"varint,2,opt,name=descriptor,proto3" json:"descriptor,omitempty"`
+	ReadOnly    bool                   `protobuf:"varint,3,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	WriteOnly   bool                   `protobuf:"varint,4,opt,name=write_only,json=writeOnly,proto3" json:"write_only,omitempty"`
+	// It was opened with O_TMPFILE, so it may get a first name.
+	Unnamed       bool `protobuf:"varint,5,opt,name=unnamed,proto3" json:"unnamed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Opened) Reset() {
 	*x = Opened{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[34]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3441,7 +3891,7 @@ func (x *Opened) String() string {
 func (*Opened) ProtoMessage() {}
 
 func (x *Opened) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[34]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3454,7 +3904,7 @@ func (x *Opened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Opened.ProtoReflect.Descriptor instead.
 func (*Opened) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{34}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Opened) GetFile() uint64 {
@@ -3471,6 +3921,27 @@ func (x *Opened) GetDescriptor_() uint64 {
 	return 0
 }
 
+func (x *Opened) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
+func (x *Opened) GetWriteOnly() bool {
+	if x != nil {
+		return x.WriteOnly
+	}
+	return false
+}
+
+func (x *Opened) GetUnnamed() bool {
+	if x != nil {
+		return x.Unnamed
+	}
+	return false
+}
+
 type Inspection_Item struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	File  uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
@@ -3485,7 +3956,7 @@ type Inspection_Item struct {
 
 func (x *Inspection_Item) Reset() {
 	*x = Inspection_Item{}
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[35]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3497,7 +3968,7 @@ func (x *Inspection_Item) String() string {
 func (*Inspection_Item) ProtoMessage() {}
 
 func (x *Inspection_Item) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[35]
+	mi := &file_internal_clusterfs_fspb_fs_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3510,7 +3981,7 @@ func (x *Inspection_Item) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Inspection_Item.ProtoReflect.Descriptor instead.
 func (*Inspection_Item) Descriptor() ([]byte, []int) {
-	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{30, 0}
+	return file_internal_clusterfs_fspb_fs_proto_rawDescGZIP(), []int{32, 0}
 }
 
 func (x *Inspection_Item) GetFile() uint64 {
@@ -3548,7 +4019,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	" internal/clusterfs/fspb/fs.proto\x12\x0eholdfast.fs.v1\"6\n" +
 	"\x04Time\x12\x18\n" +
 	"\aseconds\x18\x01 \x01(\x12R\aseconds\x12\x14\n" +
-	"\x05nanos\x18\x02 \x01(\rR\x05nanos\"\xe9\x02\n" +
+	"\x05nanos\x18\x02 \x01(\rR\x05nanos\"\xff\x02\n" +
 	"\x04Attr\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x16\n" +
@@ -3564,8 +4035,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x05ctime\x18\v \x01(\v2\x14.holdfast.fs.v1.TimeR\x05ctime\x12\x1d\n" +
 	"\n" +
 	"has_xattrs\x18\f \x01(\bR\thasXattrs\x12\x1c\n" +
-	"\tbequeaths\x18\r \x01(\bR\tbequeaths\"\x91\n" +
-	"\n" +
+	"\tbequeaths\x18\r \x01(\bR\tbequeaths\x12\x14\n" +
+	"\x05plain\x18\x0e \x01(\bR\x05plain\"\xaf\f\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04file\x18\x02 \x01(\x06R\x04file\x12#\n" +
@@ -3574,7 +4045,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\vdata_length\x18\x05 \x01(\rR\n" +
 	"dataLength\x12\x17\n" +
 	"\aif_free\x18\x06 \x01(\bR\x06ifFree\x121\n" +
-	"\talso_read\x18\a \x01(\v2\x14.holdfast.fs.v1.SpanR\balsoRead\x12-\n" +
+	"\talso_read\x18\a \x01(\v2\x14.holdfast.fs.v1.SpanR\balsoRead\x12\x12\n" +
+	"\x04more\x18\b \x01(\bR\x04more\x12-\n" +
 	"\x05hello\x18\n" +
 	" \x01(\v2\x15.holdfast.fs.v1.HelloH\x00R\x05hello\x125\n" +
 	"\trecovered\x18\v \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\trecovered\x121\n" +
@@ -3598,14 +4070,19 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04grow\x18\x1c \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\x04grow\x12-\n" +
 	"\x05quota\x18\x1d \x01(\v2\x15.holdfast.fs.v1.QuotaH\x00R\x05quota\x120\n" +
 	"\x06spares\x18\x1e \x01(\v2\x16.holdfast.fs.v1.SparesH\x00R\x06spares\x123\n" +
-	"\aproject\x18( \x01(\v2\x17.holdfast.fs.v1.ProjectH\x00R\aproject\x120\n" +
+	"\aproject\x18( \x01(\v2\x17.holdfast.fs.v1.ProjectH\x00R\aproject\x12<\n" +
+	"\rfinish_closes\x18) \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\ffinishCloses\x12)\n" +
+	"\x0fcloses_finished\x18* \x01(\x04H\x00R\x0eclosesFinished\x12<\n" +
+	"\rreturn_credit\x18+ \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\freturnCredit\x12-\n" +
+	"\x05place\x18, \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\x05place\x122\n" +
+	"\aunnamed\x18- \x01(\v2\x16.holdfast.fs.v1.CreateH\x00R\aunnamed\x120\n" +
 	"\x06export\x182 \x01(\v2\x16.holdfast.fs.v1.ExportH\x00R\x06exportB\x04\n" +
 	"\x02op\"\a\n" +
 	"\x05Empty\"B\n" +
 	"\x06Spares\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
-	"\x03gid\x18\x03 \x01(\rR\x03gid\"\xbb\x01\n" +
+	"\x03gid\x18\x03 \x01(\rR\x03gid\"\xd5\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06server\x18\x02 \x01(\x04R\x06server\x12\x12\n" +
@@ -3613,10 +4090,12 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04read\x18\x04 \x03(\x06R\x04read\x12\x14\n" +
 	"\x05write\x18\x05 \x03(\x06R\x05write\x120\n" +
 	"\x05locks\x18\x06 \x03(\v2\x1a.holdfast.fs.v1.OwnerLocksR\x05locks\x12\x10\n" +
-	"\x03age\x18\a \x01(\x04R\x03age\"J\n" +
+	"\x03age\x18\a \x01(\x04R\x03age\x12\x18\n" +
+	"\aversion\x18\b \x01(\rR\aversion\"d\n" +
 	"\aRelease\x12)\n" +
 	"\x04keep\x18\x01 \x01(\x0e2\x15.holdfast.fs.v1.TokenR\x04keep\x12\x14\n" +
-	"\x05grant\x18\x02 \x01(\x04R\x05grant\"6\n" +
+	"\x05grant\x18\x02 \x01(\x04R\x05grant\x12\x18\n" +
+	"\adiscard\x18\x03 \x01(\bR\adiscard\"6\n" +
 	"\x04Span\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\"2\n" +
@@ -3625,12 +4104,13 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04hole\x18\x02 \x01(\bR\x04hole\":\n" +
 	"\x05Flush\x12\x14\n" +
 	"\x05files\x18\x01 \x03(\x06R\x05files\x12\x1b\n" +
-	"\tdata_only\x18\x02 \x01(\bR\bdataOnly\"\xa4\x04\n" +
+	"\tdata_only\x18\x02 \x01(\bR\bdataOnly\"\xe8\x04\n" +
 	"\x06Change\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x14\n" +
 	"\x05flush\x18\x02 \x01(\bR\x05flush\x12\x1a\n" +
 	"\brepeated\x18\x03 \x01(\bR\brepeated\x12\x1b\n" +
 	"\tdata_only\x18\x04 \x01(\bR\bdataOnly\x12\x16\n" +
+	"\x06behind\x18\x05 \x01(\bR\x06behind\x12\x16\n" +
 	"\x05write\x18\n" +
 	" \x01(\x04H\x00R\x05write\x124\n" +
 	"\bset_attr\x18\v \x01(\v2\x17.holdfast.fs.v1.SetAttrH\x00R\asetAttr\x126\n" +
@@ -3641,8 +4121,14 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04link\x18\x10 \x01(\v2\x14.holdfast.fs.v1.LinkH\x00R\x04link\x120\n" +
 	"\x06remove\x18\x11 \x01(\v2\x16.holdfast.fs.v1.RemoveH\x00R\x06remove\x120\n" +
 	"\x06rename\x18\x12 \x01(\v2\x16.holdfast.fs.v1.RenameH\x00R\x06rename\x12#\n" +
-	"\fjoin_project\x18\x1e \x01(\x06H\x00R\vjoinProjectB\x06\n" +
-	"\x04kind\"\xe3\x01\n" +
+	"\fjoin_project\x18\x1e \x01(\x06H\x00R\vjoinProject\x12*\n" +
+	"\x04copy\x18\x1f \x01(\v2\x14.holdfast.fs.v1.CopyH\x00R\x04copyB\x06\n" +
+	"\x04kind\"s\n" +
+	"\x04Copy\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\x06R\x06source\x12#\n" +
+	"\rsource_offset\x18\x02 \x01(\x04R\fsourceOffset\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x04R\x06offset\x12\x16\n" +
+	"\x06length\x18\x04 \x01(\x04R\x06length\"\xe3\x01\n" +
 	"\aSetAttr\x12\x17\n" +
 	"\x04size\x18\x01 \x01(\x04H\x00R\x04size\x88\x01\x01\x12\x17\n" +
 	"\x04mode\x18\x02 \x01(\rH\x01R\x04mode\x88\x01\x01\x12\x15\n" +
@@ -3746,7 +4232,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\x12\x18\n" +
 	"\asession\x18\x03 \x01(\x04R\asession\x12\x14\n" +
-	"\x05files\x18\x04 \x03(\x06R\x05files\"\xb4\x05\n" +
+	"\x05files\x18\x04 \x03(\x06R\x05files\"\xaa\x06\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05errno\x18\x02 \x01(\rR\x05errno\x12\x1a\n" +
@@ -3769,8 +4255,19 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"inspection\x12-\n" +
 	"\x06quotas\x18\x10 \x03(\v2\x15.holdfast.fs.v1.QuotaR\x06quotas\x12\x10\n" +
 	"\x03age\x18\x11 \x01(\x04R\x03age\x12-\n" +
-	"\x06spares\x18\x12 \x03(\v2\x15.holdfast.fs.v1.GrantR\x06spares\x123\n" +
-	"\x06export\x182 \x01(\v2\x1b.holdfast.fs.v1.ExportStateR\x06export\"\x8a\x01\n" +
+	"\x06spares\x18\x12 \x03(\v2\x15.holdfast.fs.v1.GrantR\x06spares\x12\x18\n" +
+	"\aversion\x18\x13 \x01(\rR\aversion\x12\x12\n" +
+	"\x04more\x18\x14 \x01(\bR\x04more\x12\x16\n" +
+	"\x06credit\x18\x15 \x01(\bR\x06credit\x12.\n" +
+	"\x06notice\x18\x16 \x01(\v2\x16.holdfast.fs.v1.NoticeR\x06notice\x123\n" +
+	"\x06export\x182 \x01(\v2\x1b.holdfast.fs.v1.ExportStateR\x06export\"\xeb\x01\n" +
+	"\x06Notice\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x121\n" +
+	"\adeleted\x18\x02 \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\adeleted\x12-\n" +
+	"\x05moved\x18\x03 \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\x05moved\x12%\n" +
+	"\rfinish_closes\x18\x04 \x01(\x04H\x00R\ffinishCloses\x12<\n" +
+	"\rrecall_credit\x18\x05 \x01(\v2\x15.holdfast.fs.v1.EmptyH\x00R\frecallCreditB\x06\n" +
+	"\x04kind\"\x8a\x01\n" +
 	"\x05Grant\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12+\n" +
 	"\x05token\x18\x02 \x01(\x0e2\x15.holdfast.fs.v1.TokenR\x05token\x12\x16\n" +
@@ -3802,14 +4299,18 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12(\n" +
 	"\x04lock\x18\x02 \x01(\v2\x14.holdfast.fs.v1.LockR\x04lock\x12.\n" +
 	"\ablocker\x18\x03 \x01(\v2\x14.holdfast.fs.v1.LockR\ablocker\x12\x12\n" +
-	"\x04path\x18\x04 \x01(\fR\x04path\"\xf8\x01\n" +
+	"\x04path\x18\x04 \x01(\fR\x04path\"\xa7\x02\n" +
 	"\x06Record\x121\n" +
 	"\x06change\x18\x01 \x01(\v2\x17.holdfast.fs.v1.PendingH\x00R\x06change\x123\n" +
 	"\aoutcome\x18\x02 \x01(\v2\x17.holdfast.fs.v1.OutcomeH\x00R\aoutcome\x120\n" +
 	"\x06opened\x18\x03 \x01(\v2\x16.holdfast.fs.v1.OpenedH\x00R\x06opened\x122\n" +
 	"\x05locks\x18\x04 \x01(\v2\x1a.holdfast.fs.v1.OwnerLocksH\x00R\x05locks\x12\x18\n" +
-	"\x06broken\x18\x05 \x01(\x06H\x00R\x06brokenB\x06\n" +
-	"\x04kind\"S\n" +
+	"\x06broken\x18\x05 \x01(\x06H\x00R\x06broken\x12-\n" +
+	"\x05known\x18\x06 \x01(\v2\x15.holdfast.fs.v1.KnownH\x00R\x05knownB\x06\n" +
+	"\x04kind\"9\n" +
+	"\x05Known\x12\x12\n" +
+	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x1c\n" +
+	"\tdirectory\x18\x02 \x01(\bR\tdirectory\"S\n" +
 	"\aPending\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12.\n" +
 	"\x06change\x18\x02 \x01(\v2\x16.holdfast.fs.v1.ChangeR\x06change\"c\n" +
@@ -3817,12 +4318,16 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12\x14\n" +
 	"\x05errno\x18\x02 \x01(\rR\x05errno\x12\x12\n" +
 	"\x04file\x18\x03 \x01(\x06R\x04file\x12\x14\n" +
-	"\x05count\x18\x04 \x01(\x04R\x05count\"<\n" +
+	"\x05count\x18\x04 \x01(\x04R\x05count\"\x92\x01\n" +
 	"\x06Opened\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x1e\n" +
 	"\n" +
 	"descriptor\x18\x02 \x01(\x04R\n" +
-	"descriptor*H\n" +
+	"descriptor\x12\x1b\n" +
+	"\tread_only\x18\x03 \x01(\bR\breadOnly\x12\x1d\n" +
+	"\n" +
+	"write_only\x18\x04 \x01(\bR\twriteOnly\x12\x18\n" +
+	"\aunnamed\x18\x05 \x01(\bR\aunnamed*H\n" +
 	"\x05Token\x12\x0e\n" +
 	"\n" +
 	"TOKEN_NONE\x10\x00\x12\x0e\n" +
@@ -3849,7 +4354,7 @@ func file_internal_clusterfs_fspb_fs_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_clusterfs_fspb_fs_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_internal_clusterfs_fspb_fs_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_internal_clusterfs_fspb_fs_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_internal_clusterfs_fspb_fs_proto_goTypes = []any{
 	(Token)(0),              // 0: holdfast.fs.v1.Token
 	(LockKind)(0),           // 1: holdfast.fs.v1.LockKind
@@ -3866,31 +4371,34 @@ var file_internal_clusterfs_fspb_fs_proto_goTypes = []any{
 	(*Seek)(nil),            // 12: holdfast.fs.v1.Seek
 	(*Flush)(nil),           // 13: holdfast.fs.v1.Flush
 	(*Change)(nil),          // 14: holdfast.fs.v1.Change
-	(*SetAttr)(nil),         // 15: holdfast.fs.v1.SetAttr
-	(*Allocate)(nil),        // 16: holdfast.fs.v1.Allocate
-	(*Create)(nil),          // 17: holdfast.fs.v1.Create
-	(*Link)(nil),            // 18: holdfast.fs.v1.Link
-	(*Remove)(nil),          // 19: holdfast.fs.v1.Remove
-	(*Rename)(nil),          // 20: holdfast.fs.v1.Rename
-	(*Lock)(nil),            // 21: holdfast.fs.v1.Lock
-	(*SetLock)(nil),         // 22: holdfast.fs.v1.SetLock
-	(*OwnerLocks)(nil),      // 23: holdfast.fs.v1.OwnerLocks
-	(*Quota)(nil),           // 24: holdfast.fs.v1.Quota
-	(*Project)(nil),         // 25: holdfast.fs.v1.Project
-	(*Export)(nil),          // 26: holdfast.fs.v1.Export
-	(*ExportState)(nil),     // 27: holdfast.fs.v1.ExportState
-	(*ExportRecord)(nil),    // 28: holdfast.fs.v1.ExportRecord
-	(*Reply)(nil),           // 29: holdfast.fs.v1.Reply
-	(*Grant)(nil),           // 30: holdfast.fs.v1.Grant
-	(*Recall)(nil),          // 31: holdfast.fs.v1.Recall
-	(*Entry)(nil),           // 32: holdfast.fs.v1.Entry
-	(*Space)(nil),           // 33: holdfast.fs.v1.Space
-	(*Inspection)(nil),      // 34: holdfast.fs.v1.Inspection
-	(*Record)(nil),          // 35: holdfast.fs.v1.Record
-	(*Pending)(nil),         // 36: holdfast.fs.v1.Pending
-	(*Outcome)(nil),         // 37: holdfast.fs.v1.Outcome
-	(*Opened)(nil),          // 38: holdfast.fs.v1.Opened
-	(*Inspection_Item)(nil), // 39: holdfast.fs.v1.Inspection.Item
+	(*Copy)(nil),            // 15: holdfast.fs.v1.Copy
+	(*SetAttr)(nil),         // 16: holdfast.fs.v1.SetAttr
+	(*Allocate)(nil),        // 17: holdfast.fs.v1.Allocate
+	(*Create)(nil),          // 18: holdfast.fs.v1.Create
+	(*Link)(nil),            // 19: holdfast.fs.v1.Link
+	(*Remove)(nil),          // 20: holdfast.fs.v1.Remove
+	(*Rename)(nil),          // 21: holdfast.fs.v1.Rename
+	(*Lock)(nil),            // 22: holdfast.fs.v1.Lock
+	(*SetLock)(nil),         // 23: holdfast.fs.v1.SetLock
+	(*OwnerLocks)(nil),      // 24: holdfast.fs.v1.OwnerLocks
+	(*Quota)(nil),           // 25: holdfast.fs.v1.Quota
+	(*Project)(nil),         // 26: holdfast.fs.v1.Project
+	(*Export)(nil),          // 27: holdfast.fs.v1.Export
+	(*ExportState)(nil),     // 28: holdfast.fs.v1.ExportState
+	(*ExportRecord)(nil),    // 29: holdfast.fs.v1.ExportRecord
+	(*Reply)(nil),           // 30: holdfast.fs.v1.Reply
+	(*Notice)(nil),          // 31: holdfast.fs.v1.Notice
+	(*Grant)(nil),           // 32: holdfast.fs.v1.Grant
+	(*Recall)(nil),          // 33: holdfast.fs.v1.Recall
+	(*Entry)(nil),           // 34: holdfast.fs.v1.Entry
+	(*Space)(nil),           // 35: holdfast.fs.v1.Space
+	(*Inspection)(nil),      // 36: holdfast.fs.v1.Inspection
+	(*Record)(nil),          // 37: holdfast.fs.v1.Record
+	(*Known)(nil),           // 38: holdfast.fs.v1.Known
+	(*Pending)(nil),         // 39: holdfast.fs.v1.Pending
+	(*Outcome)(nil),         // 40: holdfast.fs.v1.Outcome
+	(*Opened)(nil),          // 41: holdfast.fs.v1.Opened
+	(*Inspection_Item)(nil), // 42: holdfast.fs.v1.Inspection.Item
 }
 var file_internal_clusterfs_fspb_fs_proto_depIdxs = []int32{
 	4,  // 0: holdfast.fs.v1.Attr.atime:type_name -> holdfast.fs.v1.Time
@@ -3909,56 +4417,66 @@ var file_internal_clusterfs_fspb_fs_proto_depIdxs = []int32{
 	7,  // 13: holdfast.fs.v1.Request.space:type_name -> holdfast.fs.v1.Empty
 	13, // 14: holdfast.fs.v1.Request.flush:type_name -> holdfast.fs.v1.Flush
 	14, // 15: holdfast.fs.v1.Request.change:type_name -> holdfast.fs.v1.Change
-	22, // 16: holdfast.fs.v1.Request.set_lock:type_name -> holdfast.fs.v1.SetLock
-	21, // 17: holdfast.fs.v1.Request.test_lock:type_name -> holdfast.fs.v1.Lock
+	23, // 16: holdfast.fs.v1.Request.set_lock:type_name -> holdfast.fs.v1.SetLock
+	22, // 17: holdfast.fs.v1.Request.test_lock:type_name -> holdfast.fs.v1.Lock
 	7,  // 18: holdfast.fs.v1.Request.inspect:type_name -> holdfast.fs.v1.Empty
 	7,  // 19: holdfast.fs.v1.Request.grow:type_name -> holdfast.fs.v1.Empty
-	24, // 20: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
+	25, // 20: holdfast.fs.v1.Request.quota:type_name -> holdfast.fs.v1.Quota
 	8,  // 21: holdfast.fs.v1.Request.spares:type_name -> holdfast.fs.v1.Spares
-	25, // 22: holdfast.fs.v1.Request.project:type_name -> holdfast.fs.v1.Project
-	26, // 23: holdfast.fs.v1.Request.export:type_name -> holdfast.fs.v1.Export
-	23, // 24: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	0,  // 25: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
-	15, // 26: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
-	16, // 27: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
-	17, // 28: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
-	18, // 29: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
-	19, // 30: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
-	20, // 31: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
-	4,  // 32: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
-	4,  // 33: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
-	1,  // 34: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
-	21, // 35: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
-	21, // 36: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
-	2,  // 37: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
-	3,  // 38: holdfast.fs.v1.Export.step:type_name -> holdfast.fs.v1.Export.Step
-	27, // 39: holdfast.fs.v1.Export.seen:type_name -> holdfast.fs.v1.ExportState
-	31, // 40: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
-	30, // 41: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
-	5,  // 42: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
-	32, // 43: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
-	33, // 44: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
-	21, // 45: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
-	34, // 46: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
-	24, // 47: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
-	30, // 48: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
-	27, // 49: holdfast.fs.v1.Reply.export:type_name -> holdfast.fs.v1.ExportState
-	0,  // 50: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
-	5,  // 51: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
-	0,  // 52: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
-	39, // 53: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
-	36, // 54: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
-	37, // 55: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
-	38, // 56: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
-	23, // 57: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
-	14, // 58: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
-	21, // 59: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
-	21, // 60: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
-	61, // [61:61] is the sub-list for method output_type
-	61, // [61:61] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	26, // 22: holdfast.fs.v1.Request.project:type_name -> holdfast.fs.v1.Project
+	7,  // 23: holdfast.fs.v1.Request.finish_closes:type_name -> holdfast.fs.v1.Empty
+	7,  // 24: holdfast.fs.v1.Request.return_credit:type_name -> holdfast.fs.v1.Empty
+	7,  // 25: holdfast.fs.v1.Request.place:type_name -> holdfast.fs.v1.Empty
+	18, // 26: holdfast.fs.v1.Request.unnamed:type_name -> holdfast.fs.v1.Create
+	27, // 27: holdfast.fs.v1.Request.export:type_name -> holdfast.fs.v1.Export
+	24, // 28: holdfast.fs.v1.Hello.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	0,  // 29: holdfast.fs.v1.Release.keep:type_name -> holdfast.fs.v1.Token
+	16, // 30: holdfast.fs.v1.Change.set_attr:type_name -> holdfast.fs.v1.SetAttr
+	17, // 31: holdfast.fs.v1.Change.allocate:type_name -> holdfast.fs.v1.Allocate
+	18, // 32: holdfast.fs.v1.Change.create:type_name -> holdfast.fs.v1.Create
+	19, // 33: holdfast.fs.v1.Change.link:type_name -> holdfast.fs.v1.Link
+	20, // 34: holdfast.fs.v1.Change.remove:type_name -> holdfast.fs.v1.Remove
+	21, // 35: holdfast.fs.v1.Change.rename:type_name -> holdfast.fs.v1.Rename
+	15, // 36: holdfast.fs.v1.Change.copy:type_name -> holdfast.fs.v1.Copy
+	4,  // 37: holdfast.fs.v1.SetAttr.atime:type_name -> holdfast.fs.v1.Time
+	4,  // 38: holdfast.fs.v1.SetAttr.mtime:type_name -> holdfast.fs.v1.Time
+	1,  // 39: holdfast.fs.v1.Lock.kind:type_name -> holdfast.fs.v1.LockKind
+	22, // 40: holdfast.fs.v1.SetLock.lock:type_name -> holdfast.fs.v1.Lock
+	22, // 41: holdfast.fs.v1.OwnerLocks.locks:type_name -> holdfast.fs.v1.Lock
+	2,  // 42: holdfast.fs.v1.Quota.kind:type_name -> holdfast.fs.v1.Quota.Kind
+	3,  // 43: holdfast.fs.v1.Export.step:type_name -> holdfast.fs.v1.Export.Step
+	28, // 44: holdfast.fs.v1.Export.seen:type_name -> holdfast.fs.v1.ExportState
+	33, // 45: holdfast.fs.v1.Reply.recall:type_name -> holdfast.fs.v1.Recall
+	32, // 46: holdfast.fs.v1.Reply.grant:type_name -> holdfast.fs.v1.Grant
+	5,  // 47: holdfast.fs.v1.Reply.attrs:type_name -> holdfast.fs.v1.Attr
+	34, // 48: holdfast.fs.v1.Reply.entries:type_name -> holdfast.fs.v1.Entry
+	35, // 49: holdfast.fs.v1.Reply.space:type_name -> holdfast.fs.v1.Space
+	22, // 50: holdfast.fs.v1.Reply.lock:type_name -> holdfast.fs.v1.Lock
+	36, // 51: holdfast.fs.v1.Reply.inspection:type_name -> holdfast.fs.v1.Inspection
+	25, // 52: holdfast.fs.v1.Reply.quotas:type_name -> holdfast.fs.v1.Quota
+	32, // 53: holdfast.fs.v1.Reply.spares:type_name -> holdfast.fs.v1.Grant
+	31, // 54: holdfast.fs.v1.Reply.notice:type_name -> holdfast.fs.v1.Notice
+	28, // 55: holdfast.fs.v1.Reply.export:type_name -> holdfast.fs.v1.ExportState
+	7,  // 56: holdfast.fs.v1.Notice.deleted:type_name -> holdfast.fs.v1.Empty
+	7,  // 57: holdfast.fs.v1.Notice.moved:type_name -> holdfast.fs.v1.Empty
+	7,  // 58: holdfast.fs.v1.Notice.recall_credit:type_name -> holdfast.fs.v1.Empty
+	0,  // 59: holdfast.fs.v1.Grant.token:type_name -> holdfast.fs.v1.Token
+	5,  // 60: holdfast.fs.v1.Grant.attr:type_name -> holdfast.fs.v1.Attr
+	0,  // 61: holdfast.fs.v1.Recall.keep:type_name -> holdfast.fs.v1.Token
+	42, // 62: holdfast.fs.v1.Inspection.locks:type_name -> holdfast.fs.v1.Inspection.Item
+	39, // 63: holdfast.fs.v1.Record.change:type_name -> holdfast.fs.v1.Pending
+	40, // 64: holdfast.fs.v1.Record.outcome:type_name -> holdfast.fs.v1.Outcome
+	41, // 65: holdfast.fs.v1.Record.opened:type_name -> holdfast.fs.v1.Opened
+	24, // 66: holdfast.fs.v1.Record.locks:type_name -> holdfast.fs.v1.OwnerLocks
+	38, // 67: holdfast.fs.v1.Record.known:type_name -> holdfast.fs.v1.Known
+	14, // 68: holdfast.fs.v1.Pending.change:type_name -> holdfast.fs.v1.Change
+	22, // 69: holdfast.fs.v1.Inspection.Item.lock:type_name -> holdfast.fs.v1.Lock
+	22, // 70: holdfast.fs.v1.Inspection.Item.blocker:type_name -> holdfast.fs.v1.Lock
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_internal_clusterfs_fspb_fs_proto_init() }
@@ -3989,6 +4507,11 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		(*Request_Quota)(nil),
 		(*Request_Spares)(nil),
 		(*Request_Project)(nil),
+		(*Request_FinishCloses)(nil),
+		(*Request_ClosesFinished)(nil),
+		(*Request_ReturnCredit)(nil),
+		(*Request_Place)(nil),
+		(*Request_Unnamed)(nil),
 		(*Request_Export)(nil),
 	}
 	file_internal_clusterfs_fspb_fs_proto_msgTypes[10].OneofWrappers = []any{
@@ -4002,15 +4525,23 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		(*Change_Remove)(nil),
 		(*Change_Rename)(nil),
 		(*Change_JoinProject)(nil),
+		(*Change_Copy)(nil),
 	}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[11].OneofWrappers = []any{}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[20].OneofWrappers = []any{}
-	file_internal_clusterfs_fspb_fs_proto_msgTypes[31].OneofWrappers = []any{
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[12].OneofWrappers = []any{}
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[21].OneofWrappers = []any{}
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[27].OneofWrappers = []any{
+		(*Notice_Deleted)(nil),
+		(*Notice_Moved)(nil),
+		(*Notice_FinishCloses)(nil),
+		(*Notice_RecallCredit)(nil),
+	}
+	file_internal_clusterfs_fspb_fs_proto_msgTypes[33].OneofWrappers = []any{
 		(*Record_Change)(nil),
 		(*Record_Outcome)(nil),
 		(*Record_Opened)(nil),
 		(*Record_Locks)(nil),
 		(*Record_Broken)(nil),
+		(*Record_Known)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -4018,7 +4549,7 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_clusterfs_fspb_fs_proto_rawDesc), len(file_internal_clusterfs_fspb_fs_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   36,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -5,6 +5,9 @@ package fusefs
 import (
 	"encoding/binary"
 	"errors"
+	"os"
+	"strconv"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -52,7 +55,50 @@ func CacheName(root int, dir fs.Handle, name string) {
 	}
 	defer unix.Close(fd)
 	var st unix.Statx_t
-	_ = unix.Statx(fd, name, unix.AT_SYMLINK_NOFOLLOW|unix.AT_STATX_DONT_SYNC, 0, &st) // the name may be gone
+	// To move a directory, Linux only tries its locks, and else says ESTALE.
+	for pause := time.Millisecond; pause < time.Second; pause *= 2 {
+		err := unix.Statx(fd, name, unix.AT_SYMLINK_NOFOLLOW|unix.AT_STATX_DONT_SYNC, 0, &st) // the name may be gone
+		if !errors.Is(err, unix.ESTALE) {
+			return
+		}
+		time.Sleep(pause)
+	}
+}
+
+func pathOf(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
+
+// DropNames looks up each name that the kernel has for a deleted file, so that it finds them gone. root is in a mount
+// that no directory shows. Like DropPages, it is not for the client's process.
+func DropNames(root, device int, h fs.Handle) {
+	const maxNames = 1000
+	how := &unix.OpenHow{
+		Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_SYMLINKS,
+	}
+	last := ""
+	for i := 0; i < maxNames && ForgetAttr(device, h); i++ {
+		path := cachedPath(root, h)
+		if path == last {
+			return // somebody holds it
+		}
+		last = path
+		if fd, err := unix.Openat2(root, path, how); err == nil {
+			unix.Close(fd)
+		}
+	}
+}
+
+// cachedPath returns one of the kernel's paths of a file; empty: it has none.
+func cachedPath(root int, h fs.Handle) string {
+	fd, err := openByHandle(root, h)
+	if err != nil {
+		return ""
+	}
+	defer unix.Close(fd)
+	// inotify lets a file go only if the kernel knows that it has no link.
+	var st unix.Statx_t
+	_ = unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_FORCE_SYNC, unix.STATX_NLINK, &st)
+	path, _ := os.Readlink(pathOf(fd))
+	return path
 }
 
 // Renew returns when the kernel has a file's attributes as they are wanted, or newer ones. root is an open directory of

@@ -12,16 +12,22 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/client"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/link"
-	"github.com/holdfast-ha/holdfast/internal/clusterfs/locks"
 )
 
 // openOut names the descriptor after its request, so that a successor gives the same answer.
 func openOut(r *request, flags uint32) fuse.OpenOut {
 	out := fuse.OpenOut{Fh: r.Unique, OpenFlags: fuse.FOPEN_KEEP_CACHE}
 	if flags&unix.O_APPEND != 0 {
-		out.OpenFlags |= fuse.FOPEN_DIRECT_IO // the kernel would split an append, and cache it at a guessed offset
+		out.OpenFlags |= fuse.FOPEN_DIRECT_IO // the kernel would cache an append at a guessed offset
 	}
 	return out
+}
+
+func opened(r *request, h fs.Handle, flags uint32) *fspb.Opened {
+	mode := flags & unix.O_ACCMODE
+	return &fspb.Opened{
+		File: h, Descriptor_: r.Unique, ReadOnly: mode == unix.O_RDONLY, WriteOnly: mode == unix.O_WRONLY,
+	}
 }
 
 func (s *Session) handleFile(r *request) fs.Errno {
@@ -29,9 +35,10 @@ func (s *Session) handleFile(r *request) fs.Errno {
 	c, h := s.Client, r.NodeId
 	switch r.Opcode {
 	case opOpen:
-		out := openOut(r, at[fuse.OpenIn](r.bytes).Flags)
+		flags := at[fuse.OpenIn](r.bytes).Flags
+		out := openOut(r, flags)
 		r.out = bytesOf(&out)
-		return c.Open(h, r.Unique)
+		return c.Open(opened(r, h, flags))
 	case opRead:
 		in := at[fuse.ReadIn](r.bytes)
 		return s.query(r, &fspb.Request{Op: &fspb.Request_Read{Read: &fspb.Span{Offset: in.Offset, Length: in.Size}}})
@@ -40,13 +47,18 @@ func (s *Session) handleFile(r *request) fs.Errno {
 	case opWrite:
 		return s.write(r)
 	case opFlush:
-		return c.Flush(h, at[fuse.FlushIn](r.bytes).LockOwner)
+		in := at[fuse.FlushIn](r.bytes)
+		s.watchForKills() // a program that exits gets no signal any more
+		s.awaitAbandonedLocks(in.Fh)
+		return c.Flush(h, in.Fh, in.LockOwner)
 	case opRelease:
-		c.Close(h, at[fuse.ReleaseIn](r.bytes).Fh)
+		descriptor := at[fuse.ReleaseIn](r.bytes).Fh
+		s.awaitAbandonedLocks(descriptor)
+		c.Close(descriptor)
 		return fs.OK
 	case opFallocate:
 		in := at[fuse.FallocateIn](r.bytes)
-		return c.Allocate(r.id(), h, &fspb.Allocate{Mode: in.Mode, Offset: in.Offset, Length: in.Length})
+		return c.Allocate(r.id(), h, &fspb.Allocate{Mode: in.Mode, Offset: in.Offset, Length: in.Length}, r)
 	case opSeek:
 		in := at[fuse.LseekIn](r.bytes)
 		seek := &fspb.Seek{Offset: in.Offset, Hole: in.Whence == unix.SEEK_HOLE}
@@ -68,7 +80,7 @@ func (s *Session) write(r *request) fs.Errno {
 	in := at[fuse.WriteIn](r.bytes)
 	w := client.Write{
 		Request: r.id(), File: r.NodeId, Offset: in.Offset, Data: after[fuse.WriteIn](r.bytes)[:in.Size],
-		Mapped: in.WriteFlags&fuse.WRITE_CACHE != 0, Unprivileged: in.WriteFlags&fuse.WRITE_KILL_SUIDGID != 0,
+		Mapped: r.writesPages(), Direct: r.writesDirectly(), Caller: r,
 	}
 	if !w.Mapped {
 		w.Append, w.Sync = in.Flags&unix.O_APPEND != 0, in.Flags&unix.O_DSYNC != 0
@@ -76,6 +88,14 @@ func (s *Session) write(r *request) fs.Errno {
 	}
 	written, errno := s.Client.Write(w)
 	r.out = bytesOf(&fuse.WriteOut{Size: uint32(written)})
+	return errno
+}
+
+func (s *Session) copyRange(r *request) fs.Errno {
+	in := at[fuse.CopyFileRangeIn](r.bytes)
+	wanted := &fspb.Copy{Source: r.NodeId, SourceOffset: in.OffIn, Offset: in.OffOut, Length: in.Len}
+	copied, errno := s.Client.Copy(r.id(), in.NodeIdOut, wanted, r)
+	r.out = bytesOf(&fuse.WriteOut{Size: uint32(copied)})
 	return errno
 }
 
@@ -100,15 +120,24 @@ func (s *Session) handleXattr(r *request) fs.Errno {
 		return s.Client.SetXattr(client.Xattr{
 			Request: r.id(), File: r.NodeId, Name: bytes.Clone(name), Value: value[:in.size],
 			MustExist: in.flags&unix.XATTR_REPLACE != 0, MustNotExist: in.flags&unix.XATTR_CREATE != 0,
-			ClearSetGID: in.moreFlags&clearSetGID != 0,
+			ClearSetGID: in.moreFlags&clearSetGID != 0, Caller: r,
 		})
 	case opRemoveXattr:
 		name, _ := names(after[fuse.InHeader](r.bytes))
-		return s.Client.SetXattr(client.Xattr{Request: r.id(), File: r.NodeId, Name: []byte(name), Remove: true})
+		if name == signalName && s.IsKeeper(r.Pid) {
+			s.Client.BetweenWrites(r.NodeId)
+			return fs.ENODATA
+		}
+		return s.Client.SetXattr(client.Xattr{
+			Request: r.id(), File: r.NodeId, Name: []byte(name), Remove: true, Caller: r,
+		})
 	}
 	q := &fspb.Request{Op: &fspb.Request_ListXattrs{ListXattrs: &fspb.Empty{}}}
 	if r.Opcode == opGetXattr {
 		name, _ := names(after[getXattrIn](r.bytes))
+		if name == signalName && s.IsKeeper(r.Pid) {
+			return fs.ENODATA
+		}
 		q.Op = &fspb.Request_GetXattr{GetXattr: []byte(name)}
 	}
 	if errno := s.query(r, q); errno != fs.OK {
@@ -135,44 +164,4 @@ func visibleXattrs(list []byte, uid uint32) (visible []byte) {
 		}
 	}
 	return visible
-}
-
-var lockKinds = map[uint32]fspb.LockKind{
-	unix.F_UNLCK: locks.Unlock, unix.F_RDLCK: locks.Shared, unix.F_WRLCK: locks.Exclusive,
-}
-
-func (s *Session) handleLock(r *request) fs.Errno {
-	const isFlock = 1
-	in := at[fuse.LkIn](r.bytes)
-	lock := &fspb.Lock{
-		Owner: in.Owner, Flock: in.LkFlags&isFlock != 0, Kind: lockKinds[in.Lk.Typ], Pid: in.Lk.Pid,
-		First: in.Lk.Start, Last: min(in.Lk.End, locks.End), Exported: s.fromNFS(r),
-	}
-	set := client.Lock{File: r.NodeId, Descriptor: in.Fh, Lock: lock}
-	switch r.Opcode {
-	case opGetLock:
-		return s.testLock(r, lock)
-	case opSetLockWait:
-		defer delete(s.interrupted, r.Unique)
-		if len(s.interrupted) > maxLockWaiters && lock.Kind != locks.Unlock {
-			return fs.ENOLCK
-		}
-		set.Interrupted = func() bool { return s.interrupted[r.Unique] }
-	}
-	return s.Client.SetLock(set)
-}
-
-func (s *Session) testLock(r *request, lock *fspb.Lock) fs.Errno {
-	blocker, errno := s.Client.TestLock(r.NodeId, lock)
-	out := &fuse.LkOut{Lk: fuse.FileLock{Start: blocker.GetFirst(), End: blocker.GetLast()}}
-	for number, kind := range lockKinds {
-		if kind == blocker.GetKind() {
-			out.Lk.Typ = number
-		}
-	}
-	if blocker.GetSession() == s.Client.Session { // the number of another node's process would mislead
-		out.Lk.Pid = blocker.GetPid()
-	}
-	r.out = bytesOf(out)
-	return errno
 }

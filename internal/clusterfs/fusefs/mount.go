@@ -23,6 +23,9 @@ func Mount(source string, flags uintptr, label string) (device, mount int, err e
 	if err != nil {
 		return -1, -1, fmt.Errorf("this node has no FUSE (%w): load the module fuse", err)
 	}
+	if !selinux.Enabled() {
+		label = "" // as in mount(8)
+	}
 	if mount, err = mountOn(device, source, flags, label); err != nil {
 		unix.Close(device)
 		return -1, -1, fmt.Errorf("mount FUSE: %w", err)
@@ -31,7 +34,19 @@ func Mount(source string, flags uintptr, label string) (device, mount int, err e
 }
 
 func mountOn(device int, source string, flags uintptr, label string) (int, error) {
-	config, err := unix.Fsopen("fuse", unix.FSOPEN_CLOEXEC)
+	if !passesSync() {
+		return mountAs("fuse", device, source, flags, label)
+	}
+	mount := -1
+	err := withBlockDevice(source, func() (err error) {
+		mount, err = mountAs("fuseblk", device, source, flags, label)
+		return err
+	})
+	return mount, err
+}
+
+func mountAs(kind string, device int, source string, flags uintptr, label string) (int, error) {
+	config, err := unix.Fsopen(kind, unix.FSOPEN_CLOEXEC)
 	if err != nil {
 		return -1, err
 	}
@@ -43,10 +58,13 @@ func mountOn(device int, source string, flags uintptr, label string) (int, error
 	} {
 		errs = append(errs, unix.FsconfigSetString(config, option[0], option[1]))
 	}
+	if kind == "fuseblk" {
+		errs = append(errs, unix.FsconfigSetString(config, "blksize", strconv.Itoa(unix.Getpagesize())))
+	}
 	if flags&unix.MS_SYNCHRONOUS != 0 {
 		errs = append(errs, unix.FsconfigSetFlag(config, "sync"))
 	}
-	if label != "" && selinux.Enabled() { // as in mount(8), a node without SELinux ignores it
+	if label != "" {
 		if err := unix.FsconfigSetString(config, "context", label); err != nil {
 			return -1, fmt.Errorf("SELinux does not take the context %q (%w): write one that its policy has", label, err)
 		}

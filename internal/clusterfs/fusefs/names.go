@@ -30,14 +30,7 @@ func (s *Session) handleName(r *request) fs.Errno {
 	c, dir := s.Client, r.NodeId
 	switch r.Opcode {
 	case opLookup:
-		name, _ := names(after[fuse.InHeader](r.bytes))
-		if len(name) > fs.MaxName {
-			return fs.Errno(unix.ENAMETOOLONG)
-		}
-		if c.IsCaching(dir, name) && s.IsKeeper(r.Pid) {
-			return r.answerEntry(c.LookupToCache(dir, name))
-		}
-		return r.answerEntry(c.Lookup(dir, name))
+		return r.answerEntry(s.lookup(r))
 	case opSymlink:
 		name, target := names(after[fuse.InHeader](r.bytes))
 		return r.answerEntry(s.create(r, name, &fspb.Create{Mode: unix.S_IFLNK | 0o777, Target: []byte(target)}))
@@ -61,6 +54,40 @@ func (s *Session) handleName(r *request) fs.Errno {
 	return s.rename(r)
 }
 
+func (s *Session) lookup(r *request) (client.Entry, fs.Errno) {
+	c, dir := s.Client, r.NodeId
+	switch name, _ := names(after[fuse.InHeader](r.bytes)); {
+	case len(name) > fs.MaxName:
+		return client.Entry{}, fs.Errno(unix.ENAMETOOLONG)
+	case name == ".":
+		return c.LookupHandle(dir)
+	case name == "..":
+		return c.LookupParent(dir)
+	case c.IsCaching(dir, name) && s.IsKeeper(r.Pid):
+		return c.LookupToCache(dir, name)
+	default:
+		return c.Lookup(dir, name)
+	}
+}
+
+// unlessDirectoryIsDeleted gives the error of a local file system for a directory that another node has deleted.
+func (s *Session) unlessDirectoryIsDeleted(r *request, errno fs.Errno) fs.Errno {
+	if errno == fs.ESTALE && s.Client.IsDeleted(r.NodeId) {
+		return fs.ENOENT
+	}
+	return errno
+}
+
+func (s *Session) openUnnamed(r *request) fs.Errno {
+	in := at[fuse.CreateIn](r.bytes)
+	create := &fspb.Create{Mode: in.Mode, Umask: in.Umask, Uid: r.Uid, Gid: r.Gid}
+	e, errno := s.Client.OpenUnnamed(r.NodeId, create, opened(r, 0, in.Flags))
+	out := &fuse.CreateOut{EntryOut: entryOut(e), OpenOut: openOut(r, in.Flags)}
+	out.Nlink = 1 // the kernel takes one away
+	r.out = bytesOf(out)
+	return errno
+}
+
 func (s *Session) create(r *request, name string, create *fspb.Create) (client.Entry, fs.Errno) {
 	create.Name, create.Uid, create.Gid = []byte(name), r.Uid, r.Gid
 	return s.Client.Create(r.id(), r.NodeId, create)
@@ -74,7 +101,7 @@ func (s *Session) createAndOpen(r *request) fs.Errno {
 		e, errno = s.takeExisting(r, name, in.Flags)
 	}
 	if errno == fs.OK {
-		errno = s.Client.Open(e.Attr.GetFile(), r.Unique)
+		errno = s.Client.Open(opened(r, e.Attr.GetFile(), in.Flags))
 	}
 	e.Lifetime = 0 // the kernel would take this answer even after a recall
 	r.out = bytesOf(&fuse.CreateOut{EntryOut: entryOut(e), OpenOut: openOut(r, in.Flags)})
@@ -90,7 +117,9 @@ func (s *Session) takeExisting(r *request, name string, flags uint32) (client.En
 		return e, fs.ESTALE
 	}
 	if flags&unix.O_TRUNC != 0 {
-		return s.Client.SetAttr(0, e.Attr.GetFile(), &fspb.SetAttr{Size: new(uint64)}, r.Uid != 0)
+		return s.Client.SetAttr(client.SetAttr{
+			File: e.Attr.GetFile(), Set: &fspb.SetAttr{Size: new(uint64)}, Caller: r, ClearPrivileges: !r.Privileged(),
+		})
 	}
 	return e, fs.OK
 }

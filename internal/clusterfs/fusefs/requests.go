@@ -4,6 +4,7 @@ package fusefs
 
 import (
 	"bytes"
+	"math"
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -55,7 +56,9 @@ const (
 	opFallocate   = 43
 	opRename2     = 45
 	opSeek        = 46
+	opCopyRange   = 47
 	opSyncfs      = 50
+	opTmpfile     = 51
 )
 
 // request is one of the kernel's, and its answer.
@@ -67,6 +70,12 @@ type request struct {
 	recycle func()
 	// changes: the client remembers its outcome until it is finished.
 	changes bool
+	// interrupted: its program has got a signal. answered: the kernel does not wait for it any more.
+	interrupted, answered bool
+	// seen: it has already run at the last look for killed programs.
+	seen bool
+	// writeFlags outlast its bytes.
+	writeFlags uint32
 }
 
 // id returns the number by which the client recognises a change that the kernel repeats.
@@ -92,9 +101,13 @@ func (s *Session) handle(r *request) fs.Errno {
 	case opSetAttr:
 		return s.setAttr(r)
 	case opLookup, opSymlink, opMknod, opMkdir, opCreate, opLink, opUnlink, opRmdir, opRename, opRename2:
-		return s.handleName(r)
+		return s.unlessDirectoryIsDeleted(r, s.handleName(r))
+	case opTmpfile:
+		return s.unlessDirectoryIsDeleted(r, s.openUnnamed(r))
 	case opReadDir:
-		return s.readDir(r)
+		return s.unlessDirectoryIsDeleted(r, s.readDir(r))
+	case opCopyRange:
+		return s.copyRange(r)
 	case opOpen, opRead, opWrite, opFlush, opRelease, opFsync, opFsyncDir, opFallocate, opSeek, opReadLink:
 		return s.handleFile(r)
 	case opGetXattr, opListXattr, opSetXattr, opRemoveXattr:
@@ -109,6 +122,9 @@ func (s *Session) handle(r *request) fs.Errno {
 	case opReleaseDir, opDestroy:
 		return fs.OK
 	case opSyncfs:
+		if s.IsKeeper(r.Pid) { // it is [WriteBack]
+			return fs.OK
+		}
 		return s.Client.Sync()
 	case opIoctl:
 		return fs.Errno(unix.ENOTTY)
@@ -123,7 +139,9 @@ func initialize(r *request) fs.Errno {
 		needed = fuse.CAP_POSIX_LOCKS | fuse.CAP_FLOCK_LOCKS | fuse.CAP_AUTO_INVAL_DATA | fuse.CAP_POSIX_ACL |
 			fuse.CAP_DONT_MASK | fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_SETXATTR_EXT
 		wanted = fuse.CAP_ASYNC_READ | fuse.CAP_BIG_WRITES | fuse.CAP_ASYNC_DIO | fuse.CAP_PARALLEL_DIROPS |
-			fuse.CAP_MAX_PAGES | fuse.CAP_INIT_EXT | fuse.CAP_DIRECT_IO_ALLOW_MMAP
+			fuse.CAP_MAX_PAGES | fuse.CAP_INIT_EXT | fuse.CAP_DIRECT_IO_ALLOW_MMAP | fuse.CAP_EXPORT_SUPPORT
+		// Above its threshold of congestion, the kernel would leave pages out of a syncfs.
+		neverCongested = math.MaxUint16
 	)
 	in := at[fuse.InitIn](r.bytes)
 	offered := uint64(in.Flags)
@@ -136,8 +154,8 @@ func initialize(r *request) fs.Errno {
 	flags := offered & (needed | wanted)
 	r.out = bytesOf(&fuse.InitOut{
 		Major: 7, Minor: min(in.Minor, minor), MaxReadAhead: in.MaxReadAhead, Flags: uint32(flags),
-		Flags2: uint32(flags >> 32), MaxBackground: 32, CongestionThreshold: 24, MaxWrite: fs.MaxData, TimeGran: 1,
-		MaxPages: uint16(fs.MaxData / unix.Getpagesize()),
+		Flags2: uint32(flags >> 32), MaxBackground: maxBackground, CongestionThreshold: neverCongested,
+		MaxWrite: fs.MaxData, TimeGran: 1, MaxPages: uint16(fs.MaxData / unix.Getpagesize()),
 	})
 	return fs.OK
 }
@@ -173,6 +191,12 @@ func (s *Session) getAttr(r *request) fs.Errno {
 func (s *Session) setAttr(r *request) fs.Errno {
 	in, set := *at[fuse.SetAttrIn](r.bytes), &fspb.SetAttr{}
 	has := func(bit uint32) bool { return in.Valid&bit != 0 }
+	// An empty request is a chown that names nobody. Or it clears privileges before a write, which sees to that itself.
+	empty := in.Valid&^fuse.FATTR_FH == 0
+	// With a ctime, the kernel only writes back the old times of a file from O_TMPFILE.
+	if empty && !r.changesOwner() || has(fuse.FATTR_CTIME) {
+		return r.answerAttr(s.Client.PlainAttr(r.NodeId))
+	}
 	if has(fuse.FATTR_SIZE) {
 		set.Size = &in.Size
 	}
@@ -191,7 +215,12 @@ func (s *Session) setAttr(r *request) fs.Errno {
 	if has(fuse.FATTR_MTIME) {
 		set.Mtime = &fspb.Time{Seconds: int64(in.Mtime), Nanos: in.Mtimensec}
 	}
-	return r.answerAttr(s.Client.SetAttr(r.id(), r.NodeId, set, has(fuse.FATTR_KILL_SUIDGID)))
+	choosesTime := has(fuse.FATTR_ATIME) && !has(fuse.FATTR_ATIME_NOW) ||
+		has(fuse.FATTR_MTIME) && !has(fuse.FATTR_MTIME_NOW)
+	return r.answerAttr(s.Client.SetAttr(client.SetAttr{
+		Request: r.id(), File: r.NodeId, Set: set, Caller: r, ClearPrivileges: empty || has(fuse.FATTR_KILL_SUIDGID),
+		OwnerOnly: choosesTime || has(fuse.FATTR_MODE|fuse.FATTR_UID|fuse.FATTR_GID),
+	}))
 }
 
 func (s *Session) statfs(r *request) fs.Errno {

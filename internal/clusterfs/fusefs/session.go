@@ -5,6 +5,7 @@ package fusefs
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -24,8 +25,6 @@ const (
 	slotSize = fs.MaxData + 64<<10
 	// warmSlots keep their memory. A kill during a page fault would make the kernel fail the request that it copies.
 	warmSlots = 8
-	// maxLockWaiters leaves slots for the requests that release locks.
-	maxLockWaiters = slots * 3 / 4
 	// Size of the file that holds the slots, after a first one that counts those ever used.
 	Size = (1 + slots) * slotSize
 )
@@ -34,7 +33,7 @@ const (
 type Session struct {
 	Runtime *live.Runtime
 	Client  *client.Client
-	// IsKeeper says whether a thread is one that calls [Renew] and [CacheName].
+	// IsKeeper says whether a thread is one that calls [Renew] and the like.
 	IsKeeper func(thread uint32) bool
 	// IsNFSServer says whether a thread works for the clients of an export. May be nil.
 	IsNFSServer func(thread uint32) bool
@@ -48,8 +47,16 @@ type Session struct {
 	freed sync.Cond
 	// free slots, the lowest last.
 	free []int
-	// interrupted has the requests that wait for locks. The runtime guards it.
-	interrupted map[uint64]bool
+
+	// The runtime guards the rest. running are the requests whose procedures have not ended.
+	running map[uint64]*request
+	// collectors get each new request of the background.
+	collectors  map[*[]*request]bool
+	lockWaiters lockWaiters
+	// watching: a procedure looks for killed programs.
+	watching bool
+	// abandonedLocks are the requests of killed programs that may still get a lock.
+	abandonedLocks []abandonedLock
 }
 
 // Open a session on the kernel's device, with a file of [Size] bytes for its requests.
@@ -58,7 +65,9 @@ func Open(device, requests int) (*Session, error) {
 	if err != nil {
 		return nil, fmt.Errorf("map the requests: %w", err)
 	}
-	s := &Session{device: device, memory: memory, pending: map[uint64]int{}, interrupted: map[uint64]bool{}}
+	s := &Session{device: device, memory: memory, pending: map[uint64]int{}, running: map[uint64]*request{}}
+	s.collectors = map[*[]*request]bool{}
+	s.lockWaiters.byUser = map[uint32]int{}
 	s.freed.L = &s.mu
 	warm := memory[slotSize:][:warmSlots*slotSize]
 	if unix.Mlock(warm) != nil {
@@ -99,8 +108,8 @@ func (s *Session) Awaited(request uint64) bool {
 
 // Serve answers requests until the file system is gone.
 func (s *Session) Serve() error {
-	for _, slot := range s.pending {
-		s.dispatch(slot)
+	for _, unique := range slices.Sorted(maps.Keys(s.pending)) {
+		s.dispatch(s.pending[unique])
 	}
 	own, err := unix.FcntlInt(uintptr(s.device), unix.F_DUPFD_CLOEXEC, 3)
 	if err != nil {
@@ -158,42 +167,56 @@ func (s *Session) release(slot int, length uint32) {
 	s.freed.Signal()
 }
 
-// dispatch has the request in a slot answered.
+// dispatch has the request in a slot answered. Requests begin in the kernel's order.
 func (s *Session) dispatch(slot int) {
 	header := *at[fuse.InHeader](s.slot(slot))
 	r := &request{InHeader: header, bytes: s.slot(slot)[:header.Length]}
-	switch r.Opcode {
-	case opForget, opBatchForget: // handles need no table
-	case opInterrupt:
-		s.Runtime.Do(func() {
-			if _, waits := s.interrupted[at[fuse.InterruptIn](r.bytes).Unique]; waits {
-				s.interrupted[at[fuse.InterruptIn](r.bytes).Unique] = true
-			}
-		})
-	case opSetLockWait:
-		s.Runtime.Do(func() { s.interrupted[r.Unique] = false }) // before its interrupt can be read
-		fallthrough
-	default:
-		live.Spawn(func() { s.answer(slot, r) })
-		return
-	}
-	s.release(slot, 0)
+	s.Runtime.Do(func() {
+		switch r.Opcode {
+		case opForget, opBatchForget:
+			s.forget(r)
+		case opInterrupt:
+			s.interrupt(at[fuse.InterruptIn](r.bytes).Unique)
+		default:
+			s.noteRunning(r)
+			s.Runtime.Go(func() { s.answer(slot, r) })
+			return
+		}
+		s.release(slot, 0)
+	})
 }
 
 func (s *Session) answer(slot int, r *request) {
-	var errno fs.Errno
-	s.Runtime.Do(func() { errno = s.commitForNFS(r, s.handle(r)) })
+	errno := s.commitForNFS(r, s.handle(r))
 	if errno != fs.OK {
 		r.out, r.data = nil, nil
 	}
-	_ = send(s.device, r.Unique, -int32(errno), r.out, r.data) // it fails only if the file system is gone
+	if r.answered {
+		s.Client.Close(r.Unique) // if it was an open, the kernel does not know of it
+	} else {
+		r.answered = true
+		s.Runtime.Outside(func() {
+			_ = send(s.device, r.Unique, -int32(errno), r.out, r.data) // it fails only if the file system is gone
+		})
+	}
 	if r.recycle != nil {
 		r.recycle()
 	}
-	if r.changes {
-		s.Runtime.Do(func() { s.Client.Finish(r.Unique) })
-	}
+	s.Client.Finish(r.Unique)
+	delete(s.running, r.Unique)
 	s.release(slot, r.Length)
+}
+
+// forget counts no lookups, since a successor would not have the counts. The client asks the kernel instead.
+func (s *Session) forget(r *request) {
+	const countSize, itemSize = 8, 16
+	if r.Opcode == opForget {
+		s.Client.Forget(r.NodeId)
+		return
+	}
+	for item := range slices.Chunk(after[fuse.InHeader](r.bytes)[countSize:], itemSize) {
+		s.Client.Forget(*at[fs.Handle](item))
+	}
 }
 
 // send writes an answer or a notice.

@@ -34,6 +34,7 @@ const (
 type message interface {
 	*fspb.Request | *fspb.Reply
 	proto.Message
+	GetMore() bool
 }
 
 // bulk returns the fields of a message's data.
@@ -77,7 +78,7 @@ func New[M message](conn net.Conn) *Link[M] {
 // Send queues a message. A request's data must stay as they are until its reply. A reply's data are recycled.
 func (l *Link[M]) Send(m M) {
 	l.enqueue(m)
-	if l.sendAtOnce() {
+	if m.GetMore() || l.sendAtOnce() {
 		return
 	}
 	select {
@@ -206,7 +207,7 @@ func isPing(m proto.Message) bool {
 		return q.GetOp() == nil
 	}
 	r := m.(*fspb.Reply)
-	return r.GetId() == 0 && r.GetRecall() == nil && r.GetAge() == 0
+	return r.GetId() == 0 && r.GetRecall() == nil && r.GetNotice() == nil && r.GetAge() == 0
 }
 
 // watched is a connection whose reads fail after a silence.

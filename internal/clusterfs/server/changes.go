@@ -8,7 +8,12 @@ import (
 )
 
 // change carries out a change under the session's write tokens.
-func (s *Server) change(n *session, c *fspb.Change, data []byte) *fspb.Reply {
+func (s *Server) change(asker *Conn, c *fspb.Change, data []byte) *fspb.Reply {
+	n, cost := asker.session, fs.Cost(c, data)
+	defer s.spend(cost)
+	if !s.admit(asker, c, cost) {
+		return &fspb.Reply{Errno: fs.ESHUTDOWN}
+	}
 	s.Until(func() bool { return s.holds == 0 })
 	s.changing++
 	defer func() { s.changing-- }()
@@ -22,6 +27,8 @@ func (s *Server) change(n *session, c *fspb.Change, data []byte) *fspb.Reply {
 	}
 	r := &fspb.Reply{}
 	victim, inUse := s.victimOf(n, c)
+	linked := c.GetLink().GetTarget()
+	getsFirstName := s.hidden[linked]
 	hid, applied := false, false
 	s.onDisk(func() {
 		if inUse {
@@ -30,13 +37,21 @@ func (s *Server) change(n *session, c *fspb.Change, data []byte) *fspb.Reply {
 		if r.Errno == fs.OK {
 			applied = s.apply(c, data, r)
 		}
+		if applied && getsFirstName {
+			r.Errno = s.Disk.Unhide(linked)
+		}
 		s.conclude(c, files, len(data), r)
 	})
 	if hid {
 		s.hidden[victim] = true
+		s.expectSpace(victim)
 	}
 	if applied {
 		delete(s.hidden, c.GetCreate().GetSpare())
+		delete(s.hidden, linked)
+	}
+	if r.Errno == fs.OK {
+		s.tellOfNames(n, c, victim, r)
 	}
 	if r.File != 0 && r.Errno == fs.OK {
 		r.Grant = s.grant(n, s.file(r.File), fs.Write, r.Attrs[len(r.Attrs)-1])
@@ -65,7 +80,7 @@ func (s *Server) hideIfLast(victim fs.Handle, c *fspb.Change) (hid bool, _ fs.Er
 	if errno == fs.ESTALE && c.GetRepeated() {
 		return false, fs.OK
 	}
-	if errno != fs.OK || !fs.IsRegular(attr) || attr.GetLinks() != 1 {
+	if errno != fs.OK || fs.IsDirectory(attr) || attr.GetLinks() != 1 {
 		return false, errno
 	}
 	errno = s.Disk.Hide(victim)

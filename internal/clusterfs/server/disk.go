@@ -22,6 +22,10 @@ type Disk interface {
 	// MakeSpares makes durable files that have only a hidden link. IsSpare says whether one has not got a name since.
 	MakeSpares(*fspb.Spares) ([]fs.Handle, fs.Errno)
 	IsSpare(fs.Handle) bool
+	// MakeUnnamed makes a durable file as if in a directory, but with only a hidden link.
+	MakeUnnamed(dir fs.Handle, c *fspb.Create) (fs.Handle, fs.Errno)
+	// Free returns the free bytes, and whether a change may be refused in spite of them, as by a quota.
+	Free() (bytes int64, limited bool)
 	// SetAge stores a number durably.
 	SetAge(uint64) fs.Errno
 	// Path of a file, for people; nil if it is not known.

@@ -27,23 +27,41 @@ func (s *Server) Receive(c *Conn, q *fspb.Request) {
 		s.lock(c, q)
 	case *fspb.Request_TestLock:
 		s.testLock(c, q)
+	case *fspb.Request_ClosesFinished:
+		delete(c.unanswered, op.ClosesFinished)
+	case *fspb.Request_ReturnCredit:
+		n.credit = noCredit
 	default:
-		n.running++
-		s.Go(func() {
-			s.carryOut(c, q)
-			n.running--
-		})
+		s.begin(c, q)
 	}
+}
+
+// begin a request that may wait.
+func (s *Server) begin(c *Conn, q *fspb.Request) {
+	if q.GetChange().GetBehind() {
+		s.enqueue(c, q)
+		return
+	}
+	earlier := c.enqueued
+	c.session.running++
+	s.Go(func() {
+		s.Until(func() bool { return c.applied >= earlier }) // S9
+		s.carryOut(c, q)
+		c.session.running--
+	})
 }
 
 // IsQuick says whether a request is likely to be done before another thread would have woken for it.
 func (s *Server) IsQuick(q *fspb.Request) bool {
 	const small = 16 << 10
+	if s.backlogs > 0 { // it may have to wait for them
+		return false
+	}
 	if q.GetIfFree() { // it waits for no recall, and the file's last user has just left it in the cache
 		return true
 	}
 	_, writes := q.GetChange().GetKind().(*fspb.Change_Write)
-	return writes && !q.GetChange().GetFlush() && len(q.GetData()) <= small && s.holds == 0
+	return writes && !q.GetChange().GetFlush() && len(q.GetData()) <= small && s.holds == 0 && s.admitsAtOnce()
 }
 
 // carryOut a request that may wait. A client sends only repeated changes until it has the reply to Recovered.
@@ -51,20 +69,29 @@ func (s *Server) carryOut(c *Conn, q *fspb.Request) {
 	switch op := q.GetOp().(type) {
 	case *fspb.Request_Recovered:
 		c.session.recovered = true
+		c.session.credit = noCredit
 		s.Until(func() bool { return s.serving || c.closed })
 		s.reply(c, q, &fspb.Reply{})
+		s.retellDeletions(c.session)
 	case *fspb.Request_Acquire:
 		s.acquire(c, q)
 	case *fspb.Request_Lookup:
 		s.lookup(c, q)
 	case *fspb.Request_Change:
-		s.reply(c, q, s.change(c.session, op.Change, q.GetData()))
+		r := s.change(c, op.Change, q.GetData())
+		r.Credit = s.offerCredit(c)
+		s.reply(c, q, r)
+	case *fspb.Request_FinishCloses:
+		s.finishCloses(c, q.GetFile())
+		s.reply(c, q, &fspb.Reply{})
+	case *fspb.Request_Unnamed:
+		s.reply(c, q, s.makeUnnamed(c, q.GetFile(), op.Unnamed))
 	case *fspb.Request_Flush:
 		s.reply(c, q, &fspb.Reply{Errno: s.flush(op.Flush.GetFiles(), op.Flush.GetDataOnly())})
 	case *fspb.Request_Spares:
-		s.reply(c, q, s.makeSpares(c.session, op.Spares))
+		s.reply(c, q, s.makeSpares(c, op.Spares))
 	case *fspb.Request_Quota:
-		s.reply(c, q, s.quota(q))
+		s.reply(c, q, s.quota(c, q))
 	case *fspb.Request_Export:
 		s.reply(c, q, s.stepExport(c.session, op.Export))
 	case *fspb.Request_Inspect:

@@ -10,6 +10,7 @@
 //	S7  A session that has seen a later state of the volume is not served: its cache and its changes do not fit.
 //	S8  An NFS client gets a lock only on a file that the volume lists. If the lock goes without the client's word, no
 //	    program gets one on that file until the client has reclaimed it, or never can.
+//	S9  A change that was written behind finds room, and comes before each hold and each later request of its client.
 package server
 
 import (
@@ -76,6 +77,8 @@ type Server struct {
 	// holds counts the snapshots that new changes wait for, and changing the changes that are under way.
 	holds, changing int
 	export          export
+
+	space
 }
 
 type session struct {
@@ -87,6 +90,7 @@ type session struct {
 	running   int
 	recovered bool
 	ended     bool
+	credit    creditState
 	// files on which it has a token or lock.
 	files map[fs.Handle]*file
 }
@@ -98,6 +102,9 @@ type Conn struct {
 	// greeted: the server has taken in its Hello.
 	greeted bool
 	closed  bool
+	version uint32
+	backlog
+	closeQuestions
 }
 
 // ready says whether the session can take a recall.
@@ -288,8 +295,9 @@ func (s *Server) hello(c *Conn, q *fspb.Request) {
 			s.setLock(n, s.file(held.GetFile()), l)
 		}
 	}
-	c.greeted = true
-	s.reply(c, q, &fspb.Reply{Age: s.Age})
+	c.greeted, c.version = true, hello.GetVersion()
+	n.credit = repeating
+	s.reply(c, q, &fspb.Reply{Age: s.Age, Version: fs.Version})
 	s.tidyAll(before)
 	s.wakeWaiters()
 }

@@ -171,6 +171,9 @@ func (s *Server) release(n *session, h fs.Handle, r *fspb.Release) {
 		return
 	}
 	held := f.holder(n)
+	if r.GetDiscard() && held.token == fs.Write && len(f.holders) == 1 && f.queue == 0 && s.hidden[h] && s.serving {
+		s.unhide(f)
+	}
 	if held.grant != r.GetGrant() || held.token <= r.GetKeep() {
 		return
 	}
@@ -190,14 +193,22 @@ func (s *Server) tidy(f *file) {
 		delete(s.files, f.handle)
 		return
 	}
+	s.unhide(f)
+}
+
+// unhide frees a file whose turn is free. It does not wait.
+func (s *Server) unhide(f *file) {
 	delete(s.hidden, f.handle)
 	f.enter()
+	s.unhiding++
 	s.Go(func() {
 		var errno fs.Errno
 		s.onDisk(func() { errno = s.Disk.Unhide(f.handle) })
 		if isFailure(errno) {
 			s.resign(errno)
 		}
+		s.unhiding--
+		delete(s.leaving, f.handle)
 		f.leave()
 		s.tidy(f)
 	})

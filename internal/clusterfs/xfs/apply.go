@@ -31,6 +31,9 @@ func (d *Disk) Apply(c *fspb.Change, data []byte) (written uint64, _ fs.Errno) {
 			if dir := c.GetJoinProject(); dir != 0 {
 				return d.joinProject(f, c.GetFile(), dir)
 			}
+			if c.GetCopy() != nil {
+				return d.copyRange(f, c.GetCopy(), &written)
+			}
 			return changeFile(f, c, data, &written)
 		}
 		if c.GetRepeated() {
@@ -74,6 +77,16 @@ func changeFile(f *openFile, c *fspb.Change, data []byte, written *uint64) error
 		return err
 	}
 	return unix.ENOSYS
+}
+
+// copyRange lets XFS share the blocks where it can.
+func (d *Disk) copyRange(to *openFile, c *fspb.Copy, copied *uint64) error {
+	return d.use(c.GetSource(), func(from *openFile) error {
+		source, offset := int64(c.GetSourceOffset()), int64(c.GetOffset())
+		n, err := unix.CopyFileRange(from.fd, &source, to.fd, &offset, int(c.GetLength()), 0)
+		*copied = uint64(max(n, 0))
+		return err
+	})
 }
 
 // setAttr changes the owner before the mode, since that clears setuid, and the times last.
@@ -166,10 +179,7 @@ func (d *Disk) rename(from *openFile, dir fs.Handle, r *fspb.Rename) error {
 
 // create makes a file with its owner in one step, so that no crash leaves one of root's.
 func create(dir *openFile, c *fspb.Create) error {
-	name, mode := string(c.GetName()), c.GetMode()
-	if _, err := unix.Fgetxattr(dir.fd, "system.posix_acl_default", nil); err != nil {
-		mode &^= c.GetUmask() & 0o777 // a default ACL takes the umask's place
-	}
+	name, mode := string(c.GetName()), modeIn(dir, c)
 	return as(c.GetUid(), c.GetGid(), func() error {
 		switch mode & unix.S_IFMT {
 		case unix.S_IFDIR:
@@ -179,6 +189,14 @@ func create(dir *openFile, c *fspb.Create) error {
 		}
 		return unix.Mknodat(dir.fd, name, mode, int(c.GetRdev()))
 	})
+}
+
+// modeIn returns the mode for a new file. A default ACL takes the umask's place.
+func modeIn(dir *openFile, c *fspb.Create) uint32 {
+	if hasDefaultACL(dir.fd) {
+		return c.GetMode()
+	}
+	return c.GetMode() &^ (c.GetUmask() & 0o777)
 }
 
 // as calls do with a user's ids for new files, and with root's rights.

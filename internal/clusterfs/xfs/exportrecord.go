@@ -39,7 +39,7 @@ func (d *Disk) Export() (*fspb.ExportRecord, error) {
 	case errors.Is(err, unix.ENOENT), errors.Is(err, unix.ENODATA):
 		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("read the record of the NFS export in %s/%s: %w", HiddenName, exportName, err)
+		return nil, fmt.Errorf("read the record of the NFS export in %s/%s: %w", fs.HiddenName, exportName, err)
 	}
 	return record, nil
 }

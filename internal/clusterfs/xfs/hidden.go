@@ -17,9 +17,7 @@ import (
 )
 
 const (
-	// HiddenName is the directory at the top that no client sees. It has the links of deleted, open files, and spares.
-	HiddenName = ".holdfast"
-	// The reserve is a file in it. A full file system gives its space to hidden links and repeated changes.
+	// The reserve is a hidden file. A full file system gives its space to hidden links and repeated changes.
 	reserveName = "reserve"
 	reserveSize = 4 << 20
 )
@@ -27,11 +25,11 @@ const (
 func linkName(h fs.Handle) string { return strconv.FormatUint(h, 16) }
 
 func (d *Disk) openHidden() (err error) {
-	if err := unix.Mkdirat(d.root, HiddenName, 0o700); err != nil && !errors.Is(err, unix.EEXIST) {
+	if err := unix.Mkdirat(d.root, fs.HiddenName, 0o700); err != nil && !errors.Is(err, unix.EEXIST) {
 		return err
 	}
 	const flags = unix.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_CLOEXEC
-	if d.hiddenDir, err = unix.Openat(d.root, HiddenName, flags, 0); err != nil {
+	if d.hiddenDir, err = unix.Openat(d.root, fs.HiddenName, flags, 0); err != nil {
 		return err
 	}
 	if err := unix.Fchmod(d.hiddenDir, 0o700); err != nil { // spares must not inherit the top directory's group
@@ -88,7 +86,7 @@ func (d *Disk) RemoveHidden() error {
 	if d.readOnly {
 		return nil
 	}
-	return os.RemoveAll("/proc/self/fd/" + strconv.Itoa(d.root) + "/" + HiddenName)
+	return os.RemoveAll("/proc/self/fd/" + strconv.Itoa(d.root) + "/" + fs.HiddenName)
 }
 
 // Hide gives a file a hidden link.

@@ -48,6 +48,7 @@ type Disk struct {
 	reserveSpent bool
 
 	projects projects
+	limits   limits
 }
 
 // Mount the XFS on a block device. The process's umask must be 0.
@@ -90,7 +91,7 @@ func Mount(device string) (*Disk, error) {
 	}
 	if err != nil {
 		d.Close()
-		return nil, fmt.Errorf("prepare %s on %s: %w", HiddenName, device, err)
+		return nil, fmt.Errorf("prepare %s on %s: %w", fs.HiddenName, device, err)
 	}
 	return d, nil
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
@@ -22,17 +23,18 @@ const maxXattr = 64 << 10
 func (d *Disk) Stat(h fs.Handle) (*fspb.Attr, fs.Errno) {
 	var st unix.Stat_t
 	var xattrs int
-	var inherited bool
+	var inherited, plain bool
 	err := d.use(h, func(f *openFile) (err error) {
 		if err = unix.Fstat(f.fd, &st); err != nil {
 			return err
 		}
-		inherited = f.kind == unix.S_IFDIR && bequeaths(f.fd)
 		if f.special() {
 			xattrs, err = unix.Listxattr(f.path(), nil)
 		} else {
+			plain = isPlain(f.fd)
 			xattrs, err = unix.Flistxattr(f.fd, nil)
 		}
+		inherited = f.kind == unix.S_IFDIR && (!plain || xattrs > 0 && hasDefaultACL(f.fd))
 		return err
 	})
 	if err != nil {
@@ -45,7 +47,7 @@ func (d *Disk) Stat(h fs.Handle) (*fspb.Attr, fs.Errno) {
 	attr := &fspb.Attr{
 		File: h, Size: uint64(st.Size), Blocks: uint64(st.Blocks), Mode: st.Mode, Links: uint32(st.Nlink),
 		Uid: st.Uid, Gid: st.Gid, Rdev: uint32(st.Rdev), HasXattrs: xattrs > 0, Bequeaths: inherited,
-		Atime: timeOf(st.Atim), Mtime: timeOf(st.Mtim), Ctime: timeOf(st.Ctim),
+		Atime: timeOf(st.Atim), Mtime: timeOf(st.Mtim), Ctime: timeOf(st.Ctim), Plain: plain,
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -62,7 +64,7 @@ func checkName(dir fs.Handle, name []byte) error {
 	switch {
 	case len(name) == 0, bytes.ContainsAny(name, "/\x00"), string(name) == ".", string(name) == "..":
 		return unix.EINVAL
-	case dir == fs.Root && string(name) == HiddenName:
+	case dir == fs.Root && string(name) == fs.HiddenName:
 		return unix.EPERM
 	}
 	return nil
@@ -92,6 +94,7 @@ func (d *Disk) Query(q *fspb.Request) *fspb.Reply {
 	case *fspb.Request_Quota:
 		r.Quotas, err = d.quota(op.Quota)
 		d.nameProjects(r.Quotas)
+		d.limits.forget()
 	case *fspb.Request_Project:
 		r.Count, err = d.project(q.GetFile(), op.Project)
 	default:
@@ -117,6 +120,9 @@ func (d *Disk) queryFile(f *openFile, q *fspb.Request, r *fspb.Reply) (err error
 		})
 	case *fspb.Request_List:
 		r.Entries, err = d.list(f, q.GetFile(), op.List)
+		return err
+	case *fspb.Request_Place:
+		r.File, r.Data, err = d.place(f)
 		return err
 	case *fspb.Request_ReadLink:
 		return fill(unix.PathMax, func(b []byte) (int, error) { return unix.Readlinkat(f.fd, "", b) })
@@ -154,7 +160,7 @@ func (d *Disk) list(f *openFile, dir fs.Handle, span *fspb.Span) (entries []*fsp
 		}
 		for rest := b[:n]; len(rest) > 0; rest = rest[order.Uint16(rest[lengthAt:]):] {
 			name, _, _ := bytes.Cut(rest[nameAt:], []byte{0})
-			if dir == fs.Root && string(name) == HiddenName {
+			if dir == fs.Root && string(name) == fs.HiddenName {
 				continue
 			}
 			e := &fspb.Entry{
@@ -181,4 +187,19 @@ func (d *Disk) Path(h fs.Handle) []byte {
 		return nil
 	}
 	return []byte(path)
+}
+
+// place returns a directory's parent, and its name there. The name is empty if the path is too long for the kernel.
+func (d *Disk) place(dir *openFile) (parent fs.Handle, name []byte, err error) {
+	parent, err = handleAt(dir.fd, "..")
+	if err != nil {
+		return 0, nil, err
+	}
+	if fs.Inode(parent) == d.rootInode {
+		parent = fs.Root
+	}
+	if path, err := os.Readlink(dir.path()); err == nil {
+		name = []byte(filepath.Base(path))
+	}
+	return parent, name, nil
 }

@@ -58,20 +58,24 @@ type quotaBlock struct {
 	valid, id                                                                      uint32
 }
 
+// nextQuota is Q_GETNEXTQUOTA.
+const nextQuota = 0x800009
+
+func (d *Disk) controlQuota(kind fspb.Quota_Kind, command, id uint32, block *quotaBlock) error {
+	_, _, errno := unix.Syscall6(unix.SYS_QUOTACTL_FD, uintptr(d.root), uintptr(command<<8|uint32(kind)),
+		uintptr(id), uintptr(unsafe.Pointer(block)), 0, 0)
+	if errno != 0 {
+		return errno
+	}
+	return nil
+}
+
 // maxQuotas is how many users, groups or projects one reply lists.
 const maxQuotas = 100_000
 
 // quota sets the limits that a request has, and lists all of its kind.
 func (d *Disk) quota(q *fspb.Quota) (all []*fspb.Quota, _ error) {
-	const set, getNext, spaceLimits, fileLimits = 0x800008, 0x800009, 1, 4
-	control := func(command, id uint32, block *quotaBlock) error {
-		_, _, errno := unix.Syscall6(unix.SYS_QUOTACTL_FD, uintptr(d.root), uintptr(command<<8|uint32(q.GetKind())),
-			uintptr(id), uintptr(unsafe.Pointer(block)), 0, 0)
-		if errno != 0 {
-			return errno
-		}
-		return nil
-	}
+	const set, spaceLimits, fileLimits = 0x800008, 1, 4
 	limits := quotaBlock{hardSpace: (q.GetMaxBytes() + 1023) / 1024, hardFiles: q.GetMaxFiles()}
 	if q.MaxBytes != nil {
 		limits.valid |= spaceLimits
@@ -80,13 +84,13 @@ func (d *Disk) quota(q *fspb.Quota) (all []*fspb.Quota, _ error) {
 		limits.valid |= fileLimits
 	}
 	if limits.valid != 0 {
-		if err := errors.Join(control(set, q.GetId(), &limits), d.forceLog()); err != nil {
+		if err := errors.Join(d.controlQuota(q.GetKind(), set, q.GetId(), &limits), d.forceLog()); err != nil {
 			return nil, err
 		}
 	}
 	for id := uint32(0); len(all) < maxQuotas; {
 		var b quotaBlock
-		if err := control(getNext, id, &b); errors.Is(err, unix.ENOENT) {
+		if err := d.controlQuota(q.GetKind(), nextQuota, id, &b); errors.Is(err, unix.ENOENT) {
 			break
 		} else if err != nil {
 			return nil, err

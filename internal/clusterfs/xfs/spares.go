@@ -24,7 +24,7 @@ func (d *Disk) MakeSpares(wanted *fspb.Spares) (made []fs.Handle, _ fs.Errno) {
 	}
 	err := as(wanted.GetUid(), wanted.GetGid(), func() error {
 		for range min(wanted.GetCount(), fs.MaxSpares) {
-			h, err := d.makeSpare()
+			h, err := d.makeHidden(d.hiddenDir, 0o600, spareName)
 			if err != nil {
 				return err
 			}
@@ -41,8 +41,26 @@ func (d *Disk) MakeSpares(wanted *fspb.Spares) (made []fs.Handle, _ fs.Errno) {
 	return made, errnoOf(err)
 }
 
-func (d *Disk) makeSpare() (fs.Handle, error) {
-	fd, err := unix.Openat(d.hiddenDir, ".", unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, 0o600)
+// MakeUnnamed makes a file for O_TMPFILE.
+func (d *Disk) MakeUnnamed(dir fs.Handle, c *fspb.Create) (h fs.Handle, _ fs.Errno) {
+	if d.readOnly {
+		return 0, fs.Errno(unix.EPERM) // EROFS would mean that XFS has failed
+	}
+	err := d.use(dir, func(f *openFile) error {
+		return as(c.GetUid(), c.GetGid(), func() (err error) {
+			h, err = d.makeHidden(f.fd, modeIn(f, c)&^unix.S_IFMT, linkName)
+			return err
+		})
+	})
+	if err == nil {
+		err = d.forceLog()
+	}
+	return h, errnoOf(err)
+}
+
+// makeHidden makes a file that inherits from a directory, and has only a hidden link.
+func (d *Disk) makeHidden(dir int, mode uint32, nameOf func(fs.Handle) string) (fs.Handle, error) {
+	fd, err := unix.Openat(dir, ".", unix.O_TMPFILE|unix.O_RDWR|unix.O_CLOEXEC, mode)
 	if err != nil {
 		return 0, err
 	}
@@ -51,12 +69,12 @@ func (d *Disk) makeSpare() (fs.Handle, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := unix.Linkat(fd, "", d.hiddenDir, spareName(h), unix.AT_EMPTY_PATH); err != nil {
+	if err := unix.Linkat(fd, "", d.hiddenDir, nameOf(h), unix.AT_EMPTY_PATH); err != nil {
 		return 0, err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.hidden[h] = spareName(h)
+	d.hidden[h] = nameOf(h)
 	return h, nil
 }
 
@@ -85,12 +103,16 @@ func (d *Disk) nameSpare(dir *openFile, c *fspb.Create) error {
 
 // bequeaths says whether a directory may give new files more than its group: an ACL, a project or a hint.
 // An SELinux label does not count, since programs see that of their mount.
-func bequeaths(dir int) bool {
-	const hasAttributes = 1 << 31
+func bequeaths(dir int) bool { return !isPlain(dir) || hasDefaultACL(dir) }
+
+// isPlain says whether a file has none of XFS's flags and hints.
+func isPlain(fd int) bool {
+	const preallocated, hasAttributes = 1 << 1, 1 << 31
 	var a extended
-	if ioctl(dir, getExtended, unsafe.Pointer(&a)) != nil || a.flags&^hasAttributes != 0 {
-		return true
-	}
+	return ioctl(fd, getExtended, unsafe.Pointer(&a)) == nil && a.flags&^(preallocated|hasAttributes) == 0
+}
+
+func hasDefaultACL(dir int) bool {
 	_, err := unix.Fgetxattr(dir, "system.posix_acl_default", nil)
 	return err == nil
 }

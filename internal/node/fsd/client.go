@@ -60,6 +60,9 @@ func Answer(ctx context.Context, o Options) error {
 	// The core takes one request at a time, and waking another thread costs more than most.
 	runtime.GOMAXPROCS(1)
 	thread.SlowMonitor(time.Millisecond) // it makes no blocking calls
+	if err := fusefs.HoldMounts(); err != nil {
+		return err
+	}
 	keeper, err := dialKeeper(d.dir.Socket(mountdir.Keeper))
 	if err != nil {
 		return err
@@ -77,6 +80,7 @@ func Answer(ctx context.Context, o Options) error {
 		return err
 	}
 	c := &clientDaemon{daemon: d, rt: d.newRuntime()}
+	session.Runtime, session.IsKeeper, keeper.session = c.rt, keeper.isKeeper, session
 	config := client.Config{
 		Runtime: c.rt, Kernel: keeper, Store: kept, Limits: client.DefaultLimits, Session: d.order.Session,
 		Broken: c.broken, SyncNames: d.order.Flags&(unix.MS_SYNCHRONOUS|unix.MS_DIRSYNC) != 0,
@@ -89,7 +93,7 @@ func Answer(ctx context.Context, o Options) error {
 		}
 		c.rt.Go(func() { c.tellConnection(keeper) })
 	})
-	session.Runtime, session.Client, session.IsKeeper = c.rt, c.core, keeper.isKeeper
+	session.Client = c.core
 	c.exports, session.IsNFSServer = d.dir.Noted(mountdir.Exports) != "", c.isNFSServer
 	go c.keepConnected(ctx)
 	go accept(questions, c.answerQuestion)

@@ -63,6 +63,10 @@ const (
 	// ready tells that the client has a server.
 	ready
 	cacheName
+	dropNames
+	writeBack
+	pauseWrites
+	mark
 )
 
 type errand struct {
@@ -98,6 +102,8 @@ type keeperLink struct {
 	socket string
 	files  files
 	keeper atomic.Int64
+	// session has the requests that some errands cause.
+	session *fusefs.Session
 
 	mu   sync.Mutex
 	conn *net.UnixConn
@@ -200,6 +206,23 @@ func (l *keeperLink) Renew(a *fspb.Attr) {
 func (l *keeperLink) CacheName(dir fs.Handle, name string) {
 	l.run(errand{errandHead{Kind: cacheName, File: dir}, name})
 }
+
+func (l *keeperLink) DropNames(h fs.Handle) {
+	l.run(errand{errandHead: errandHead{Kind: dropNames, File: h}})
+}
+
+func (l *keeperLink) PauseWrites(h fs.Handle) {
+	l.run(errand{errandHead: errandHead{Kind: pauseWrites, File: h}})
+}
+
+func (l *keeperLink) WriteBack() {
+	l.run(errand{errandHead: errandHead{Kind: writeBack}})
+	l.session.AwaitPages(l.mark)
+}
+
+func (l *keeperLink) AwaitCloses(h fs.Handle) { l.session.AwaitCloses(h, l.mark) }
+
+func (l *keeperLink) mark() { l.run(errand{errandHead: errandHead{Kind: mark}}) }
 
 // isKeeper says whether a thread is the keeper's.
 func (l *keeperLink) isKeeper(thread uint32) bool {

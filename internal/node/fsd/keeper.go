@@ -70,6 +70,9 @@ func Keep(ctx context.Context, o Options) error {
 }
 
 func (k *keeper) keep(ctx, life context.Context) error {
+	if err := fusefs.HoldMounts(); err != nil {
+		return err
+	}
 	l, err := listen("unixpacket", k.dir.Socket(mountdir.Keeper))
 	if err != nil {
 		return err
@@ -177,8 +180,11 @@ func (k *keeper) attach(mount int) (err error) {
 	if device, err := fuse.DeviceOf(k.tree); err == nil {
 		_ = k.dir.Note(mountdir.Device, strconv.FormatUint(device, 10)) // for an unmount by hand
 		// The default of 128 KiB would halve the speed of reading. With 8 MiB, disk, server and client all stay busy.
-		bdi := fmt.Sprintf("/sys/class/bdi/%d:%d/read_ahead_kb", unix.Major(device), unix.Minor(device))
-		_ = os.WriteFile(bdi, []byte("8192"), 0)
+		bdi := fmt.Sprintf("/sys/class/bdi/%d:%d", unix.Major(device), unix.Minor(device))
+		if unix.Major(device) != 0 {
+			bdi += "-fuseblk"
+		}
+		_ = os.WriteFile(bdi+"/read_ahead_kb", []byte("8192"), 0)
 	}
 	return nil
 }
@@ -287,6 +293,14 @@ func (k *keeper) do(e errand) {
 		fusefs.Renew(k.root(), e.File, e.Wanted)
 	case cacheName:
 		fusefs.CacheName(k.root(), e.File, e.name)
+	case dropNames:
+		fusefs.DropNames(k.root(), k.files.device, e.File)
+	case writeBack:
+		fusefs.WriteBack(k.root())
+	case pauseWrites:
+		fusefs.PauseWrites(k.root(), e.File)
+	case mark:
+		fusefs.Mark(k.root())
 	case ready:
 		select {
 		case k.ready <- struct{}{}:

@@ -79,7 +79,7 @@ func findOwnFiles() (own ownFiles) {
 	}
 	all, _ := mounts.Read(mounts.Own) // the other signs remain
 	for _, m := range all {
-		isClusterFS := m.FSType == "fuse."+clusterfs.Subtype
+		isClusterFS := clusterfs.IsMountType(m.FSType)
 		if isClusterFS {
 			own.devices = append(own.devices, "fuse")
 		}

@@ -1,6 +1,7 @@
 package files
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +18,9 @@ func (w *world) checkpoint() {
 		return
 	}
 	s.Go(func() {
+		began := w.step()
 		held := s.core.Hold() == fs.OK
+		lacking := w.appendNotOnDisk(began)
 		visible := w.disk.content(w.disk.names(), func(i *inode) []byte { return i.data })
 		s.sleep(w.upTo(100 * time.Millisecond))
 		durable := w.disk.content(w.disk.journal[0], func(i *inode) []byte { return i.durable })
@@ -26,10 +29,28 @@ func (w *world) checkpoint() {
 			return
 		}
 		w.note("checkpoint", "of server %d", s.number)
+		if lacking != nil {
+			w.found("a checkpoint lacks record %d of %s", lacking.value, lacking.boot.name)
+		}
 		if durable != visible || now != visible {
 			w.found("a checkpoint does not have the files of its moment")
 		}
 	})
+}
+
+// appendNotOnDisk returns one that has returned before a step on a node that lives; nil if the disk has all.
+func (w *world) appendNotOnDisk(step int64) *operation {
+	log := w.disk.inodes[w.disk.names()[entry{fs.Root, logFile}]]
+	if log == nil {
+		return nil
+	}
+	for _, op := range w.operations {
+		promised := op.file == logFile && op.writes && op.ended < step && op.boot.leaseEnd == forEver
+		if promised && !bytes.Contains(log.data, encode(op.value)) {
+			return op
+		}
+	}
+	return nil
 }
 
 // content describes all files that have a name.

@@ -44,6 +44,10 @@ type boot struct {
 	client       *clientProcess
 	// busy counts its programs that have not ended.
 	busy int
+	// flockers counts those that may have a flock.
+	flockers int
+	// remembersAll: its clients have room for all files.
+	remembersAll bool
 }
 
 type serverProcess struct {
@@ -62,7 +66,7 @@ type clientProcess struct {
 
 func (w *world) mount(n *node) {
 	w.lastSession++
-	b := &boot{w: w, name: n.name, session: w.lastSession, leaseEnd: forEver}
+	b := &boot{w: w, name: n.name, session: w.lastSession, leaseEnd: forEver, remembersAll: w.IntN(2) == 0}
 	b.kernel, b.store = newKernel(b), &store{boot: b, records: map[uint64]client.Stored{}}
 	n.boot = b
 	w.sessions = append(w.sessions, b)
@@ -145,6 +149,9 @@ func (b *boot) startClient(successor bool) {
 			HotLookups: 1 + w.IntN(3), Restless: time.Duration(w.IntN(3)) * 200 * time.Millisecond,
 		},
 		Broken: func(h fs.Handle, errno fs.Errno) { w.found("%s has lost changes of %x: error %d", b.name, h, errno) },
+	}
+	if b.remembersAll {
+		config.Limits.Files = client.DefaultLimits.Files
 	}
 	if successor {
 		var records []client.Stored

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	fs "github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
@@ -18,7 +19,11 @@ type disk struct {
 	// mounts rises with each server. Earlier ones are fenced.
 	mounts int
 	age    uint64
+	// fullUntil: until then it has room only for changes that were not written behind.
+	fullUntil time.Duration
 }
+
+const diskSize = 1 << 30
 
 type entry struct {
 	dir  fs.Handle
@@ -143,7 +148,7 @@ func (m *mounted) Stat(h fs.Handle) (*fspb.Attr, fs.Errno) {
 	i := m.inodes[h]
 	links, _ := m.links(h)
 	ctime := &fspb.Time{Seconds: i.writes}
-	return &fspb.Attr{File: h, Mode: i.mode, Size: uint64(len(i.data)), Links: links, Ctime: ctime}, fs.OK
+	return &fspb.Attr{File: h, Mode: i.mode, Size: uint64(len(i.data)), Links: links, Ctime: ctime, Plain: true}, fs.OK
 }
 
 func (m *mounted) Lookup(dir fs.Handle, name []byte) (fs.Handle, fs.Errno) {
@@ -160,12 +165,28 @@ func (m *mounted) Query(q *fspb.Request) *fspb.Reply {
 	if errno := m.enter(q.GetFile()); errno != fs.OK {
 		return &fspb.Reply{Errno: errno}
 	}
+	if q.GetPlace() != nil {
+		return &fspb.Reply{File: fs.Root} // no directory moves
+	}
 	return &fspb.Reply{Data: slices.Clone(m.inodes[q.GetFile()].data)} // a file is one page
 }
 
 func (m *mounted) Apply(c *fspb.Change, data []byte) (uint64, fs.Errno) {
 	if errno := m.enter(c.GetFile()); errno != fs.OK {
 		return 0, errno
+	}
+	if c.GetBehind() && !c.GetRepeated() {
+		m.w.seen["written behind"]++
+		if m.w.now < m.fullUntil {
+			return 0, fs.ENOSPC
+		}
+	}
+	if c.GetAllocate() != nil {
+		if !c.GetRepeated() {
+			m.w.seen["disk full"]++
+			m.fullUntil = m.w.now + m.w.upTo(200*time.Millisecond)
+		}
+		return 0, fs.OK
 	}
 	if fs.ChangesNames(c) {
 		return 0, m.applyToNames(c)
@@ -244,6 +265,15 @@ func (m *mounted) MakeSpares(wanted *fspb.Spares) (made []fs.Handle, _ fs.Errno)
 		made = append(made, h)
 	}
 	return made, m.Flush(append(made, fs.Root), false)
+}
+
+func (m *mounted) MakeUnnamed(fs.Handle, *fspb.Create) (fs.Handle, fs.Errno) { return 0, fs.ENOTSUP }
+
+func (m *mounted) Free() (bytes int64, limited bool) {
+	if m.enter() != fs.OK || m.w.now < m.fullUntil {
+		return 0, false
+	}
+	return diskSize, false
 }
 
 func (m *mounted) IsSpare(h fs.Handle) bool { return m.names()[spareLink(h)] != 0 }

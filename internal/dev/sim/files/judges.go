@@ -14,6 +14,8 @@ type history struct {
 	holders    []holder
 	// count is the highest number that was written under the lock and then unlocked.
 	count uint64
+	// flocks counts the tries to get one.
+	flocks int
 }
 
 // operation is a read or write of a cell, or of the log.
@@ -26,6 +28,8 @@ type operation struct {
 	value        uint64
 	records      []uint64
 	synced       bool
+	// follows is the piece before it in the same append; nil: none.
+	follows *operation
 }
 
 // mayBeLost says whether a write has no promise: its node has died before any sync.
@@ -95,6 +99,8 @@ func (w *world) judgeLog() {
 			case !there && op.ended < read.began && (!op.mayBeLost() || op.boot == read.boot):
 				w.found("%s misses record %d of %s at step %d", read.boot.name, op.value, op.boot.name, read.began)
 			case !there:
+			case op.follows != nil && !op.follows.mayBeLost() && places[op.follows.value] != place-1:
+				w.found("%s reads the append of record %d torn", read.boot.name, op.value)
 			case last != nil && last.ended < op.began && places[last.value] > place:
 				w.found("%s reads record %d before %d", read.boot.name, op.value, last.value)
 			default:

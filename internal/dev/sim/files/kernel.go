@@ -31,6 +31,8 @@ type cached struct {
 	uptodate bool
 	// locked is the page's lock, writing the inode's.
 	locked, writing bool
+	// holds counts the programs that have it, and closes the last closes of which the client has not heard.
+	holds, closes int
 }
 
 type request struct {
@@ -155,15 +157,72 @@ func (k notices) Renew(attr *fspb.Attr) {
 }
 
 func (k *kernel) open(h fs.Handle) (descriptor uint64, _ fs.Errno) {
-	return ask(k, k.process, func(c *client.Client, id uint64) (uint64, fs.Errno) { return id, c.Open(h, id) })
-}
-
-func (k *kernel) close(h fs.Handle, descriptor uint64) {
-	k.do(func(c *client.Client, _ uint64) fs.Errno {
-		c.Close(h, descriptor)
-		return fs.OK
+	return ask(k, k.process, func(c *client.Client, id uint64) (uint64, fs.Errno) {
+		return id, c.Open(&fspb.Opened{File: h, Descriptor_: id})
 	})
 }
+
+// close returns before the client has heard that it was the last one.
+func (k *kernel) close(h fs.Handle, descriptor uint64) {
+	const process = 0
+	k.do(func(c *client.Client, _ uint64) fs.Errno { return c.Flush(h, descriptor, process) })
+	i := k.inode(h)
+	i.closes++
+	k.Go(func() {
+		k.sleep(k.w.upTo(20 * k.w.slow))
+		k.do(func(c *client.Client, _ uint64) fs.Errno {
+			c.Close(descriptor)
+			return fs.OK
+		})
+		i.closes--
+		k.evict(h)
+	})
+}
+
+// evict a deleted file that nobody has.
+func (k *kernel) evict(h fs.Handle) {
+	i := k.inodes[h]
+	if visible, _ := k.w.disk.links(h); i == nil || visible > 0 || i.holds > 0 || i.closes > 0 {
+		return
+	}
+	k.w.seen["evicted"]++
+	delete(k.inodes, h)
+	c := k.boot.client
+	c.After(k.w.delay(), func() { c.core.Forget(h) })
+}
+
+func (k notices) DropNames(h fs.Handle) { k.evict(h) }
+
+// WriteBack has nothing to do, since programs here only read through their mappings.
+func (k notices) WriteBack() {}
+
+func (k notices) AwaitCloses(h fs.Handle) {
+	if i := k.inodes[h]; i != nil {
+		k.client.Until(func() bool { return i.closes == 0 })
+	}
+}
+
+func (k notices) PauseWrites(h fs.Handle) {
+	i := k.inodes[h]
+	if i == nil {
+		return
+	}
+	k.Until(func() bool { return !i.writing }) // the keeper outlives the client
+	i.writing = true
+	k.do(func(c *client.Client, _ uint64) fs.Errno {
+		c.BetweenWrites(h)
+		return fs.OK
+	})
+	i.writing = false
+}
+
+// caller is a client.Caller with root's rights.
+type caller struct{ appends bool }
+
+func (caller) Privileged() bool    { return true }
+func (caller) InGroup(uint32) bool { return true }
+func (caller) ActsAs(uint32) bool  { return true }
+func (c caller) Appends(bool) bool { return c.appends }
 
 // read returns a whole file.
 func (k *kernel) read(h fs.Handle) ([]byte, fs.Errno) {
@@ -200,13 +259,33 @@ func (k *kernel) readMapped(h fs.Handle) ([]byte, fs.Errno) {
 func (k *kernel) write(w client.Write) fs.Errno {
 	i := k.inode(w.File)
 	k.Until(func() bool { return !i.writing && !i.locked })
-	i.writing, i.locked = true, !w.Append
-	if w.Append {
-		w.Offset = i.size
-	} else {
-		i.page = overwrite(i.page, int(w.Offset), w.Data) // before the client hears of it
+	i.writing, i.locked = true, true
+	i.page = overwrite(i.page, int(w.Offset), w.Data) // before the client hears of it
+	w.Caller = caller{}
+	errno := k.sendWrite(w)
+	i.locked = false
+	k.endWrite(i, w.Offset+uint64(len(w.Data)))
+	return errno
+}
+
+// appendPieces is one append. As with RWF_APPEND, its requests need not say so.
+func (k *kernel) appendPieces(h fs.Handle, pieces [][]byte) (errno fs.Errno) {
+	i := k.inode(h)
+	k.Until(func() bool { return !i.writing && !i.locked })
+	i.writing = true
+	w := client.Write{File: h, Offset: i.size, Direct: true, Append: k.w.IntN(2) == 0, Caller: caller{appends: true}}
+	for _, w.Data = range pieces {
+		errno = max(errno, k.sendWrite(w))
+		w.Offset += uint64(len(w.Data))
 	}
-	errno := k.do(func(c *client.Client, id uint64) fs.Errno {
+	k.Until(func() bool { return !i.locked })
+	i.uptodate = false
+	k.endWrite(i, w.Offset)
+	return errno
+}
+
+func (k *kernel) sendWrite(w client.Write) fs.Errno {
+	return k.do(func(c *client.Client, id uint64) fs.Errno {
 		w.Request = id
 		written, errno := c.Write(w)
 		if errno == fs.OK && written != len(w.Data) {
@@ -214,14 +293,10 @@ func (k *kernel) write(w client.Write) fs.Errno {
 		}
 		return errno
 	})
-	if w.Append {
-		k.Until(func() bool { return !i.locked })
-		i.uptodate = false
-	} else {
-		i.locked = false
-	}
-	i.size = max(i.size, w.Offset+uint64(len(w.Data)))
+}
+
+func (k *kernel) endWrite(i *cached, end uint64) {
+	i.size = max(i.size, end)
 	k.invalidate(i)
 	i.writing = false
-	return errno
 }

@@ -102,7 +102,7 @@ func (w *world) startPrograms(b *boot) {
 		all := []func(*program){
 			(*program).writeCell, (*program).readCells, (*program).readCells, (*program).sync, (*program).append,
 			(*program).readLog, (*program).changeName, (*program).changeName, (*program).useName, (*program).lock,
-			(*program).findNames, (*program).takeTurn,
+			(*program).findNames, (*program).takeTurn, (*program).lockUntilClose, (*program).fillDisk,
 		}
 		w.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		habits, rest := all[:2+w.IntN(len(all)-1)], time.Duration(1+w.IntN(60))*time.Millisecond
@@ -165,10 +165,22 @@ func (p *program) sync() {
 	p.w.synced(name, p.boot, began)
 }
 
+// append writes one or two records in one call.
 func (p *program) append() {
-	op := p.begin(&operation{file: logFile, writes: true, value: uint64(p.w.step())})
-	p.must("append", p.write(client.Write{File: p.files[logFile], Append: true, Data: encode(op.value)}))
-	p.end(op)
+	var ops []*operation
+	var pieces [][]byte
+	for range 1 + p.w.IntN(2) {
+		op := p.begin(&operation{file: logFile, writes: true, value: uint64(p.w.step())})
+		ops, pieces = append(ops, op), append(pieces, encode(op.value))
+	}
+	client := p.boot.client
+	p.must("append", p.appendPieces(p.files[logFile], pieces))
+	for _, op := range ops {
+		p.end(op)
+	}
+	if len(ops) == 2 && client.alive() { // a client's death may divide an append
+		ops[1].follows = ops[0]
+	}
 }
 
 func (p *program) readLog() {
@@ -228,8 +240,15 @@ func (p *program) useName() {
 		return
 	}
 	h := attr.GetFile()
+	i := p.inode(h)
+	i.holds++
+	defer func() {
+		i.holds--
+		p.evict(h)
+	}()
+	held := p.boot.remembersAll && p.w.IntN(4) == 0 && p.holdWithoutOpen(h)
 	descriptor, errno := p.open(h)
-	if errno == fs.ESTALE {
+	if errno == fs.ESTALE && !held {
 		p.w.seen["stale open"]++ // Linux looks the name up again
 		return
 	}
@@ -249,6 +268,49 @@ func (p *program) useName() {
 		p.w.found("%s reads %x from the open file %d", p.boot.name, data, tagOf(attr))
 	}
 	p.close(h, descriptor)
+}
+
+// holdWithoutOpen is a bind mount. It reports false if the file has gone before.
+func (p *program) holdWithoutOpen(h fs.Handle) bool {
+	_, errno := p.askAttr(p.process, func(c *client.Client) (client.Entry, fs.Errno) { return c.GetAttr(h) })
+	p.sleep(p.w.upTo(3 * time.Second))
+	p.w.seen["held"]++
+	return errno == fs.OK
+}
+
+// lockUntilClose takes a flock through several descriptors in a row, which all get the same number as owners.
+func (p *program) lockUntilClose() {
+	w, h := p.w, p.files[lockedFile]
+	for range 1 + w.IntN(3) {
+		descriptor, errno := p.open(h)
+		p.must("open", errno)
+		lock := &fspb.Lock{Owner: p.id, Flock: true, Kind: locks.Exclusive, Last: locks.End}
+		request := client.Lock{File: h, Descriptor: descriptor, Lock: lock}
+		alone := !slices.ContainsFunc(w.sessions, func(b *boot) bool { return b.flockers > 0 || b.dead })
+		w.flocks++
+		turn := w.flocks
+		p.boot.flockers++
+		errno = p.do(func(c *client.Client, _ uint64) fs.Errno { return c.SetLock(request) })
+		p.must("flock", errno, fs.EAGAIN)
+		if errno == fs.OK {
+			w.locked(p, lock)
+			p.sleep(w.upTo(10 * time.Millisecond))
+			w.unlocked(p)
+		} else if alone && w.flocks == turn {
+			w.found("%s is refused a flock whose holders have all closed the file", p.boot.name)
+		}
+		p.close(h, descriptor)
+		p.boot.flockers--
+	}
+}
+
+// fillDisk takes most of the free space for a moment, so that no client may write behind.
+func (p *program) fillDisk() {
+	if p.w.IntN(10) == 0 {
+		p.must("fallocate", p.do(func(c *client.Client, id uint64) fs.Errno {
+			return c.Allocate(id, p.files[lockedFile], &fspb.Allocate{Length: diskSize}, caller{})
+		}))
+	}
 }
 
 // lock takes a lock, and under an exclusive one counts up a number that it reads through a mapping.

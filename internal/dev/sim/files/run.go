@@ -78,7 +78,9 @@ func (w *world) finish() {
 	left := func() string {
 		for _, n := range w.nodes {
 			for _, s := range n.boot.store.records {
-				return fmt.Sprintf("%s still stores %v", n.name, s.Record)
+				if visible, _ := w.disk.links(s.Record.GetKnown().GetFile()); visible == 0 {
+					return fmt.Sprintf("%s still stores %v", n.name, s.Record)
+				}
 			}
 		}
 		if hidden := w.disk.hidden(); len(hidden) > 0 {

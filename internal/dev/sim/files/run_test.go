@@ -27,7 +27,7 @@ func TestSimulation(t *testing.T) {
 	for _, what := range []string{
 		"power cut", "pause", "client killed", "server killed", "connection cut", "disk failed", "lost write",
 		"name in doubt", "hidden link", "cached attributes", "cached page", "answer ignored", "renewal", "lock",
-		"checkpoint", "spare named", "lost name", "cached name",
+		"checkpoint", "spare named", "lost name", "cached name", "written behind", "disk full", "held", "evicted",
 	} {
 		if seen[what] == 0 && testkit.SeedCount(seeds) >= seeds {
 			t.Errorf("never seen: %s", what)

@@ -47,8 +47,10 @@ var cfsMountKind = host.Kind{
 	Drill: drillCFSMount,
 }
 
-// cfsType is the file system's type in tables of mounts.
+// cfsType stands for the file system's types in tables of mounts.
 const cfsType = "fuse." + clusterfs.Subtype
+
+func isCFS(m mounts.Mount) bool { return clusterfs.IsMountType(m.FSType) }
 
 func checkCFSMount(a map[string]string) []error {
 	errs := checkClusterMountPoint(a)

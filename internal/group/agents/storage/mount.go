@@ -278,7 +278,7 @@ func (m fileSystem) recognise(all []mounts.Mount) (is func(mounts.Mount) bool, b
 		return m.recogniseBind(all), false, nil
 	}
 	if m.fstype == cfsType { // like a block device, it is one file system wherever it shows
-		return func(x mounts.Mount) bool { return x.FSType == cfsType && x.Source == m.device }, true, nil
+		return func(x mounts.Mount) bool { return isCFS(x) && x.Source == m.device }, true, nil
 	}
 	var st unix.Stat_t
 	if strings.HasPrefix(m.device, "/") {
