@@ -16,7 +16,7 @@ const (
 	// maxBehind is the longest such write. Other requests wait for these, and longer ones gain little.
 	maxBehind = 128 << 10
 	// Changes travel together, but wait no longer than batchTime, or for more than batchSize others.
-	batchTime = 2 * time.Millisecond
+	batchTime = 5 * time.Millisecond
 	batchSize = 64
 )
 
@@ -105,6 +105,7 @@ func (c *Client) repay(ch *change) {
 	ch.owed = 0
 	for _, f := range ch.files {
 		f.unanswered--
+		f.creator = nil
 		c.discardIfUnused(f)
 	}
 }
@@ -145,6 +146,24 @@ func (c *Client) awaitAnswers(f *file) {
 		c.sendUnsent()
 		c.Until(func() bool { return f.unanswered == 0 })
 	}
+}
+
+// ExpectCheck tells which thread has created a file by an open. Linux asks for the attributes once more within that
+// call, but only to check the rights.
+func (c *Client) ExpectCheck(h fs.Handle, thread uint32) {
+	if f := c.files[h]; f != nil && f.unanswered > 0 {
+		f.creator = &thread
+	}
+}
+
+// IsExpectedCheck says once that a request for attributes needs no times, so that [Client.PlainAttr] will do.
+func (c *Client) IsExpectedCheck(h fs.Handle, thread uint32) bool {
+	f := c.files[h]
+	if f == nil || f.creator == nil || *f.creator != thread {
+		return false
+	}
+	f.creator = nil
+	return true
 }
 
 // awaitAllAnswers waits until the server has all that was written behind until now.

@@ -59,6 +59,7 @@ func (c *Client) keep(s Stored, request uint64) *change {
 	for _, h := range fs.FilesOf(ch.change()) {
 		f := c.use(h)
 		f.kept, f.early = append(f.kept, ch), nil
+		c.forgetListing(f)
 		ch.files = append(ch.files, f)
 	}
 	if fs.ChangesNames(ch.change()) {

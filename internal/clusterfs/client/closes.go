@@ -46,6 +46,9 @@ func (c *Client) succeedOwner(f *file, l Lock) {
 		c.finishCloses(f.handle)
 	}
 	c.Until(func() bool { return f.closing == 0 })
+	if l.Lock.GetExported() { // nfsd unlocks through any client's descriptor, whose close must leave the other ranges
+		return
+	}
 	// Now it is a process with two descriptors. Should it be a very late close after all, the locks only stay longer.
 	if o := f.owner(who); o != nil && o.descriptor != l.Descriptor {
 		o.descriptor = l.Descriptor

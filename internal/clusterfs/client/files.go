@@ -37,9 +37,7 @@ func (c *Client) query(f *file, q *fspb.Request) *fspb.Reply {
 			return &fspb.Reply{}
 		}
 	case *fspb.Request_List:
-		if c.changedDirs[f] > 0 { // a repetition could give the names other cookies
-			c.flushFile(f, false)
-		}
+		return c.list(f, op.List)
 	case *fspb.Request_Read:
 		f.paged, f.wasRead = true, true
 		if op.Read.GetOffset() >= f.attr.GetSize() {

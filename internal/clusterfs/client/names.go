@@ -33,12 +33,16 @@ func (c *Client) peek(dir fs.Handle, name string) (h fs.Handle, errno fs.Errno) 
 	return h, errno
 }
 
-func (c *Client) setName(dir *file, name string, h fs.Handle) {
+func (c *Client) makeRoomForNames() {
 	if c.names >= c.Limits.Names {
 		for _, f := range c.files {
 			c.forgetNames(f)
 		}
 	}
+}
+
+func (c *Client) setName(dir *file, name string, h fs.Handle) {
+	c.makeRoomForNames()
 	if dir.names == nil {
 		dir.names = map[string]fs.Handle{}
 	}
@@ -54,6 +58,7 @@ func (c *Client) setName(dir *file, name string, h fs.Handle) {
 func (c *Client) forgetNames(dir *file) {
 	c.names -= len(dir.names)
 	dir.names, dir.complete = nil, false
+	c.forgetListing(dir)
 }
 
 // Lookup finds a name.

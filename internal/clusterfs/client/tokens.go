@@ -28,6 +28,8 @@ type file struct {
 	names map[string]fs.Handle
 	// complete: names has all that exist.
 	complete bool
+	// listing has all entries of a small directory; nil: they are not cached.
+	listing []*fspb.Entry
 
 	// Requests pin the token: many to read, or one to change. A recall waits for them.
 	readers, waiting, writersWaiting int
@@ -39,6 +41,8 @@ type file struct {
 	kept []*change
 	// unanswered counts those that were written behind, and have no reply. Meanwhile attr has old times and blocks.
 	unanswered int
+	// creator is the thread whose open still has to check the rights of the new file; nil: none.
+	creator *uint32
 	// failingUntil is set when a server resigns over it.
 	failingUntil time.Duration
 	// broken is the record which says that it has lost changes; 0: it has not.

@@ -2864,7 +2864,7 @@ type Reply struct {
 	Grant      *Grant  `protobuf:"bytes,7,opt,name=grant,proto3" json:"grant,omitempty"`
 	// The file that a lookup has found, or a change has made.
 	File uint64 `protobuf:"fixed64,8,opt,name=file,proto3" json:"file,omitempty"`
-	// After a change: those of its files that still exist.
+	// After a change: those of its files that still exist. None if the next change of the file has already come.
 	Attrs []*Attr `protobuf:"bytes,9,rep,name=attrs,proto3" json:"attrs,omitempty"`
 	// After a change: all earlier changes of its files are durable.
 	Flushed bool `protobuf:"varint,10,opt,name=flushed,proto3" json:"flushed,omitempty"`
@@ -2884,8 +2884,10 @@ type Reply struct {
 	// As in Request.
 	More bool `protobuf:"varint,20,opt,name=more,proto3" json:"more,omitempty"`
 	// After a change: the client may write behind on this connection.
-	Credit        bool         `protobuf:"varint,21,opt,name=credit,proto3" json:"credit,omitempty"`
-	Notice        *Notice      `protobuf:"bytes,22,opt,name=notice,proto3" json:"notice,omitempty"`
+	Credit bool    `protobuf:"varint,21,opt,name=credit,proto3" json:"credit,omitempty"`
+	Notice *Notice `protobuf:"bytes,22,opt,name=notice,proto3" json:"notice,omitempty"`
+	// No entry follows these.
+	LastEntries   bool         `protobuf:"varint,23,opt,name=last_entries,json=lastEntries,proto3" json:"last_entries,omitempty"`
 	Export        *ExportState `protobuf:"bytes,50,opt,name=export,proto3" json:"export,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3073,6 +3075,13 @@ func (x *Reply) GetNotice() *Notice {
 		return x.Notice
 	}
 	return nil
+}
+
+func (x *Reply) GetLastEntries() bool {
+	if x != nil {
+		return x.LastEntries
+	}
+	return false
 }
 
 func (x *Reply) GetExport() *ExportState {
@@ -4232,7 +4241,7 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x06R\x05epoch\x12\x18\n" +
 	"\asession\x18\x03 \x01(\x04R\asession\x12\x14\n" +
-	"\x05files\x18\x04 \x03(\x06R\x05files\"\xaa\x06\n" +
+	"\x05files\x18\x04 \x03(\x06R\x05files\"\xcd\x06\n" +
 	"\x05Reply\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05errno\x18\x02 \x01(\rR\x05errno\x12\x1a\n" +
@@ -4259,7 +4268,8 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\aversion\x18\x13 \x01(\rR\aversion\x12\x12\n" +
 	"\x04more\x18\x14 \x01(\bR\x04more\x12\x16\n" +
 	"\x06credit\x18\x15 \x01(\bR\x06credit\x12.\n" +
-	"\x06notice\x18\x16 \x01(\v2\x16.holdfast.fs.v1.NoticeR\x06notice\x123\n" +
+	"\x06notice\x18\x16 \x01(\v2\x16.holdfast.fs.v1.NoticeR\x06notice\x12!\n" +
+	"\flast_entries\x18\x17 \x01(\bR\vlastEntries\x123\n" +
 	"\x06export\x182 \x01(\v2\x1b.holdfast.fs.v1.ExportStateR\x06export\"\xeb\x01\n" +
 	"\x06Notice\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x121\n" +

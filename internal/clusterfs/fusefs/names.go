@@ -97,6 +97,9 @@ func (s *Session) createAndOpen(r *request) fs.Errno {
 	in := at[fuse.CreateIn](r.bytes)
 	name, _ := names(after[fuse.CreateIn](r.bytes))
 	e, errno := s.create(r, name, &fspb.Create{Mode: unix.S_IFREG | in.Mode, Umask: in.Umask})
+	if errno == fs.OK {
+		s.Client.ExpectCheck(e.Attr.GetFile(), r.Pid)
+	}
 	if errno == fs.EEXIST && in.Flags&unix.O_EXCL == 0 {
 		e, errno = s.takeExisting(r, name, in.Flags)
 	}
@@ -140,13 +143,13 @@ func (s *Session) rename(r *request) fs.Errno {
 }
 
 func (s *Session) readDir(r *request) fs.Errno {
-	const direntSize, typeShift = 24, 12
+	const typeShift = 12
 	in, order := at[fuse.ReadIn](r.bytes), binary.NativeEndian
 	span := &fspb.Span{Offset: in.Offset, Length: in.Size}
 	reply := s.Client.Query(r.NodeId, &fspb.Request{Op: &fspb.Request_List{List: span}})
 	for _, e := range reply.GetEntries() {
 		padding := -len(e.GetName()) & 7
-		if len(r.data)+direntSize+len(e.GetName())+padding > int(in.Size) {
+		if len(r.data)+client.EntrySize(e) > int(in.Size) {
 			break
 		}
 		r.data = order.AppendUint64(order.AppendUint64(r.data, e.GetInode()), e.GetNext())

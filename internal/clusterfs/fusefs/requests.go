@@ -182,7 +182,7 @@ func (r *request) answerAttr(e client.Entry, errno fs.Errno) fs.Errno {
 }
 
 func (s *Session) getAttr(r *request) fs.Errno {
-	if s.IsKeeper(r.Pid) {
+	if s.Client.IsExpectedCheck(r.NodeId, r.Pid) || s.IsKeeper(r.Pid) {
 		return r.answerAttr(s.Client.PlainAttr(r.NodeId))
 	}
 	return r.answerAttr(s.Client.GetAttr(r.NodeId))

@@ -5,10 +5,12 @@ package fusefs
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"slices"
 	"sync"
+	"syscall"
 	"unsafe"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
@@ -109,7 +111,7 @@ func (s *Session) Awaited(request uint64) bool {
 // Serve answers requests until the file system is gone.
 func (s *Session) Serve() error {
 	for _, unique := range slices.Sorted(maps.Keys(s.pending)) {
-		s.dispatch(s.pending[unique])
+		s.Runtime.Do(func() { s.Runtime.Go(func() { s.dispatch(s.pending[unique]) }) })
 	}
 	own, err := unix.FcntlInt(uintptr(s.device), unix.F_DUPFD_CLOEXEC, 3)
 	if err != nil {
@@ -121,22 +123,43 @@ func (s *Session) Serve() error {
 	if err != nil {
 		return err
 	}
+	ended := make(chan error)
+	var next func()
+	next = func() {
+		slot, err := s.read(raw)
+		if err != nil {
+			ended <- err
+			return
+		}
+		// The reader answers its request itself, and a new one begins when it has done so or waits.
+		s.Runtime.Do(func() {
+			live.Spawn(next)
+			s.dispatch(slot)
+		})
+	}
+	go next()
+	if err := <-ended; !errors.Is(err, io.EOF) {
+		return err
+	}
+	return nil
+}
+
+// read the next request into a slot. It returns io.EOF when the file system is gone.
+func (s *Session) read(device syscall.RawConn) (slot int, _ error) {
+	slot = s.take()
 	for {
-		slot := s.take()
 		var readErr error
-		err := raw.Read(func(fd uintptr) bool {
+		err := device.Read(func(fd uintptr) bool {
 			_, readErr = unix.Read(int(fd), s.slot(slot))
 			return readErr != unix.EAGAIN
 		})
 		switch {
 		case err != nil, readErr == unix.ENODEV, readErr == unix.ECONNABORTED: // polling fails likewise
-			return nil
+			return 0, io.EOF
 		case readErr == nil:
-			s.dispatch(slot)
-		case readErr == unix.ENOENT, readErr == unix.EINTR: // its program was killed
-			s.release(slot, 0)
-		default:
-			return fmt.Errorf("read /dev/fuse: %w", readErr)
+			return slot, nil
+		case readErr != unix.ENOENT && readErr != unix.EINTR: // else its program was killed
+			return 0, fmt.Errorf("read /dev/fuse: %w", readErr)
 		}
 	}
 }
@@ -167,26 +190,23 @@ func (s *Session) release(slot int, length uint32) {
 	s.freed.Signal()
 }
 
-// dispatch has the request in a slot answered. Requests begin in the kernel's order.
+// dispatch is the procedure of the request in a slot. Requests begin in the kernel's order.
 func (s *Session) dispatch(slot int) {
 	header := *at[fuse.InHeader](s.slot(slot))
 	r := &request{InHeader: header, bytes: s.slot(slot)[:header.Length]}
-	s.Runtime.Do(func() {
-		switch r.Opcode {
-		case opForget, opBatchForget:
-			s.forget(r)
-		case opInterrupt:
-			s.interrupt(at[fuse.InterruptIn](r.bytes).Unique)
-		default:
-			s.noteRunning(r)
-			s.Runtime.Go(func() { s.answer(slot, r) })
-			return
-		}
-		s.release(slot, 0)
-	})
+	switch r.Opcode {
+	case opForget, opBatchForget:
+		s.forget(r)
+	case opInterrupt:
+		s.interrupt(at[fuse.InterruptIn](r.bytes).Unique)
+	default:
+		s.answer(r)
+	}
+	s.release(slot, r.Length)
 }
 
-func (s *Session) answer(slot int, r *request) {
+func (s *Session) answer(r *request) {
+	s.noteRunning(r)
 	errno := s.commitForNFS(r, s.handle(r))
 	if errno != fs.OK {
 		r.out, r.data = nil, nil
@@ -204,7 +224,6 @@ func (s *Session) answer(slot int, r *request) {
 	}
 	s.Client.Finish(r.Unique)
 	delete(s.running, r.Unique)
-	s.release(slot, r.Length)
 }
 
 // forget counts no lookups, since a successor would not have the counts. The client asks the kernel instead.

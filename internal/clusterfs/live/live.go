@@ -16,6 +16,8 @@ type Runtime struct {
 	// turn stays locked while it passes from one procedure to the next.
 	turn    sync.Mutex
 	waiting []*waiter
+	// now is this turn's reading of the clock; 0: none yet.
+	now time.Duration
 }
 
 // waiter is a procedure that waits, or one that has not begun.
@@ -36,11 +38,13 @@ func (r *Runtime) Do(run func()) {
 
 // pass gives the turn to the first procedure that can continue. Only if there is none may another one enter.
 func (r *Runtime) pass() {
+	r.now = 0
 	for i, w := range r.waiting {
 		if w.start == nil && !w.holds() {
 			continue
 		}
 		r.waiting = slices.Delete(r.waiting, i, i+1)
+		r.now = 0
 		if w.start == nil {
 			w.wake <- struct{}{}
 			return
@@ -51,6 +55,7 @@ func (r *Runtime) pass() {
 		})
 		return
 	}
+	r.now = 0
 	r.turn.Unlock()
 }
 
@@ -90,8 +95,13 @@ func (r *Runtime) Outside(f func()) {
 // After calls fire in a turn of its own.
 func (r *Runtime) After(d time.Duration, fire func()) { time.AfterFunc(d, func() { r.Do(fire) }) }
 
-// Now reads the clock.
-func (r *Runtime) Now() time.Duration { return r.Clock() }
+// Now reads the clock once in a turn, since that is a system call.
+func (r *Runtime) Now() time.Duration {
+	if r.now == 0 {
+		r.now = r.Clock()
+	}
+	return r.now
+}
 
 // Lease is how long the node's lease still lasts.
-func (r *Runtime) Lease() time.Duration { return r.LeaseEnd() - r.Clock() }
+func (r *Runtime) Lease() time.Duration { return r.LeaseEnd() - r.Now() }

@@ -29,6 +29,7 @@ func (s *Server) change(asker *Conn, c *fspb.Change, data []byte) *fspb.Reply {
 	victim, inUse := s.victimOf(n, c)
 	linked := c.GetLink().GetTarget()
 	getsFirstName := s.hidden[linked]
+	superseded := asker.supersedes(c)
 	hid, applied := false, false
 	s.onDisk(func() {
 		if inUse {
@@ -40,7 +41,9 @@ func (s *Server) change(asker *Conn, c *fspb.Change, data []byte) *fspb.Reply {
 		if applied && getsFirstName {
 			r.Errno = s.Disk.Unhide(linked)
 		}
-		s.conclude(c, files, len(data), r)
+		if whole := applied && r.Count == uint64(len(data)); !whole || !superseded {
+			s.conclude(c, files, len(data), r)
+		}
 	})
 	if hid {
 		s.hidden[victim] = true

@@ -34,12 +34,15 @@ func (s *Server) Receive(c *Conn, q *fspb.Request) {
 	default:
 		s.begin(c, q)
 	}
+	if !q.GetMore() {
+		s.startBacklog(c)
+	}
 }
 
 // begin a request that may wait.
 func (s *Server) begin(c *Conn, q *fspb.Request) {
 	if q.GetChange().GetBehind() {
-		s.enqueue(c, q)
+		c.enqueue(q)
 		return
 	}
 	earlier := c.enqueued

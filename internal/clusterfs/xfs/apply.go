@@ -104,12 +104,12 @@ func setAttr(f *openFile, set *fspb.SetAttr) error {
 		}
 	}
 	if set.Mode != nil {
-		if err := unix.Chmod(f.path(), set.GetMode()&^unix.S_IFMT); err != nil {
+		if err := f.chmod(set.GetMode() &^ unix.S_IFMT); err != nil {
 			return err
 		}
 	}
 	if times {
-		return unix.UtimesNano(f.path(), []unix.Timespec{timespec(set.Atime), timespec(set.Mtime)})
+		return f.setTimes(&[2]unix.Timespec{timespec(set.Atime), timespec(set.Mtime)})
 	}
 	return nil
 }

@@ -42,6 +42,25 @@ func (f *openFile) special() bool { return f.kind != unix.S_IFREG && f.kind != u
 // path leads to the file itself, also to a symbolic link.
 func (f *openFile) path() string { return "/proc/self/fd/" + strconv.Itoa(f.fd) }
 
+func (f *openFile) chmod(mode uint32) error {
+	if f.special() {
+		return unix.Chmod(f.path(), mode)
+	}
+	return unix.Fchmod(f.fd, mode)
+}
+
+// setTimes sets those of the last access and modification.
+func (f *openFile) setTimes(times *[2]unix.Timespec) error {
+	if f.special() {
+		return unix.UtimesNano(f.path(), times[:])
+	}
+	_, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(f.fd), 0, uintptr(unsafe.Pointer(times)), 0, 0, 0)
+	if errno != 0 {
+		return errno
+	}
+	return nil
+}
+
 func makeHandle(inode uint64, generation uint32) (fs.Handle, error) {
 	if inode>>fs.InodeBits != 0 {
 		return 0, unix.EOVERFLOW

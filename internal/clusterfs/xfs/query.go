@@ -119,7 +119,7 @@ func (d *Disk) queryFile(f *openFile, q *fspb.Request, r *fspb.Reply) (err error
 			return f.read(b, int64(op.Read.GetOffset()))
 		})
 	case *fspb.Request_List:
-		r.Entries, err = d.list(f, q.GetFile(), op.List)
+		r.Entries, r.LastEntries, err = d.list(f, q.GetFile(), op.List)
 		return err
 	case *fspb.Request_Place:
 		r.File, r.Data, err = d.place(f)
@@ -143,12 +143,12 @@ func (d *Disk) queryFile(f *openFile, q *fspb.Request, r *fspb.Reply) (err error
 }
 
 // list reads entries of a directory. XFS's offsets are the cookies, so they hold on every server.
-func (d *Disk) list(f *openFile, dir fs.Handle, span *fspb.Span) (entries []*fspb.Entry, _ error) {
-	const lengthAt, typeAt, nameAt, typeShift = 16, 18, 19, 12
+func (d *Disk) list(f *openFile, dir fs.Handle, span *fspb.Span) (entries []*fspb.Entry, last bool, _ error) {
+	const lengthAt, typeAt, nameAt, typeShift, maxEntry = 16, 18, 19, 12, 280
 	f.listing.Lock()
 	defer f.listing.Unlock()
 	if _, err := unix.Seek(f.fd, int64(span.GetOffset()), unix.SEEK_SET); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	b, order := make([]byte, min(max(span.GetLength(), 1024), fs.MaxData)), binary.NativeEndian
 	for len(entries) == 0 {
@@ -156,7 +156,7 @@ func (d *Disk) list(f *openFile, dir fs.Handle, span *fspb.Span) (entries []*fsp
 		if errors.Is(err, unix.ENOENT) || err == nil && n == 0 {
 			break
 		} else if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		for rest := b[:n]; len(rest) > 0; rest = rest[order.Uint16(rest[lengthAt:]):] {
 			name, _, _ := bytes.Cut(rest[nameAt:], []byte{0})
@@ -173,7 +173,9 @@ func (d *Disk) list(f *openFile, dir fs.Handle, span *fspb.Span) (entries []*fsp
 			entries = append(entries, e)
 		}
 	}
-	return entries, nil
+	var next [maxEntry]byte
+	n, err := unix.Getdents(f.fd, next[:])
+	return entries, err == nil && n == 0, nil
 }
 
 // Path of a file from the top, if the kernel knows one.

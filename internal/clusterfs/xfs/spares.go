@@ -88,8 +88,8 @@ func (d *Disk) nameSpare(dir *openFile, c *fspb.Create) error {
 		if err := unix.Fchmod(f.fd, c.GetMode()&^unix.S_IFMT&^(c.GetUmask()&0o777)); err != nil {
 			return err
 		}
-		if _, _, errno := unix.Syscall6(unix.SYS_UTIMENSAT, uintptr(f.fd), 0, 0, 0, 0, 0); errno != 0 { // futimens
-			return errno
+		if err := f.setTimes(&[2]unix.Timespec{{Nsec: unix.UTIME_NOW}, {Nsec: unix.UTIME_NOW}}); err != nil {
+			return err
 		}
 		return unix.Renameat2(d.hiddenDir, spareName(h), dir.fd, string(c.GetName()), unix.RENAME_NOREPLACE)
 	})
