@@ -68,8 +68,6 @@ func (s *site) eventually(what string, holds func() bool) {
 // leftOut of go-fuse's tests, and why.
 var leftOut = map[string]string{
 	"FcntlFlockLocksFile": "it wants a process to block itself, which XFS does not do either",
-	"RenameOpenDir":       "a deleted directory gives ESTALE",
-	"Tmpfile":             "there is no O_TMPFILE",
 	"OpenSymlinkRace":     "it is slow, and about servers that open files by their paths",
 }
 
@@ -218,11 +216,6 @@ func (s fsSite) locks() {
 
 // openFiles outlive their names and the server, and free their space at the last close.
 func (s fsSite) openFiles() {
-	free := func() uint64 {
-		var st unix.Statfs_t
-		s.must(unix.Statfs(s.on("n1", "."), &st))
-		return st.Bavail * uint64(st.Bsize)
-	}
 	content := bytes.Repeat([]byte("12345678"), 4<<20)
 	s.must(os.WriteFile(s.on("n1", "large"), content, 0o644))
 	f, err := os.Open(s.on("n2", "large"))
@@ -233,9 +226,9 @@ func (s fsSite) openFiles() {
 	if _, err := f.ReadAt(got, 0); err != nil || !bytes.Equal(got, content) {
 		s.t.Errorf("a deleted file is not whole: %v", err)
 	}
-	before := free()
+	before := s.freeMiB()
 	f.Close()
-	s.eventually("the deleted file is freed", func() bool { return free() >= before+uint64(len(content))/2 })
+	s.eventually("the deleted file is freed", func() bool { return s.freeMiB() >= before+int64(len(content)>>20)/2 })
 }
 
 func (s fsSite) outsideJudges() {
