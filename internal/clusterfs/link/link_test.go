@@ -66,6 +66,17 @@ func TestBytes(t *testing.T) {
 	testkit.GoldenFormat(t, "testdata/link-1.txt", hex.Dump(requests)+hex.Dump(replies))
 }
 
+func TestBytesOfVersion2(t *testing.T) {
+	hello := &fspb.Hello{Session: 2, Server: 3, Version: 2}
+	behind := write(2, []byte("data"))
+	behind.More, behind.GetChange().Behind = true, true
+	requests := encoded(&fspb.Request{Id: 1, Op: &fspb.Request_Hello{Hello: hello}}, behind,
+		&fspb.Request{Op: &fspb.Request_ClosesFinished{ClosesFinished: 5}})
+	notice := &fspb.Notice{File: 0x83, Kind: &fspb.Notice_FinishCloses{FinishCloses: 5}}
+	replies := encoded(&fspb.Reply{Id: 1, Version: 2}, &fspb.Reply{Id: 2, Credit: true}, &fspb.Reply{Notice: notice})
+	testkit.GoldenFormat(t, "testdata/link-2.txt", hex.Dump(requests)+hex.Dump(replies))
+}
+
 func FuzzReceive(f *testing.F) {
 	f.Add(encoded(write(1, []byte("data"))))
 	f.Fuzz(func(t *testing.T, stream []byte) {
