@@ -121,7 +121,8 @@ func (s *Session) takeExisting(r *request, name string, flags uint32) (client.En
 	}
 	if flags&unix.O_TRUNC != 0 {
 		return s.Client.SetAttr(client.SetAttr{
-			File: e.Attr.GetFile(), Set: &fspb.SetAttr{Size: new(uint64)}, Caller: r, ClearPrivileges: !r.Privileged(),
+			Request: r.id(), File: e.Attr.GetFile(), Set: &fspb.SetAttr{Size: new(uint64)},
+			Caller: r, ClearPrivileges: !r.Privileged(),
 		})
 	}
 	return e, fs.OK

@@ -134,7 +134,8 @@ func (s *Server) hasHappened(c *fspb.Change) (bool, fs.Errno) {
 // conclude flushes a change if it has to be, and adds the new attributes to its reply. A change that has failed may
 // have happened in part. The client can't repeat that part, so it is flushed too.
 func (s *Server) conclude(c *fspb.Change, files []fs.Handle, length int, r *fspb.Reply) {
-	if isFailure(r.Errno) {
+	fileIsGone := r.Errno == fs.ESTALE && c.GetBehind() && !fs.ChangesNames(c)
+	if isFailure(r.Errno) || fileIsGone {
 		return
 	}
 	if r.File != 0 {
