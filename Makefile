@@ -128,6 +128,9 @@ model: ## all states of the protocol models, and that broken variants are found 
 test-fs: ## ROUNDS=N of overlapping faults under a cluster file system, from SEED or a fresh one
 	$(TESTRUN) -only fs-faults
 
+test-fs-compare: ## SEEDS=N sequences of random system calls on XFS and on two nodes, from SEED or a fresh one
+	$(TESTRUN) -only fs-compare
+
 test-fs-many: ## a directory of FILES=N entries in a cluster file system
 	$(TESTRUN) -only fs-many
 

@@ -39,6 +39,9 @@ func TestMain(m *testing.M) {
 		case "use-fs": // a cluster file system
 			useFS(os.Args[3], os.Args[4])
 			return
+		case "make-calls": // in a file system, for the comparison with XFS
+			makeCalls(os.Args[3])
+			return
 		case "count", "read-count": // in a block of a device
 			at, err := strconv.ParseInt(os.Args[4], 10, 64)
 			if err == nil {
