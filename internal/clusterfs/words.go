@@ -29,7 +29,9 @@ const (
 	// Version of the protocol. Clients and servers also work with those of version 1.
 	Version = 2
 	// Credit is the most that a client's unanswered changes may [Cost], if their programs have gone on.
-	Credit = 4 << 20
+	Credit = 8 << 20
+	// AllocSize is the most that XFS allocates ahead of a write.
+	AllocSize = 64 << 10
 )
 
 // IsMountType says whether a type in a table of mounts is this file system's.
@@ -39,6 +41,9 @@ func IsMountType(name string) bool { return name == "fuse."+Subtype || name == "
 func Cost(c *fspb.Change, data []byte) int64 {
 	const overhead, beyondAnyVolume, punchHole = 16 << 10, 1 << 50, 2
 	length := uint64(len(data)) + c.GetCopy().GetLength()
+	if length > 0 {
+		length += AllocSize
+	}
 	if c.GetAllocate().GetMode()&punchHole == 0 {
 		length += c.GetAllocate().GetLength()
 	}

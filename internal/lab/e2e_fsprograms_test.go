@@ -24,7 +24,8 @@ func TestClusterFSForPrograms(t *testing.T) {
 	s.eventually("the server follows the master", func() bool { return s.whole() == "n1" })
 	for _, check := range []func(){
 		s.locksEndWithTheClose, s.appendsStayWhole, s.mappingsReachOthers, s.heldFilesStay, s.directoriesMove,
-		s.copiesShareBlocks, s.keepsAllThatFits, s.waitersCanBeKilled, s.syncIsDurable,
+		s.deletedTreesAreFreed, s.copiesShareBlocks, s.allocatesLittleAhead, s.keepsAllThatFits,
+		s.waitersCanBeKilled, s.syncIsDurable,
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		s.ctx = ctx
@@ -178,6 +179,28 @@ func (s fsSite) directoriesMove() {
 	}
 }
 
+// deletedTreesAreFreed, although no path leads to the file's name in the kernel any more.
+func (s fsSite) deletedTreesAreFreed() {
+	s.sh("n1", "mkdir tree; fallocate -l 100M tree/file")
+	fd := s.open("n2", "tree/file")
+	before := s.freeMiB()
+	s.sh("n3", "rm -r tree")
+	s.sh("n2", "test ! -e tree")
+	s.must(unix.Close(fd))
+	s.eventually("the file of a deleted tree is freed", func() bool { return s.freeMiB() > before+90 })
+}
+
+// allocatesLittleAhead: a credit does not count such blocks, and a later size would make them stay.
+func (s fsSite) allocatesLittleAhead() {
+	s.sh("n2", "fallocate -l 32M ahead; echo x >>ahead; truncate -s 1G ahead")
+	var st unix.Stat_t
+	s.must(unix.Stat(s.on("n2", "ahead"), &st))
+	if taken := st.Blocks * 512; taken > 33<<20 {
+		s.t.Errorf("two bytes after 32 MiB take %d bytes with them", taken)
+	}
+	s.sh("n2", "rm ahead")
+}
+
 func (s fsSite) copiesShareBlocks() {
 	s.sh("n2", "head -c 16M /dev/urandom >original; sync original")
 	before := s.freeMiB()
@@ -190,7 +213,7 @@ func (s fsSite) copiesShareBlocks() {
 
 // keepsAllThatFits: each write either fails or is stored, although the first ones return before the server has them.
 func (s fsSite) keepsAllThatFits() {
-	s.sh("n1", fmt.Sprintf("fallocate -l %dM ballast", s.freeMiB()-56))
+	s.sh("n1", fmt.Sprintf("fallocate -l %dM ballast", s.freeMiB()-68))
 	var taken [3]int
 	s.atOnce(func(number int, node string) error {
 		fd := s.open(node, fmt.Sprint("part", number))
@@ -226,7 +249,9 @@ func (s fsSite) waitersCanBeKilled() {
 	}
 	signal(unix.SIGSTOP)
 	defer signal(unix.SIGCONT)
-	s.refused("n2", "exit status 124", "timeout 0.3 cat "+s.fs.point()+"/awaited")
+	for _, name := range []string{"TERM", "ABRT"} {
+		s.refused("n2", "exit status 124", "ulimit -c 0; timeout -s "+name+" 0.3 cat "+s.fs.point()+"/awaited")
+	}
 }
 
 func (s fsSite) syncIsDurable() {

@@ -167,6 +167,7 @@ func (c *Client) forget(ch *change) {
 
 // breakFiles makes the descriptors of a lost change's files fail.
 func (c *Client) breakFiles(ch *change, errno fs.Errno) {
+	c.lost = true
 	for _, f := range ch.files {
 		if f.broken == 0 {
 			f.broken = c.Store.Put(&fspb.Record{Kind: &fspb.Record_Broken{Broken: f.handle}}, nil).Number
@@ -290,6 +291,13 @@ func (c *Client) hasAnswered() bool {
 
 func (c *Client) flushFile(f *file, dataOnly bool) fs.Errno {
 	return c.flush([]*file{f}, &fspb.Flush{Files: []fs.Handle{f.handle}, DataOnly: dataOnly && f.keepsOnlyWrites()})
+}
+
+func (c *Client) flushIfKept(f *file) fs.Errno {
+	if len(f.kept) == 0 {
+		return fs.OK
+	}
+	return c.flushFile(f, false)
 }
 
 // keepsOnlyWrites says whether a flush of a file's data covers all its kept changes.

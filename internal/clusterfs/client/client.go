@@ -31,8 +31,8 @@ type Kernel interface {
 	Renew(*fspb.Attr)
 	// CacheName has the kernel look a name up through [Client.LookupToCache], and returns when it has the answer.
 	CacheName(dir fs.Handle, name string)
-	// DropNames has the kernel forget the names that it still has for a deleted file.
-	DropNames(fs.Handle)
+	// DropNames has the kernel forget the names that it still has for a deleted file, which was last seen in dir.
+	DropNames(h, dir fs.Handle)
 	// WriteBack returns when the pages that mappings have changed until now are written.
 	WriteBack()
 	// PauseWrites calls [Client.BetweenWrites] while no program is within a write of a file.
@@ -135,6 +135,8 @@ type Client struct {
 	unfinished map[uint64]*change
 	// abandoned are the requests whose programs were killed.
 	abandoned map[uint64]bool
+	// lost: a change has been lost since the last syncfs.
+	lost bool
 	writeBehind
 }
 
@@ -206,6 +208,16 @@ func (c *Client) Sync() fs.Errno {
 	}
 	c.Until(c.ready)
 	return c.flush(c.dirtyFiles(), &fspb.Flush{})
+}
+
+// Syncfs is Sync for a program. It also tells once of a lost change, whose file may have been closed long ago.
+func (c *Client) Syncfs() fs.Errno {
+	errno := c.Sync()
+	if errno == fs.OK && c.lost {
+		errno = fs.EIO
+	}
+	c.lost = false
+	return errno
 }
 
 // Ask sends a request that needs no token, such as one for the free space.

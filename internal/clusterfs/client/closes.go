@@ -13,9 +13,14 @@ import (
 
 // releaseLocksOf a process that closes the file.
 func (c *Client) releaseLocksOf(f *file, process uint64) {
+	o := f.owner(locks.Owner{ID: process})
+	if o != nil { // a killed process does not wait, so a successor must find these locks without a descriptor
+		o.closed, o.descriptor = true, 0
+		c.storeLocks(f, o)
+	}
 	f.closing++
 	c.awaitResumed()
-	if o := f.owner(locks.Owner{ID: process}); o != nil {
+	if o != nil {
 		c.unlockAll(f, o)
 	}
 	f.closing--

@@ -18,6 +18,8 @@ type holding struct {
 	known     uint64
 	directory bool
 	deleted   bool
+	// parent is the directory in which the kernel has found it last.
+	parent fs.Handle
 	// checks counts how often the kernel still had the deleted file.
 	checks uint
 	// lastAttr of a directory outlasts it, since no hidden link can keep one.
@@ -28,7 +30,7 @@ type holding struct {
 func (c *Client) know(f *file) {
 	if f.known == 0 && f.handle != fs.Root {
 		f.directory = fs.IsDirectory(f.attr)
-		known := &fspb.Known{File: f.handle, Directory: f.directory}
+		known := &fspb.Known{File: f.handle, Directory: f.directory, Parent: f.parent}
 		f.known = c.Store.Put(&fspb.Record{Kind: &fspb.Record_Known{Known: known}}, nil).Number
 	}
 }
@@ -36,6 +38,7 @@ func (c *Client) know(f *file) {
 func (c *Client) resumeKnown(s Stored) {
 	f := c.file(s.Record.GetKnown().GetFile())
 	f.known, f.directory = s.Number, s.Record.GetKnown().GetDirectory()
+	f.parent = s.Record.GetKnown().GetParent()
 	f.token = max(f.token, fs.Open)
 	f.lingerUntil = c.Now() + linger // the answer to a lookup may be on its way
 }
@@ -66,7 +69,8 @@ func (c *Client) checkHolders(f *file) {
 	}
 	f.checks++
 	if bits.OnesCount(f.checks) == 1 && c.Kernel.ForgetAttr(f.handle) { // ever more seldom, since it takes tokens
-		c.Outside(func() { c.Kernel.DropNames(f.handle) })
+		parent := f.parent
+		c.Outside(func() { c.Kernel.DropNames(f.handle, parent) })
 	}
 	c.letGoIfForgotten(f)
 }

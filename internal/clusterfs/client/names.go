@@ -89,6 +89,7 @@ func (c *Client) lookup(dir fs.Handle, name string, found func(dir *file, h fs.H
 			return e, fs.ESTALE
 		}
 		errno = c.with(h, fs.Read, func(f *file) fs.Errno {
+			f.parent = dir
 			e = c.introduce(f)
 			return fs.OK
 		})
@@ -134,7 +135,7 @@ func (c *Client) Create(request uint64, dir fs.Handle, create *fspb.Create) (e E
 		}
 		c.setName(d, name, o.GetFile())
 		f := c.files[o.GetFile()]
-		f.complete = fs.IsDirectory(f.attr)
+		f.complete, f.parent = fs.IsDirectory(f.attr), dir
 		e = c.introduceNew(f)
 		return fs.OK
 	})
@@ -176,7 +177,7 @@ func (c *Client) Link(request uint64, dir fs.Handle, name string, target fs.Hand
 		errno := c.changeNames(request, f, &fspb.Change{File: dir, Kind: &fspb.Change_Link{Link: link}})
 		if errno == fs.OK {
 			c.setName(d, name, target)
-			e.Attr = f.attr
+			e.Attr, f.parent = f.attr, dir
 		}
 		return errno
 	})
@@ -186,10 +187,8 @@ func (c *Client) Link(request uint64, dir fs.Handle, name string, target fs.Hand
 // changeNames gives a file a new name. It flushes the file first: if this node dies with the server, the name must not
 // point to half of the file.
 func (c *Client) changeNames(request uint64, named *file, what *fspb.Change) fs.Errno {
-	if len(named.kept) > 0 {
-		if errno := c.flushFile(named, false); errno != fs.OK {
-			return errno
-		}
+	if errno := c.flushIfKept(named); errno != fs.OK {
+		return errno
 	}
 	return c.change(request, what, nil).GetErrno()
 }
@@ -301,8 +300,8 @@ func (c *Client) rename(r Rename, source, victim fs.Handle) fs.Errno {
 		Name: []byte(r.Name), Source: source, NewDirectory: r.NewDir, NewName: []byte(r.NewName), Victim: victim,
 		Exchange: r.Exchange, InUse: victim != 0 && c.inUse(c.files[victim]),
 	}
-	if r.Exchange && len(c.files[victim].kept) > 0 {
-		if errno := c.flushFile(c.files[victim], false); errno != fs.OK {
+	if r.Exchange {
+		if errno := c.flushIfKept(c.files[victim]); errno != fs.OK {
 			return errno
 		}
 	}
@@ -314,7 +313,9 @@ func (c *Client) rename(r Rename, source, victim fs.Handle) fs.Errno {
 	c.movePromises(to, from)
 	c.setName(from, r.Name, 0)
 	c.setName(to, r.NewName, source)
+	c.files[source].parent = r.NewDir
 	if r.Exchange {
+		c.files[victim].parent = r.Dir
 		c.setName(from, r.Name, victim)
 	} else if victim != 0 {
 		c.files[victim].lostName()

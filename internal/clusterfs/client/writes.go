@@ -95,6 +95,9 @@ func (c *Client) Copy(request uint64, to fs.Handle, wanted *fspb.Copy, caller Ca
 		if errno := c.clearPrivileges(f, caller); errno != fs.OK {
 			return errno
 		}
+		if errno := c.flushIfKept(c.files[wanted.GetSource()]); errno != fs.OK { // a repetition would need new blocks
+			return errno
+		}
 		// It is flushed, since a repetition could find another source.
 		o := c.change(request, &fspb.Change{File: to, Flush: true, Kind: &fspb.Change_Copy{Copy: wanted}}, nil)
 		copied = o.GetCount()

@@ -3699,9 +3699,11 @@ func (*Record_Known) isRecord_Kind() {}
 
 // Known is a file that the kernel may hold without a descriptor.
 type Known struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
-	Directory     bool                   `protobuf:"varint,2,opt,name=directory,proto3" json:"directory,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	File      uint64                 `protobuf:"fixed64,1,opt,name=file,proto3" json:"file,omitempty"`
+	Directory bool                   `protobuf:"varint,2,opt,name=directory,proto3" json:"directory,omitempty"`
+	// The directory in which it was found; 0: none.
+	Parent        uint64 `protobuf:"fixed64,3,opt,name=parent,proto3" json:"parent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3748,6 +3750,13 @@ func (x *Known) GetDirectory() bool {
 		return x.Directory
 	}
 	return false
+}
+
+func (x *Known) GetParent() uint64 {
+	if x != nil {
+		return x.Parent
+	}
+	return 0
 }
 
 // Pending is a change that is not known to be durable. Its data lie beside the record.
@@ -4317,10 +4326,11 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x05locks\x18\x04 \x01(\v2\x1a.holdfast.fs.v1.OwnerLocksH\x00R\x05locks\x12\x18\n" +
 	"\x06broken\x18\x05 \x01(\x06H\x00R\x06broken\x12-\n" +
 	"\x05known\x18\x06 \x01(\v2\x15.holdfast.fs.v1.KnownH\x00R\x05knownB\x06\n" +
-	"\x04kind\"9\n" +
+	"\x04kind\"Q\n" +
 	"\x05Known\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x1c\n" +
-	"\tdirectory\x18\x02 \x01(\bR\tdirectory\"S\n" +
+	"\tdirectory\x18\x02 \x01(\bR\tdirectory\x12\x16\n" +
+	"\x06parent\x18\x03 \x01(\x06R\x06parent\"S\n" +
 	"\aPending\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x12.\n" +
 	"\x06change\x18\x02 \x01(\v2\x16.holdfast.fs.v1.ChangeR\x06change\"c\n" +

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -69,7 +70,7 @@ func pathOf(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }
 
 // DropNames looks up each name that the kernel has for a deleted file, so that it finds them gone. root is in a mount
 // that no directory shows. Like DropPages, it is not for the client's process.
-func DropNames(root, device int, h fs.Handle) {
+func DropNames(root, device int, h, dir fs.Handle) {
 	const maxNames = 1000
 	how := &unix.OpenHow{
 		Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT | unix.RESOLVE_NO_SYMLINKS,
@@ -77,14 +78,20 @@ func DropNames(root, device int, h fs.Handle) {
 	last := ""
 	for i := 0; i < maxNames && ForgetAttr(device, h); i++ {
 		path := cachedPath(root, h)
-		if path == last {
-			return // somebody holds it
+		if path == last { // somebody holds it, or its directory is deleted too, so that no path leads there
+			invalidateName(device, dir, filepath.Base(path))
+			return
 		}
 		last = path
 		if fd, err := unix.Openat2(root, path, how); err == nil {
 			unix.Close(fd)
 		}
 	}
+}
+
+func invalidateName(device int, dir fs.Handle, name string) {
+	notice := fuse.NotifyInvalEntryOut{Parent: dir, NameLen: uint32(len(name))}
+	_ = send(device, 0, -fuse.NOTIFY_INVAL_ENTRY, bytesOf(&notice), []byte(name+"\x00")) // it may have no such name
 }
 
 // cachedPath returns one of the kernel's paths of a file; empty: it has none.

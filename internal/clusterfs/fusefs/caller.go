@@ -48,13 +48,20 @@ func (r *request) hasFlag(flags uint) bool {
 	return err == nil && stat.Flags&flags != 0
 }
 
-// isDying says whether the program will never run again. Linux turns each fatal signal without a core into SIGKILL.
-// A process that exits gives up its memory before it closes its files.
+// isDying says whether the program will never run again. A process that exits gives up its memory before it closes its
+// files.
 func (r *request) isDying() bool {
 	if r.Opcode == opFlush && len(r.status("VmSize")) == 0 && r.hasFlag(exiting) {
 		return true
 	}
-	return r.statusMask("SigPnd")&(1<<(unix.SIGKILL-1)) != 0
+	fatal := r.statusMask("SigPnd") | r.statusMask("ShdPnd")
+	fatal &^= r.statusMask("SigBlk") | r.statusMask("SigIgn") | r.statusMask("SigCgt")
+	for _, harmless := range []unix.Signal{
+		unix.SIGCHLD, unix.SIGCONT, unix.SIGURG, unix.SIGWINCH, unix.SIGSTOP, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU,
+	} {
+		fatal &^= 1 << (harmless - 1)
+	}
+	return fatal != 0
 }
 
 // hasCapability says whether it has any of some. A thread of the kernel acts for a user, and does not show as whom.

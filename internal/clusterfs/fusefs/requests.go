@@ -125,7 +125,7 @@ func (s *Session) handle(r *request) fs.Errno {
 		if s.IsKeeper(r.Pid) { // it is [WriteBack]
 			return fs.OK
 		}
-		return s.Client.Sync()
+		return s.Client.Syncfs()
 	case opIoctl:
 		return fs.Errno(unix.ENOTTY)
 	}

@@ -15,6 +15,8 @@ import (
 const (
 	// margin stays free beside the credits. XFS needs room for each transaction.
 	margin = 32 << 20
+	// measureEvery so many bytes of costs, so that errors of the estimate do not add up.
+	measureEvery = 4 << 20
 	// nearlyFull is the free space at which XFS may begin to refuse.
 	nearlyFull = 1 << 20
 	// leaveTime is how long clients need to find out that none of their programs holds a deleted file.
@@ -38,8 +40,8 @@ var outstanding = []creditState{granted, recalled, repeating}
 type space struct {
 	// free is at most what the disk has, and admitted what the changes under way may take of it.
 	free, admitted int64
-	// spent only rises.
-	spent int64
+	// spent only rises. The last measurement began at measuredAt.
+	spent, measuredAt int64
 	// limited: a change may fail although there is room.
 	limited   bool
 	measuring bool
@@ -60,11 +62,11 @@ func (s *Server) isAmple() bool {
 func (s *Server) measure() {
 	s.Until(func() bool { return !s.measuring })
 	s.measuring = true
-	spent := s.spent
+	s.measuredAt = s.spent
 	var free int64
 	var limited bool
 	s.onDisk(func() { free, limited = s.Disk.Free() })
-	s.free, s.limited = free-(s.spent-spent), limited
+	s.free, s.limited = free-(s.spent-s.measuredAt), limited
 	s.measuring = false
 }
 
@@ -72,7 +74,7 @@ func (s *Server) measure() {
 // begin before that session's credit can return. Call spend in either case.
 func (s *Server) admit(asker *Conn, c *fspb.Change, cost int64) bool {
 	s.admitted += cost
-	if !s.isAmple() {
+	if !s.isAmple() || s.spent-s.measuredAt >= measureEvery {
 		s.measure()
 	}
 	switch {

@@ -36,7 +36,7 @@ func (d *Disk) Apply(c *fspb.Change, data []byte) (written uint64, _ fs.Errno) {
 			}
 			return changeFile(f, c, data, &written)
 		}
-		if c.GetRepeated() {
+		if c.GetRepeated() || c.GetBehind() { // its program may take it for done
 			return d.withReserve(try)
 		}
 		return try()

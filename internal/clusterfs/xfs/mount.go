@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"sync"
 
 	"golang.org/x/sys/unix"
@@ -135,6 +136,10 @@ func mount(device string, flags ...string) (int, error) {
 	}
 	defer unix.Close(config)
 	if err := unix.FsconfigSetString(config, "source", device); err != nil {
+		return -1, err
+	}
+	// By default XFS allocates up to gigabytes ahead, and would take the room that credits have promised.
+	if err := unix.FsconfigSetString(config, "allocsize", strconv.Itoa(fs.AllocSize)); err != nil {
 		return -1, err
 	}
 	for _, flag := range flags {

@@ -63,6 +63,7 @@ const (
 	// ready tells that the client has a server.
 	ready
 	cacheName
+	// dropNames has a directory's handle in the place of the size.
 	dropNames
 	writeBack
 	pauseWrites
@@ -207,8 +208,8 @@ func (l *keeperLink) CacheName(dir fs.Handle, name string) {
 	l.run(errand{errandHead{Kind: cacheName, File: dir}, name})
 }
 
-func (l *keeperLink) DropNames(h fs.Handle) {
-	l.run(errand{errandHead: errandHead{Kind: dropNames, File: h}})
+func (l *keeperLink) DropNames(h, dir fs.Handle) {
+	l.run(errand{errandHead: errandHead{Kind: dropNames, File: h, Wanted: fusefs.Summary{Size: dir}}})
 }
 
 func (l *keeperLink) PauseWrites(h fs.Handle) {

@@ -294,7 +294,7 @@ func (k *keeper) do(e errand) {
 	case cacheName:
 		fusefs.CacheName(k.root(), e.File, e.name)
 	case dropNames:
-		fusefs.DropNames(k.root(), k.files.device, e.File)
+		fusefs.DropNames(k.root(), k.files.device, e.File, e.Wanted.Size)
 	case writeBack:
 		fusefs.WriteBack(k.root())
 	case pauseWrites:

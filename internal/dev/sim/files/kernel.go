@@ -191,7 +191,7 @@ func (k *kernel) evict(h fs.Handle) {
 	c.After(k.w.delay(), func() { c.core.Forget(h) })
 }
 
-func (k notices) DropNames(h fs.Handle) { k.evict(h) }
+func (k notices) DropNames(h, _ fs.Handle) { k.evict(h) }
 
 // WriteBack has nothing to do, since programs here only read through their mappings.
 func (k notices) WriteBack() {}
