@@ -20,6 +20,8 @@ const (
 	busName    = "org.fedoraproject.FirewallD1"
 	rootPath   = dbus.ObjectPath("/org/fedoraproject/FirewallD1")
 	configPath = rootPath + "/config"
+	// exceptionName is that of firewalld's own errors.
+	exceptionName = busName + ".Exception"
 	// sessionLimit ends the wait for a firewalld that hangs. It has room for one that is still starting.
 	sessionLimit = time.Minute
 )
@@ -87,10 +89,16 @@ func store(c *dbus.Call, result any) error {
 	return nil
 }
 
-// says tells whether an error of firewalld has one of some codes.
+// says tells whether an error of firewalld has one of some codes. All its errors have one name on the bus, and a body
+// of the form CODE or CODE: DETAILS.
 func says(err error, codes ...string) bool {
-	has := func(code string) bool { return strings.Contains(err.Error(), code) }
-	return err != nil && slices.ContainsFunc(codes, has)
+	answer, ok := errors.AsType[dbus.Error](err)
+	if !ok || answer.Name != exceptionName || len(answer.Body) == 0 {
+		return false
+	}
+	body, _ := answer.Body[0].(string)
+	code, _, _ := strings.Cut(body, ":")
+	return slices.Contains(codes, code)
 }
 
 // methods of each kind of item get its running settings, its permanent object, and that one's settings. Two more list
