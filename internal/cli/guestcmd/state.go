@@ -15,7 +15,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
 	"github.com/holdfast-ha/holdfast/internal/guest/qemu"
-	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 )
 
 func stateCommand(a *kit.App) *cobra.Command {
@@ -151,20 +150,28 @@ func makeState(
 		return false, notShared(group)
 	}
 	if made = !slices.Contains(kit.NamesOf(m.Volumes), name); made {
-		if _, err := kit.Call(ctx, v.Client, v.Volumes.Create, &v1.CreateVolumeRequest{
+		q := &v1.CreateVolumeRequest{
 			Group: group, Name: name, Size: nvram.VolumeSize, Rules: &v1.VolumeRules{Mirrors: mirrors},
-		}); err != nil {
+		}
+		_, err := kit.Call(ctx, v.Client, v.Volumes.Create, q)
+		if kit.HasCode(err, errcode.Conflict) && lacksRoom(ctx, v, q) {
 			return false, withRoomAdvice(err, volume, mirrors)
+		}
+		if err != nil {
+			return false, err
 		}
 	}
 	return made, withDevice(ctx, v, volume, func(device string) error { return nvram.Format(device, state) })
 }
 
+// lacksRoom asks whether a volume is too large for its disk group. That refusal shares its code with others.
+func lacksRoom(ctx context.Context, v *kit.VolumeClient, q *v1.CreateVolumeRequest) bool {
+	largest, err := kit.Call(ctx, v.Client, v.Volumes.Largest, &v1.LargestVolumeRequest{Group: q.Group, Rules: q.Rules})
+	return err == nil && largest.Size < q.Size
+}
+
 // withRoomAdvice says what to do if a disk group is too full for a state volume, as it is after a recipe's --size max.
 func withRoomAdvice(err error, volume string, mirrors uint32) error {
-	if !strings.Contains(err.Error(), layout.ErrNoSpace.Error()) { // it has no code of its own
-		return err
-	}
 	group, name, _ := strings.Cut(strings.TrimSuffix(volume, nvram.Suffix), "/")
 	f := *kit.FailureOf(err)
 	return f.Then(fmt.Sprintf("add a small disk for each copy with holdfast dg add-disk %s, or keep the state in "+
