@@ -189,6 +189,11 @@ func TestGuestStateVolumes(t *testing.T) {
 		}
 	}
 
+	holdfast("volume snapshot data/a --name late")
+	if said := holdfast("snapshot delete data/a.late"); strings.TrimSpace(said) != "deleted: a.late, a.nvram.late" {
+		t.Errorf("a deletion should name both snapshots, and no other:\n%s", said)
+	}
+
 	holdfast("volume create data/full --size max --mirrors 2")
 	s.refused("holdfast guest state create OTHER/data-full --mirrors 2", "guest", "state", "create", "data/full")
 	for _, node := range []string{"n1", "n2"} {

@@ -281,9 +281,11 @@ func snapshotDelete(a *kit.App) *cobra.Command {
 		if a.Rehearses {
 			return a.Rehearse(ctx, v, q)
 		}
+		states := otherStateSnapshots(ctx, v, group, names)
 		if _, err := kit.Call(ctx, v.Client, v.Snapshots.Delete, q); err != nil {
 			return err
 		}
+		names = slices.Concat(names, goneSnapshots(ctx, v, group, states))
 		return a.Did(group, "deleted: "+strings.Join(names, ", "))
 	})
 	return a.WithRehearsal(c)
