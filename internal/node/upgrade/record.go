@@ -55,6 +55,9 @@ func (r *Record) Save() error {
 	return atomicfile.Write(filepath.Join(r.dir, recordName), append(raw, '\n'), 0o600)
 }
 
+// Program is the path of the previous program.
+func (r *Record) Program() string { return filepath.Join(r.dir, previousName) }
+
 // Keep copies the running program, whose file the installation has removed. Installing the same program once more
 // keeps the way back that there is.
 func (r *Record) Keep(running, installed, version string, protocol, level uint32) error {
@@ -70,7 +73,7 @@ func (r *Record) Keep(running, installed, version string, protocol, level uint32
 	if err := r.Save(); err != nil {
 		return err
 	}
-	if err := atomicfile.Write(filepath.Join(r.dir, previousName), old, 0o700); err != nil {
+	if err := atomicfile.Write(r.Program(), old, 0o700); err != nil {
 		return err
 	}
 	r.Version, r.Protocol, r.Level = version, protocol, level
@@ -98,7 +101,7 @@ func (r *Record) MayImport(group string, level uint32) error {
 
 // Restore puts the previous program in the place of the installed one.
 func (r *Record) Restore(installed string) error {
-	old, err := os.ReadFile(filepath.Join(r.dir, previousName))
+	old, err := os.ReadFile(r.Program())
 	if err != nil {
 		return err
 	}

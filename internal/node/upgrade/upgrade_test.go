@@ -147,3 +147,18 @@ func TestRecord(t *testing.T) {
 		}
 	}
 }
+
+func TestGuestsWithState(t *testing.T) {
+	cfg := &v1.Configuration{Groups: []*v1.Group{{
+		Name: "guests", SystemList: []string{"n1", "n2"},
+		Resources: []*v1.Resource{
+			{Name: "plain", Type: "VirtualMachine"},
+			{Name: "win", Type: "VirtualMachine", Attributes: map[string]string{"StateVolume": "data/win.nvram"}},
+		},
+	}}}
+	for node, want := range map[string][]string{"n2": {"win"}, "n3": nil} {
+		if got := GuestsWithState(cfg, node); !slices.Equal(got, want) {
+			t.Errorf("%s has %v, want %v", node, got, want)
+		}
+	}
+}
