@@ -59,6 +59,10 @@ func namesakeSiblingOf(c *recordpb.Group, v *recordpb.Volume) *recordpb.Volume {
 
 // areNamesakes says whether the snapshot of a state has the name that it gets when it is taken with that of its disk.
 func areNamesakes(c *recordpb.Group, disk, state *recordpb.Volume) bool {
+	// This holds also when their sources have new names.
+	if strings.Replace(state.Name, guestStateSuffix+".", ".", 1) == disk.Name {
+		return true
+	}
 	label := strings.TrimPrefix(disk.Name, layout.SourceOf(c, disk).Name)
 	return state.Name == disk.Name+guestStateSuffix || state.Name == layout.SourceOf(c, state).Name+label
 }
@@ -105,13 +109,18 @@ func withGuestStates(c *recordpb.Group, disks []*recordpb.Volume, stateOf pairin
 	return all
 }
 
-// checkNoStateAlone refuses to refresh a state's snapshot without that of its disk, which would lose its sibling.
-func checkNoStateAlone(c *recordpb.Group, list []*recordpb.Volume) error {
+// checkPairsWhole refuses to refresh only one of the snapshots of a disk and its state: neither could be restored then.
+func checkPairsWhole(c *recordpb.Group, list []*recordpb.Volume) error {
+	isLeftOut := func(v *recordpb.Volume) bool {
+		return v != nil && !isDeleted(v) && !slices.Contains(volumeNames(list), v.Name)
+	}
+	const split = "snapshot %s has the UEFI variables and TPM of %s: name both, or take a new snapshot"
 	for _, v := range list {
-		disk := guestDiskOf(c, v, namesakeSiblingOf)
-		if disk != nil && !slices.Contains(volumeNames(list), disk.Name) {
-			return refused("snapshot %s has the UEFI variables and TPM of %s: refresh that, which includes both",
-				v.Name, disk.Name)
+		if disk := guestDiskOf(c, v, stateSiblingOf); isLeftOut(disk) {
+			return refused(split, v.Name, disk.Name)
+		}
+		if state := stateSiblingOf(c, v); isLeftOut(state) {
+			return refused(split, state.Name, v.Name)
 		}
 	}
 	return nil

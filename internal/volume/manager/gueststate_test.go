@@ -82,9 +82,31 @@ func TestGuestStateSnapshotIsDeleted(t *testing.T) {
 func TestGuestStateWithItsOwnNameStays(t *testing.T) {
 	s := guestSite(t, "early")
 	s.do(&v1.SetVolumeRequest{Volume: "data/db.nvram.early", NewName: new("precious")})
-	s.do(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"db.early"}})
+	s.refuses(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"db.early"}}, "precious has the UEFI")
 	s.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: []string{"db.early"}})
 	s.has("precious", "e.")
+}
+
+func TestGuestStateOfARenamedSnapshotIsNotLeftBehind(t *testing.T) {
+	s := guestSite(t, "early")
+	s.do(&v1.SetVolumeRequest{Volume: "data/db.early", NewName: new("gold")})
+	both := []string{"gold", "db.nvram.early"}
+	for _, one := range both {
+		s.refuses(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{one}}, "TPM of gold: name both")
+	}
+	s.has("db.nvram.early", "e.")
+	s.do(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: both})
+	s.has("db.nvram.early", "n.")
+}
+
+func TestGuestStateOfARenamedDiskStaysPaired(t *testing.T) {
+	s := guestSite(t, "early")
+	s.do(&v1.SetVolumeRequest{Volume: "data/db", NewName: new("web")})
+	s.do(&v1.SetVolumeRequest{Volume: "data/db.nvram", NewName: new("web.nvram")})
+	s.do(&v1.RefreshSnapshotsRequest{Group: "data", Snapshots: []string{"db.early"}})
+	s.has("db.nvram.early", "n.")
+	s.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: []string{"db.early"}})
+	s.hasSnapshots("")
 }
 
 func TestGuestStateSnapshotIsRefreshed(t *testing.T) {

@@ -143,10 +143,10 @@ func (s snapshotService) Refresh(
 ) (*v1.RefreshSnapshotsResponse, error) {
 	m := &v1.RefreshSnapshotsResponse{}
 	return m, s.withSnapshots(ctx, q, "refresh", func(g *group, list []*recordpb.Volume, why cause) error {
-		if err := checkNoStateAlone(g.Config(), list); err != nil {
+		list = withGuestStates(g.Config(), list, namesakeSiblingOf)
+		if err := checkPairsWhole(g.Config(), list); err != nil {
 			return err
 		}
-		list = withGuestStates(g.Config(), list, namesakeSiblingOf)
 		g.replicas.awaitApplied(ctx, sourcesOfSnapshots(g.Config(), list))
 		state := s.observe(ctx, g).state
 		equip := editEach(list, func(next *recordpb.Group, v *recordpb.Volume) error {
