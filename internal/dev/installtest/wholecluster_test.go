@@ -12,6 +12,7 @@ func TestWholeCluster(t *testing.T) {
 	s.typeTenCommands().verify()
 	s.findsAClosedPort()
 	s.sharesUnderAppArmor()
+	s.keepsAGuestsState()
 }
 
 func (s *site) findsAClosedPort() {

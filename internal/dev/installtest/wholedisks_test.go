@@ -20,6 +20,7 @@ func TestWholeDisks(t *testing.T) {
 			m.keepsDevices()
 			m.leavesGuestsLVMAlone()
 			m.losesItsLUNToMultipathd()
+			m.keepsAGuestFromTheOldRelease()
 		})
 	}
 }
@@ -89,6 +90,9 @@ func (m *machine) upgradesUnderAMount() {
 	}
 	m.run("holdfast upgrade --in-place")
 	m.allRun("/usr/bin/holdfast", 5)
+	if m.postgres == wholeDebian12.postgres {
+		m.refuses("holdfast upgrade --back --in-place", "…can't take over /dev/holdfast/own/files…")
+	}
 	m.writerGoesOn()
 	m.endWriter()
 }
@@ -108,6 +112,7 @@ func (m *machine) keepsDevices() {
 		if c.device == "nbd" {
 			m.run("./cut-sockets $(cat /run/holdfast/iod.lock)")
 			m.writerGoesOn()
+			m.growsWhileItReconnects()
 		}
 		m.endWriter()
 		m.await("holdfast volume list own", "own/"+c.device+" … healthy…")
@@ -119,6 +124,13 @@ func (m *machine) keepsDevices() {
 	}
 	m.step("udev handles the events of a disk in use")
 	m.run("timeout 100 udevadm trigger --settle --action change $(realpath " + lun + ")")
+}
+
+func (m *machine) growsWhileItReconnects() {
+	m.step("it grows under load, while it loses its socket")
+	m.run("./cut-sockets $(cat /run/holdfast/iod.lock) & holdfast volume resize own/nbd 80M; wait $!")
+	m.await("lsblk -dno SIZE /dev/holdfast/own/nbd", "80M")
+	m.writerGoesOn()
 }
 
 func (m *machine) leavesGuestsLVMAlone() {
@@ -147,4 +159,12 @@ func (m *machine) losesItsLUNToMultipathd() {
 	m.run("multipath -l", "…35000000000000010…")
 	m.run("holdfast dg show own", "own01 … online … /dev/dm-0 …")
 	m.await("holdfast status", "healthy: …")
+}
+
+func (m *machine) keepsAGuestFromTheOldRelease() {
+	m.step("there is no way back to a release that would ignore a guest's state")
+	m.run("holdfast upgrade --back --in-place --check", "this machine can change to …")
+	m.run(`holdfast apply -f - <<<'{kind: Group, name: win, systemList: [n1], resources: [{name: win-vm,
+  type: VirtualMachine, attributes: {Memory: 64M, Volumes: data/win, Firmware: uefi, StateVolume: data/win.nvram}}]}'`)
+	m.refuses("holdfast upgrade --back --in-place --force", "…ignores StateVolume, and would start win-vm…")
 }
