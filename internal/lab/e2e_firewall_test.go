@@ -35,7 +35,8 @@ func (r *reader) startFirewalld(nodes ...string) {
 	})
 }
 
-// pageRecipe serves a page on each node, so that its nodes can talk to each other too.
+// pageRecipe serves a page on each node, so that its nodes can talk to each other too. With a local dependency, the
+// address would start on whichever node has its server first.
 const pageRecipe = `kind: Recipe
 name: page
 address: required
@@ -47,7 +48,7 @@ groups:
   resources:
   - {name: "${name}-server", type: Process, attributes: {PathName: /bin/busybox, Arguments: httpd -f -p 8080 -h /run}}
 - name: ${name}
-  dependsOn: [{group: "${name}-copies"}]
+  dependsOn: [{group: "${name}-copies", location: global}]
 `
 
 const (
