@@ -114,8 +114,8 @@ sim-tickets: ## tickets; then a broken variant of each rule
 sim-sites: ## storms over two and three clusters; then, as root, broken drills
 	$(TESTRUN) -only sim-sites,broken-drills
 
-sim-fs: ## a cluster file system
-	$(TESTRUN) -only sim-fs
+sim-fs: ## a cluster file system; then a broken variant of each rule
+	$(TESTRUN) -only sim-fs,broken-fs
 
 explore: ## as root: fresh seeds for all property tests and the simulator
 	$(TESTRUN) -only explore,sim,sim-volumes

@@ -42,7 +42,7 @@ func BrokenVariants(t *testing.T, variants []Variant, run, word string) {
 // testWith runs the package's tests with another text for one file, until the first fails.
 func testWith(t *testing.T, file, text, run string) []byte {
 	dir := t.TempDir()
-	copied, overlay := filepath.Join(dir, file), filepath.Join(dir, "overlay.json")
+	copied, overlay := filepath.Join(dir, filepath.Base(file)), filepath.Join(dir, "overlay.json")
 	replace, _ := json.Marshal(map[string]any{"Replace": map[string]string{file: copied}}) // texts always fit
 	for path, content := range map[string][]byte{copied: []byte(text), overlay: replace} {
 		if err := os.WriteFile(path, content, 0o600); err != nil {

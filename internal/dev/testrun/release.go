@@ -112,6 +112,10 @@ func simulationSuites() []suite {
 			tests: simulate(containing("internal/dev/sim/files", "Simulation")),
 		},
 		{
+			name: "broken-fs", area: "fs", about: "the simulation finds a broken variant of each rule",
+			tests: broken("internal/dev/sim/files"),
+		},
+		{
 			name: "explore", area: "code", about: "fresh seeds for all property tests",
 			root: true, needs: forSystem,
 			tests: &goTests{picks: drawsAtRandom, limit: endless,

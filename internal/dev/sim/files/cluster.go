@@ -42,6 +42,8 @@ type boot struct {
 	kernel       *kernel
 	store        *store
 	client       *clientProcess
+	// leaseLeft is what its daemons see of a lease that goes on. It is short on a node that renews late.
+	leaseLeft time.Duration
 	// busy counts its programs that have not ended.
 	busy int
 	// flockers counts those that may have a flock.
@@ -68,6 +70,7 @@ func (w *world) mount(n *node) {
 	w.lastSession++
 	b := &boot{w: w, name: n.name, session: w.lastSession, leaseEnd: forEver, remembersAll: w.IntN(2) == 0}
 	b.kernel, b.store = newKernel(b), &store{boot: b, records: map[uint64]client.Stored{}}
+	b.leaseLeft = lease / time.Duration(1+w.IntN(3))
 	n.boot = b
 	w.sessions = append(w.sessions, b)
 	w.announce()
@@ -109,11 +112,14 @@ func (w *world) announce() {
 			Expel: func(session uint64) { w.found("session %d is expelled, although its links work", session) },
 			Resign: func(why error) {
 				if errors.Is(why, server.ErrRestored) {
-					w.found("server %d says: %v", s.number, why)
+					w.noticeRestore(s)
 				}
 				s.After(w.upTo(lease), func() { w.endServer(s) })
 			},
 		}, ids, w.disk.hidden())
+		if w.IntN(4) == 0 { // during the recovery
+			w.checkpoint()
+		}
 	})
 }
 
@@ -189,10 +195,13 @@ type wire struct {
 	serverEnd *server.Conn
 	up, down  pipe
 	cut       bool
+	// grants are the last ones that it has carried, less what the client has released.
+	grants map[fs.Handle]*fspb.Grant
 }
 
 func connect(c *clientProcess, s *serverProcess) *wire {
 	x := &wire{client: c, server: s, up: pipe{to: s.process}, down: pipe{to: c.process}}
+	x.grants = map[fs.Handle]*fspb.Grant{}
 	x.serverEnd = s.core.Connect(downLink{x})
 	x.clientEnd = c.core.Connect(upLink{x}, s.number)
 	return x
@@ -216,10 +225,13 @@ func (l upLink) Send(q *fspb.Request) {
 	if q.GetChange().GetRepeated() && fs.ChangesNames(q.GetChange()) {
 		l.client.w.seen["name in doubt"]++
 	}
+	l.client.w.watchRequest(l.client.boot, q)
+	l.watchRelease(q)
 	q = proto.CloneOf(q)
 	l.up.send(func() { l.server.core.Receive(l.serverEnd, q) })
 	if q.GetChange() != nil {
-		l.client.w.spring(l.client.boot)
+		l.client.w.carriers[q.GetChange()] = l.wire
+		l.client.w.spring(l.client.boot, q.GetChange())
 	}
 }
 
@@ -229,6 +241,7 @@ func (l downLink) Close() { l.close() }
 
 func (l downLink) Send(r *fspb.Reply) {
 	if !l.cut && l.server.alive() {
+		l.server.w.watchReply(l.wire, r)
 		r = proto.CloneOf(r)
 		l.down.send(func() { l.client.core.Receive(l.clientEnd, r) })
 	}
@@ -269,6 +282,7 @@ func (s storeOf) Put(r *fspb.Record, data []byte) client.Stored {
 
 func (s storeOf) Delete(number uint64) {
 	if s.reached() {
+		s.watchDelete(number)
 		delete(s.records, number)
 	}
 }

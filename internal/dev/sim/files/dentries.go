@@ -35,6 +35,9 @@ func (k notices) CacheName(dir fs.Handle, name string) {
 	var lifetime, limit time.Duration
 	attr, errno := k.askAttr(k.process, func(c *client.Client) (client.Entry, fs.Errno) {
 		e, errno := c.LookupToCache(dir, name)
+		if e.NameLifetime > max(0, c.Lease()) && k.boot.leaseEnd == forEver {
+			k.w.found("a name would outlive the lease of %s", k.boot.name)
+		}
 		lifetime, limit = e.NameLifetime, k.w.now+min(e.NameLifetime+latest, c.Lease())
 		return e, errno
 	})

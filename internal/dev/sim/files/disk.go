@@ -172,9 +172,14 @@ func (m *mounted) Query(q *fspb.Request) *fspb.Reply {
 }
 
 func (m *mounted) Apply(c *fspb.Change, data []byte) (uint64, fs.Errno) {
+	if c == m.w.stalled {
+		m.w.seen["disk stalled"]++
+		m.p.sleep(m.w.upTo(3 * lease))
+	}
 	if errno := m.enter(c.GetFile()); errno != fs.OK {
 		return 0, errno
 	}
+	m.w.watchChange(c)
 	if c.GetBehind() && !c.GetRepeated() {
 		m.w.seen["written behind"]++
 		if m.w.now < m.fullUntil {

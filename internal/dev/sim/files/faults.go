@@ -1,6 +1,10 @@
 package files
 
-import "time"
+import (
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
+)
 
 // fault does one bad thing, whatever else is going on.
 func (w *world) fault() {
@@ -21,11 +25,14 @@ func (w *world) fault() {
 }
 
 // spring lets a fault that has waited strike while a node's change is under way.
-func (w *world) spring(b *boot) {
+func (w *world) spring(b *boot, change *fspb.Change) {
 	if w.traps == 0 || w.calm || w.IntN(3) > 0 {
 		return
 	}
 	w.traps--
+	if w.IntN(3) == 0 {
+		w.stalled = change
+	}
 	for _, n := range w.nodes {
 		if n.boot == b {
 			w.after(w.upTo(6*w.slow), func() { w.strike(n) })

@@ -33,6 +33,8 @@ type cached struct {
 	locked, writing bool
 	// holds counts the programs that have it, and closes the last closes of which the client has not heard.
 	holds, closes int
+	// hugeUntil: a program has mapped so much of it that no drop of its pages ends before then.
+	hugeUntil time.Duration
 }
 
 type request struct {
@@ -142,6 +144,9 @@ func (k notices) DropPages(h fs.Handle) {
 		k.invalidate(i)
 		if k.w.IntN(20) == 0 { // a large file
 			k.client.sleep(k.w.upTo(100 * time.Millisecond))
+		}
+		if left := i.hugeUntil - k.w.now; left > 0 {
+			k.client.sleep(left)
 		}
 		k.client.Until(func() bool { return !i.locked })
 		i.page, i.uptodate = nil, false

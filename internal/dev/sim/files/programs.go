@@ -103,6 +103,7 @@ func (w *world) startPrograms(b *boot) {
 			(*program).writeCell, (*program).readCells, (*program).readCells, (*program).sync, (*program).append,
 			(*program).readLog, (*program).changeName, (*program).changeName, (*program).useName, (*program).lock,
 			(*program).findNames, (*program).takeTurn, (*program).lockUntilClose, (*program).fillDisk,
+			(*program).writeAndStat, (*program).moveHotName,
 		}
 		w.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		habits, rest := all[:2+w.IntN(len(all)-1)], time.Duration(1+w.IntN(60))*time.Millisecond
@@ -123,8 +124,26 @@ func (p *program) writeCell() {
 	op := p.begin(&operation{file: cellFile, cell: cell, writes: true, value: uint64(p.w.step())})
 	w := client.Write{File: p.files[cellFile], Offset: uint64(8 * cell), Data: encode(op.value), Sync: p.w.IntN(5) == 0}
 	p.must("write", p.write(w))
+	if w.Sync {
+		p.boot.store.mustBeDurable("a write with O_SYNC", p.boot.store.returned(isWriteOf(w.File)))
+	}
 	op.synced = w.Sync
 	p.end(op)
+}
+
+// writeAndStat expects what make does: a file that was written has a later time.
+func (p *program) writeAndStat() {
+	before := p.timeOf(p.files[cellFile])
+	p.writeCell()
+	if after := p.timeOf(p.files[cellFile]); after <= before {
+		p.w.found("%s sees the time %d before a write, and %d after it", p.boot.name, before, after)
+	}
+}
+
+func (p *program) timeOf(h fs.Handle) int64 {
+	attr, errno := p.askAttr(p.process, func(c *client.Client) (client.Entry, fs.Errno) { return c.GetAttr(h) })
+	p.must("stat", errno)
+	return attr.GetCtime().GetSeconds()
 }
 
 func (p *program) readCells() {
@@ -163,6 +182,7 @@ func (p *program) sync() {
 	name, began, dataOnly := sharedFiles[p.w.IntN(2)], p.w.step(), p.w.IntN(3) > 0
 	p.must("fsync", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.Fsync(p.files[name], dataOnly) }))
 	p.w.synced(name, p.boot, began)
+	p.w.watchSync(p.files[name], began)
 }
 
 // append writes one or two records in one call.
@@ -199,7 +219,22 @@ func (p *program) place(slot int) (fs.Handle, string) {
 }
 
 func (p *program) changeName() {
-	op := p.beginNames(nameOp{verb: verb(p.w.IntN(int(find))), from: p.w.IntN(slots), to: p.w.IntN(slots)})
+	p.changeNameBy(verb(p.w.IntN(int(find))), p.w.IntN(slots), p.w.IntN(slots))
+}
+
+// moveHotName renames a name that the kernel has cached into the other directory.
+func (p *program) moveHotName() {
+	slot := p.w.IntN(slots)
+	for range 4 {
+		if p.find(slot) == nil {
+			return
+		}
+	}
+	p.changeNameBy(rename, slot, (slot+1)%slots)
+}
+
+func (p *program) changeNameBy(verb verb, from, to int) {
+	op := p.beginNames(nameOp{verb: verb, from: from, to: to})
 	dir, name := p.place(op.from)
 	newDir, newName := p.place(op.to)
 	var errno fs.Errno
@@ -214,6 +249,7 @@ func (p *program) changeName() {
 		errno = p.rename(client.Rename{
 			Dir: dir, Name: name, NewDir: newDir, NewName: newName, Exchange: op.verb == exchange,
 		})
+		p.boot.store.mustBeDurable("a rename", p.boot.store.returned(isRename))
 	}
 	p.must(op.String(), errno, fs.ENOENT, fs.EEXIST)
 	p.endNames(op, errno, 0)
@@ -341,16 +377,21 @@ func (p *program) lock() {
 	if lock.Kind == locks.Exclusive {
 		count++
 		p.must("write", p.write(client.Write{File: h, Data: encode(count)}))
+	} else if w.IntN(8) == 0 {
+		p.inode(h).hugeUntil = w.now + 1500*time.Millisecond
 	}
 	p.sleep(w.upTo(50 * time.Millisecond))
 	w.unlocked(p)
 	request = client.Lock{File: h, Lock: &fspb.Lock{Owner: p.id, Last: locks.End}}
 	began := w.step()
+	names := p.boot.store.returned(fs.ChangesNames)
 	p.must("unlock", p.do(func(c *client.Client, _ uint64) fs.Errno { return c.SetLock(request) }))
 	if lock.Kind == locks.Exclusive {
 		op := p.beginNames(nameOp{verb: unlock})
 		op.began = began
 		p.endNames(op, fs.OK, 0)
 		w.count = max(w.count, count)
+		p.boot.store.mustBeDurable("an unlock", names)
+		w.watchUnlock(h, count)
 	}
 }

@@ -21,7 +21,7 @@ type Result struct {
 
 // Run one seed.
 func Run(seed uint64) Result {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 28)), seen: map[string]int{}}
+	w := &world{Rand: rand.New(rand.NewPCG(seed, 28)), seen: map[string]int{}, watch: newWatch()}
 	w.fibers = &fiber.Scheduler{Now: func() time.Duration { return w.now }}
 	defer w.fibers.Kill()
 	w.slow = time.Duration(50<<w.IntN(6)) * time.Microsecond
@@ -44,6 +44,14 @@ func Run(seed uint64) Result {
 	}
 	w.wait(time.Second)
 	w.finish()
+	if !w.nodes[0].boot.remembersAll {
+		w.crossReleaseAndGrant()
+	}
+	w.lockDuringDrop()
+	w.repeatUnlinkEarly()
+	if len(w.findings) == 0 {
+		w.restore()
+	}
 	return Result{w.findings, w.trace, w.seen}
 }
 

@@ -17,7 +17,7 @@ func TestSimulation(t *testing.T) {
 			if testkit.Replayed() != 0 {
 				t.Log(strings.Join(r.Trace, "\n"))
 			}
-			t.Errorf("seed %d: %s", seed, r.Findings[0])
+			t.Fatalf("seed %d: %s", seed, r.Findings[0]) // a broken variant needs no further seeds
 		}
 		for what, count := range r.Seen {
 			seen[what] += count
@@ -28,6 +28,7 @@ func TestSimulation(t *testing.T) {
 		"power cut", "pause", "client killed", "server killed", "connection cut", "disk failed", "lost write",
 		"name in doubt", "hidden link", "cached attributes", "cached page", "answer ignored", "renewal", "lock",
 		"checkpoint", "spare named", "lost name", "cached name", "written behind", "disk full", "held", "evicted",
+		"disk stalled", "restore noticed", "release crosses grant",
 	} {
 		if seen[what] == 0 && testkit.SeedCount(seeds) >= seeds {
 			t.Errorf("never seen: %s", what)

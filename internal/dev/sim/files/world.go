@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 )
 
 // world is one run.
@@ -30,9 +31,12 @@ type world struct {
 	nodes []*node
 	cluster
 	history
-	calm bool
+	watch
+	calm, restored bool
 	// traps are the faults that wait for the next change.
 	traps int
+	// stalled is a change for which the disk takes long.
+	stalled *fspb.Change
 
 	// seen counts what has happened.
 	seen     map[string]int
@@ -148,7 +152,7 @@ func (p *process) After(d time.Duration, fire func()) {
 
 func (p *process) Now() time.Duration { return p.w.now }
 
-func (p *process) Lease() time.Duration { return min(lease, p.boot.leaseEnd-p.w.now) }
+func (p *process) Lease() time.Duration { return min(p.boot.leaseLeft, p.boot.leaseEnd-p.w.now) }
 
 func (p *process) sleep(d time.Duration) {
 	over := false
@@ -160,11 +164,13 @@ func (p *process) sleep(d time.Duration) {
 type pipe struct {
 	to    *process
 	queue []func()
+	// stalledUntil: no new message arrives before then.
+	stalledUntil time.Duration
 }
 
 func (p *pipe) send(deliver func()) {
 	p.queue = append(p.queue, deliver)
-	p.to.After(p.to.w.delay(), func() {
+	p.to.After(max(p.to.w.delay(), p.stalledUntil-p.to.w.now), func() {
 		next := p.queue[0]
 		p.queue = p.queue[1:]
 		next()
