@@ -24,7 +24,8 @@ import (
 // Command is holdfast fs.
 func Command(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{Use: "fs", Short: "Mount one file system on several nodes"},
-		create(a), list(a), show(a), mount(a), unmount(a), grow(a), check(a), quota(a), checkpoint(a), remove(a))
+		create(a), list(a), show(a), mount(a), unmount(a), grow(a), check(a), quota(a), checkpoint(a),
+		forgetClients(a), remove(a))
 }
 
 // run is one command on one file system.

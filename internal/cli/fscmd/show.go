@@ -121,7 +121,7 @@ func (r run) lockOf(item *fspb.Inspection_Item, l *fspb.Lock) *v1.FSLock {
 		Pid: l.GetPid(), Exclusive: l.GetKind() == locks.Exclusive, Flock: l.GetFlock(),
 		First: l.GetFirst(), Last: l.GetLast(),
 	}
-	holds := func(m *v1.ClusterFSMount) bool { return m.GetSession() == l.GetSession() }
+	holds := func(m *v1.ClusterFSMount) bool { return m.GetSession() == l.GetSession() && l.GetSession() != 0 }
 	if i := slices.IndexFunc(r.fs.GetMounts(), holds); i >= 0 {
 		lock.Node = r.fs.Mounts[i].GetNode()
 	}
@@ -158,17 +158,24 @@ func writeDetails(w io.Writer, d *v1.ClusterFSDetails) {
 	kit.Section(w, "Mounts", rows...)
 	rows = [][]string{{"FILE", "LOCK", "NODE", "PROCESS", "WAITS FOR"}}
 	for _, l := range d.GetLocks() {
-		waits := ""
-		if other := l.GetWaitsFor(); other != nil {
+		process, waits := kit.Either(isReservation(l), reservedFor, fmt.Sprint(l.GetPid())), ""
+		if other := l.GetWaitsFor(); isReservation(other) {
+			waits = reservedFor
+		} else if other != nil {
 			waits = fmt.Sprintf("process %d on %s", other.GetPid(), other.GetNode())
 		}
-		rows = append(rows, []string{fileOf(l), kindOf(l), l.GetNode(), fmt.Sprint(l.GetPid()), waits})
+		rows = append(rows, []string{fileOf(l), kindOf(l), l.GetNode(), process, waits})
 	}
 	kit.Section(w, "Locks", rows...)
 	if d.GetMoreLocks() > 0 {
 		fmt.Fprintf(w, "and %d more locks\n", d.GetMoreLocks())
 	}
 }
+
+// reservedFor stands for the holder of a lock that no node has.
+const reservedFor = "NFS clients that may reclaim"
+
+func isReservation(l *v1.FSLock) bool { return l != nil && l.GetNode() == "" && l.GetPid() == 0 }
 
 // fileOf names a lock's file.
 func fileOf(l *v1.FSLock) string {

@@ -62,6 +62,7 @@ func (s *server) change(ctx context.Context, base uint64, far howFar, make func(
 		faults = append(faults, l.unknownTriggerSettings(cfg)...)
 		faults = append(faults, l.unknownHints(cfg)...)
 		faults = append(faults, l.unknownGuestState(old, cfg)...)
+		faults = append(faults, l.unknownCFSShares(cfg)...)
 		newClashes, oldClashes := l.clashes(cfg)
 		faults = append(faults, newClashes...)
 		faults = append(faults, l.unsafeLinkChanges(cfg)...)

@@ -14,11 +14,7 @@ const guestStateProtocol = 4
 // unknownGuestState refuses to give a guest a state volume while the nodes run different releases. An older one would
 // ignore the attribute, and boot the guest with empty UEFI variables and no TPM.
 func (l *look) unknownGuestState(old, cfg *v1.Configuration) (faults []config.Fault) {
-	versions := map[string]bool{}
-	for _, standing := range l.GetStandings() {
-		versions[standing.GetVersion()] = true
-	}
-	if l.GetProtocol() >= guestStateProtocol || len(versions) < 2 {
+	if l.GetProtocol() >= guestStateProtocol || !l.releasesDiffer() {
 		return nil
 	}
 	before := guestsWithState(old)
@@ -30,6 +26,14 @@ func (l *look) unknownGuestState(old, cfg *v1.Configuration) (faults []config.Fa
 		}
 	}
 	return faults
+}
+
+func (l *look) releasesDiffer() bool {
+	versions := map[string]bool{}
+	for _, standing := range l.GetStandings() {
+		versions[standing.GetVersion()] = true
+	}
+	return len(versions) > 1
 }
 
 // guestsWithState are the paths of the resources that have a state volume on some node.

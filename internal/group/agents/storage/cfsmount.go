@@ -251,6 +251,9 @@ func (m cfsMount) monitor(ctx context.Context, watch bool) agent.Result {
 		r.Confidence, r.Message = 50, fmt.Sprintf("a later mount at %s hides it from programs", cover)
 	}
 	r.Warning = m.dir.Noted(mountdir.Lost)
+	if record.GetServer() == state.SessionOf(record, m.Host.Node).GetId() { // else the note is a former server's
+		r.Warning = cmp.Or(m.dir.Noted(mountdir.Reserved), r.Warning)
+	}
 	return r
 }
 
@@ -319,6 +322,11 @@ func (m cfsMount) clean(ctx context.Context) error {
 	m.tryToSync(ctx)
 	if device, known := m.kernelDevice(); known {
 		_ = fuse.Abort(device) // a process that waits for the mount could not die
+	}
+	if m.ordered() && m.dir.Noted(mountdir.Exports) != "" { // its clients must wait, and then reclaim their locks
+		if err := stopNFSThreads(); err != nil {
+			return err
+		}
 	}
 	if err := m.endOtherUsers(ctx, true); err != nil {
 		return err

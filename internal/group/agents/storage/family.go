@@ -14,6 +14,7 @@ var Family = host.Family{
 		cvmClusterKind,
 		cvmVolDgKind,
 		cfsMountKind,
+		cfsShareKind(),
 		gfs2MountKind,
 		replicaKind,
 		replicaPrimaryKind,

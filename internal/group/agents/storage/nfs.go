@@ -20,6 +20,15 @@ import (
 
 const nfsdControl = "/proc/fs/nfsd"
 
+var errOtherNFSServer = errors.New("another NFS server runs on this node: stop and disable nfs-server.service")
+
+var (
+	nfsThreadsAttribute = &v1.Attribute{Name: "Nproc", Kind: attr.Integer, Default: "8",
+		Description: "Number of the server's threads."}
+	nfsGraceAttribute = &v1.Attribute{Name: "GraceTime", Kind: attr.Integer, Default: "90",
+		Description: "Seconds in which clients reclaim locks after a start, and others get none. Also their lease."}
+)
+
 var nfsSetting = host.Setting{
 	Name: "NFS", Description: "The kernel's NFS server with its daemons. Clients keep their open files and locks " +
 		"when it moves.",
@@ -29,10 +38,8 @@ var nfsSetting = host.Setting{
 		{Name: "StateDir", Kind: attr.Path,
 			Description: "Directory on the shared file system for the list of clients. Without it they lose their " +
 				"locks."},
-		{Name: "Nproc", Kind: attr.Integer, Default: "8", Description: "Number of the server's threads."},
-		{Name: "GraceTime", Kind: attr.Integer, Default: "90",
-			Description: "Seconds in which clients reclaim locks after a start, and others get none. Also their " +
-				"lease."},
+		nfsThreadsAttribute,
+		nfsGraceAttribute,
 		{Name: "Version3", Kind: attr.Boolean, Default: "false", Description: "Serve version 3 beside version 4."},
 	},
 	Tools: []string{"rpc.nfsd", "rpc.mountd", "nfsdcld", "unshare"},
@@ -101,7 +108,7 @@ func startNFS(ctx context.Context, r host.Subject) error {
 		return err
 	}
 	if nfsThreads() > 0 {
-		return errors.New("another NFS server runs on this node: stop and disable nfs-server.service")
+		return errOtherNFSServer
 	}
 	if err := errors.Join(makeNFSState(r), r.MarkHere()); err != nil {
 		return err
@@ -172,12 +179,19 @@ func mountNFSControls(ctx context.Context, r host.Subject) error {
 
 // stopNFS ends the threads first, which releases the clients' files and locks and keeps their records.
 func stopNFS(ctx context.Context, r host.Subject) error {
-	if r.IsHere() && nfsThreads() > 0 {
-		if err := host.WriteCgroup(nfsdControl, "threads", "0\n"); err != nil {
+	if r.IsHere() {
+		if err := stopNFSThreads(); err != nil {
 			return err
 		}
 	}
 	return r.StopLeftovers(ctx)
+}
+
+func stopNFSThreads() error {
+	if nfsThreads() == 0 {
+		return nil
+	}
+	return host.WriteCgroup(nfsdControl, "threads", "0\n")
 }
 
 var nfsRestartSetting = host.Setting{

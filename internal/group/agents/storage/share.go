@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -55,9 +56,10 @@ var shareSetting = host.Setting{
 		return host.IsUp()
 	},
 	Up: func(ctx context.Context, r host.Subject) error {
-		args := []string{"-i", "-o", cmp.Or(r.Attributes["Options"], "ro")}
-		return r.Do(ctx, "exportfs", append(args,
-			exportsOf(r.Attributes["PathName"], shareClients(r.Attributes))...)...)
+		if dir := r.Attributes["PathName"]; mountOfPath(dir).FSType == cfsType {
+			return fmt.Errorf("%s is in a cluster file system, whose locks this type can't keep: use CFSShare", dir)
+		}
+		return exportDirectory(ctx, r)
 	},
 	Down: func(ctx context.Context, r host.Subject) error {
 		clients, err := exportedTo(r.Attributes["PathName"])
@@ -72,6 +74,11 @@ var (
 	nfsClient     = regexp.MustCompile(`^[\w*?@:][\w*?.:/-]*$`)
 	exportOptions = regexp.MustCompile(`^[\w=:/@+.,-]+$`)
 )
+
+func exportDirectory(ctx context.Context, r host.Subject) error {
+	args := []string{"-i", "-o", cmp.Or(r.Attributes["Options"], "ro")}
+	return r.Do(ctx, "exportfs", append(args, exportsOf(r.Attributes["PathName"], shareClients(r.Attributes))...)...)
+}
 
 func shareClients(a map[string]string) []string {
 	all := append(attr.Words(a["OtherClients"]), a["Client"])
