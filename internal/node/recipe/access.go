@@ -21,13 +21,13 @@ func (o *Order) readPorts(texts []string) (all []string) {
 	list := strings.Join(o.Values.ExpandAll(texts), " ")
 	for word := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
 		if p, err := firewall.ParsePorts(word); err != nil {
-			o.refuse("%v", err)
+			o.Refuse("%v", err)
 		} else if !slices.Contains(all, p.String()) {
 			all = append(all, p.String())
 		}
 	}
 	if len(all) > maxPorts {
-		o.refuse("name at most %d ports: write ranges, as in 8000-8010", maxPorts)
+		o.Refuse("name at most %d ports: write ranges, as in 8000-8010", maxPorts)
 	}
 	return all
 }

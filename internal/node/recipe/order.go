@@ -63,7 +63,7 @@ func Read(r *v1.Recipe, q *v1.CreateServiceRequest, nodes []*v1.Node) *Order {
 		o.Values[name] = ""
 	}
 	if !ValidName(o.Name) {
-		o.refuse("%q can't name a service: write a small letter, then up to 31 small letters, digits, - and _", o.Name)
+		o.Refuse("%q can't name a service: write a small letter, then up to 31 small letters, digits, - and _", o.Name)
 		o.Name = ""
 	}
 	o.Values["name"] = o.Name
@@ -80,7 +80,8 @@ func Read(r *v1.Recipe, q *v1.CreateServiceRequest, nodes []*v1.Node) *Order {
 	return o
 }
 
-func (o *Order) refuse(format string, args ...any) {
+// Refuse notes a problem.
+func (o *Order) Refuse(format string, args ...any) {
 	o.Problems = append(o.Problems, fmt.Sprintf(format, args...))
 }
 
@@ -98,7 +99,7 @@ func (o *Order) addNode(name string, nodes []*v1.Node) bool {
 		names = append(names, n.GetName())
 	}
 	if !slices.Contains(names, name) {
-		o.refuse("there is no node %q; %s", name, protoyaml.DidYouMean(name, names, "nodes"))
+		o.Refuse("there is no node %q; %s", name, protoyaml.DidYouMean(name, names, "nodes"))
 		return false
 	}
 	if !slices.Contains(o.Nodes, name) {
@@ -116,12 +117,12 @@ func (o *Order) readDisks(q *v1.CreateServiceRequest, nodes []*v1.Node) {
 	}
 	for _, disk := range q.GetErase() {
 		if !slices.Contains(q.GetDisks(), disk) {
-			o.refuse("--erase %q names none of the disks: write it as after --disk", disk)
+			o.Refuse("--erase %q names none of the disks: write it as after --disk", disk)
 		}
 	}
 	if !OnMirror(o.Storage) {
 		if len(q.GetDisks()) > 0 || q.GetSize() != "" {
-			o.refuse("this service has no mirror: leave out --disk and --size")
+			o.Refuse("this service has no mirror: leave out --disk and --size")
 		}
 		return
 	}
@@ -130,22 +131,22 @@ func (o *Order) readDisks(q *v1.CreateServiceRequest, nodes []*v1.Node) {
 	for i, text := range q.GetDisks() {
 		switch node, file, _ := strings.Cut(text, ":"); {
 		case !isPath(file):
-			o.refuse("--disk %q: write a node and a path, as in n1:/dev/sdb", text)
+			o.Refuse("--disk %q: write a node and a path, as in n1:/dev/sdb", text)
 		case slices.Contains(q.GetDisks()[:i], text):
-			o.refuse("--disk %s is given twice", text)
+			o.Refuse("--disk %s is given twice", text)
 		case o.addNode(node, nodes):
 			o.Disks = append(o.Disks, Disk{Node: node, Path: file, Erase: slices.Contains(q.GetErase(), text)})
 		}
 	}
 	if len(o.Nodes) < 2 && len(o.Problems) == before {
-		o.refuse("a mirror needs disks of two nodes, as in --disk n1:/dev/sdb --disk n2:/dev/sdb")
+		o.Refuse("a mirror needs disks of two nodes, as in --disk n1:/dev/sdb --disk n2:/dev/sdb")
 	}
 	if q.GetSize() == "" {
 		return
 	}
 	size, err := human.ParseSize(q.GetSize())
 	if err != nil || size < leastSize {
-		o.refuse("--size %q: write at least %s, as in 100G", q.GetSize(), human.Size(leastSize))
+		o.Refuse("--size %q: write at least %s, as in 100G", q.GetSize(), human.Size(leastSize))
 		return
 	}
 	o.Size = size
@@ -165,7 +166,7 @@ func (o *Order) readNodes(q *v1.CreateServiceRequest, nodes []*v1.Node) {
 		}
 	}
 	if len(o.Nodes) < 2 && !OnMirror(o.Storage) && len(o.Problems) == before {
-		o.refuse("a service needs two nodes to survive the loss of one")
+		o.Refuse("a service needs two nodes to survive the loss of one")
 	}
 	var hosts []string
 	for _, n := range nodes {
@@ -180,10 +181,10 @@ func (o *Order) readDir(dir string) {
 	switch {
 	case o.Storage != Files && o.Storage != Local:
 		if dir != "" {
-			o.refuse("this service has no directory: leave out --dir")
+			o.Refuse("this service has no directory: leave out --dir")
 		}
 	case dir != "" && !isPath(dir):
-		o.refuse("--dir %q: write %s", dir, aPath)
+		o.Refuse("--dir %q: write %s", dir, aPath)
 	default:
 		o.Dir = path.Clean(cmp.Or(dir, "/srv/"+o.Name))
 		o.Values["dir"], o.Values["data"] = o.Dir, o.Dir+"/data"
@@ -198,13 +199,13 @@ func (o *Order) readFrom(from string) {
 	switch {
 	case from == "":
 	case o.Recipe.GetFrom() == "" || o.Storage == None:
-		o.refuse("this service takes no data in: leave out --from")
+		o.Refuse("this service takes no data in: leave out --from")
 	case !isPath(file):
-		o.refuse("--from %q: write %s, with NODE: before it unless it is on the first node", from, aPath)
+		o.Refuse("--from %q: write %s, with NODE: before it unless it is on the first node", from, aPath)
 	case node != "" && !slices.Contains(o.Nodes, node):
-		o.refuse("--from %q is on none of the service's nodes", from)
+		o.Refuse("--from %q is on none of the service's nodes", from)
 	case o.Dir != "" && Overlap(path.Clean(file), o.Dir):
-		o.refuse("--from %s overlaps the service's directory %s: choose another one with --dir", file, o.Dir)
+		o.Refuse("--from %s overlaps the service's directory %s: choose another one with --dir", file, o.Dir)
 	default:
 		o.Lead(node)
 		o.From = path.Clean(file)
@@ -222,14 +223,14 @@ func (o *Order) readAddress(text string) {
 	wanted := o.Recipe.GetAddress()
 	switch p, err := netip.ParsePrefix(text); {
 	case text == "" && wanted == v1.RecipeAddress_RECIPE_ADDRESS_REQUIRED:
-		o.refuse("name a free address for clients, %s", example)
+		o.Refuse("name a free address for clients, %s", example)
 	case text == "":
 	case wanted == v1.RecipeAddress_RECIPE_ADDRESS_UNSPECIFIED:
-		o.refuse("this service takes no address: leave out --address")
+		o.Refuse("this service takes no address: leave out --address")
 	case err != nil:
-		o.refuse("--address %q: write an address with its prefix length, %s", text, example)
+		o.Refuse("--address %q: write an address with its prefix length, %s", text, example)
 	case !p.Addr().IsGlobalUnicast() || atEdge(p):
-		o.refuse("--address %s can't be that of a machine", p)
+		o.Refuse("--address %s can't be that of a machine", p)
 	default:
 		o.Address = p
 		ip := p.Addr().String()
@@ -256,16 +257,16 @@ func (o *Order) readParameters(given map[string]string) {
 		}
 		switch fix := misfit(p, value); {
 		case value == "" && p.GetRequired():
-			o.refuse("give --set %s=VALUE: %s", p.GetName(), p.GetDescription())
+			o.Refuse("give --set %s=VALUE: %s", p.GetName(), p.GetDescription())
 		case value != "" && fix != "":
-			o.refuse("--set %s=%q: write %s", p.GetName(), value, fix)
+			o.Refuse("--set %s=%q: write %s", p.GetName(), value, fix)
 		default:
 			o.Values[p.GetName()] = value
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		if !slices.Contains(names, name) {
-			o.refuse("recipe %s has no parameter %q; %s", o.Recipe.GetName(), name,
+			o.Refuse("recipe %s has no parameter %q; %s", o.Recipe.GetName(), name,
 				protoyaml.DidYouMean(name, names, "parameters"))
 		}
 	}

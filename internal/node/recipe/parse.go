@@ -80,6 +80,11 @@ func check(r *v1.Recipe) []protoyaml.Fault {
 		c.uses("parameters", p.GetDefault())
 		c.define("parameters", p.GetName())
 	}
+	if OnClusterFS(r) {
+		c.must(slices.Contains(c.known, CFSPath), "parameters", "write one with the name "+CFSPath)
+		c.define("groups", CFSGroup)
+		c.define("groups", CFSVolume)
+	}
 	c.uses("users", r.GetUsers()...)
 	c.uses("ports", r.GetPorts()...)
 	c.uses("clientPorts", r.GetClientPorts()...)

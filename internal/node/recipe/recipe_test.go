@@ -55,7 +55,9 @@ func fitting(r *v1.Recipe) *v1.CreateServiceRequest {
 		q.Address = "10.0.1.100/24"
 	}
 	for _, p := range r.GetParameters() {
-		if p.GetRequired() {
+		if p.GetName() == CFSPath {
+			q.Parameters[CFSPath] = "/srv/home"
+		} else if p.GetRequired() {
 			q.Parameters[p.GetName()] = "word"
 		} else if p.GetName() == "datadir" {
 			q.Parameters[p.GetName()] = "/var/lib/shop"
@@ -82,6 +84,7 @@ func TestRecipesMakeValidGroups(t *testing.T) {
 					o.Values["id"] = "word.service"
 				}
 			}
+			o.Values[CFSGroup] = "cvm"
 			o.Values[GuestCPU], o.Values[GuestState] = "x86-64-v3", "shop/"+StateVolumeName
 			cfg.Groups = append(cfg.Groups, o.Groups(map[string]string{"n1": "eth0", "n2": "ens3"}, "cvm")...)
 			if faults := config.Check(cfg, catalog.Types(), catalog.Check); len(faults)+len(o.Problems) > 0 {

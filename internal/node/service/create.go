@@ -42,11 +42,12 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	if err != nil {
 		return nil, err
 	}
-	o := recipe.Read(r, withNotedPorts(cfg, r, q), cfg.GetNodes())
+	o := recipe.Read(r, withMountingNodes(cfg, r, withNotedPorts(cfg, r, q)), cfg.GetNodes())
 	p := newPlan(cluster, "create", q.GetName())
 	p.run.Command = printable(createCommand(r, q))
 	p.afterFailure = "The same command checks everything again, and goes on from there if it can"
 	c := &creation{site: site{p, o.Name, r.GetName(), o.Values}, Order: o, cfg: cfg, noFirewall: q.GetNoFirewall()}
+	c.checkClusterFS()
 	for _, problem := range o.Problems {
 		c.fail("", "%s", problem)
 	}

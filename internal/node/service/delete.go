@@ -129,6 +129,9 @@ func (d *deletion) addCleanup(ctx context.Context, r *v1.Recipe, origin *v1.Serv
 	q := &v1.CreateServiceRequest{Name: d.name, Nodes: d.nodes, Address: given["address"], Dir: given["dir"],
 		Parameters: given}
 	d.values = recipe.Read(r, q, cfg.GetNodes()).Values
+	if recipe.OnClusterFS(r) {
+		d.values[recipe.CFSVolume] = clusterFSOf(cfg, d.values[recipe.CFSPath]).volume
+	}
 	var nodes []string
 	for _, node := range d.nodes {
 		if d.cluster.Running(ctx, node) {
