@@ -93,6 +93,12 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 // forWholeSystems log in to machines in QEMU, and slow their clocks down.
 var forWholeSystems = []need{{"ssh", "openssh-client"}, {"faketime", "faketime"}}
 
+// forSMB has clients that take locks.
+var forSMB = slices.Concat(forSystem, []need{
+	{"smbtorture", "samba-testsuite"},
+	{"/usr/lib/python3/dist-packages/impacket", "python3-impacket"},
+})
+
 // emulator runs programs for arm64.
 var emulator = []need{{"qemu-aarch64", "qemu-user"}}
 

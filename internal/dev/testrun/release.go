@@ -132,6 +132,9 @@ func clusterSuites() []suite {
 		return suite{name: name, area: area, about: about, tests: tests,
 			root: true, needs: forSystem, actions: []action{npm, holdfast}}
 	}
+	samba := lab("fs-samba", "fs", "the recipe cfs-samba, with smbtorture's tests of locks", "long",
+		named(labDir, "TestSambaOnAClusterFS"))
+	samba.needs = forSMB
 	return []suite{
 		{
 			name: "long-labs", area: "code", about: "the longest tests of the lab",
@@ -157,6 +160,7 @@ func clusterSuites() []suite {
 			named(labDir, "TestRedisAgent", "TestMySQLAgent", "TestGaleraAgent", "TestPAFAgent", "TestPgsqlAgent")),
 		lab("recipes", "services", "a service by each recipe that needs no systemd loses its node", "long",
 			containing(labDir, "TestRecipes")),
+		samba,
 		lab("firewalls", "services", "set-up and services behind firewalld, and behind another firewall", "long",
 			named(labDir, "TestFirewalldAtSetup", "TestFirewalldLetsClientsIn", "TestFirewallOfAnotherKind")),
 		lab("guest-state", "services", "a guest keeps its UEFI variables and its TPM, and boots securely", "long",
@@ -234,6 +238,10 @@ func machineSuites() []suite {
 		{
 			name: "vm-nfs", area: "services", about: "the recipe nfs in QEMU",
 			needs: forSystem, machines: []string{"nfs"},
+		},
+		{
+			name: "vm-fs-nfs", area: "fs", about: "the recipe cfs-nfs on Linux 6.1 and 6.12 in QEMU",
+			needs: forSystem, machines: []string{"cfs-nfs"},
 		},
 		{
 			name: "vm-gfs2", area: "fs", about: "GFS2 on Linux 6.1 and 6.12 in QEMU, from Debian 12's packages",

@@ -24,17 +24,21 @@ var gfs2Machine = machine{
 
 // testGFS2 runs the steps of gfs2.go on two machines, each with its own kernel.
 func testGFS2(ctx context.Context, m *machine, first *bootimage.Kernel, work string, verbose bool) error {
-	cache, err := bootimage.Cache()
-	if err != nil {
-		return err
-	}
-	cache = filepath.Join(cache, "second") // apart, so that it never stands in for the usual kernel
-	if err := os.MkdirAll(cache, 0o700); err != nil {
-		return err
-	}
-	second, err := bootimage.Fetch(ctx, cache, secondKernel)
+	second, err := fetchSecondKernel(ctx)
 	if err != nil {
 		return err
 	}
 	return m.runOnPair(ctx, gfs2Steps, [2]*bootimage.Kernel{first, second}, work, verbose)
+}
+
+func fetchSecondKernel(ctx context.Context) (*bootimage.Kernel, error) {
+	cache, err := bootimage.Cache()
+	if err != nil {
+		return nil, err
+	}
+	cache = filepath.Join(cache, "second") // apart, so that it never stands in for the usual kernel
+	if err := os.MkdirAll(cache, 0o700); err != nil {
+		return nil, err
+	}
+	return bootimage.Fetch(ctx, cache, secondKernel)
 }

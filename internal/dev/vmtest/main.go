@@ -72,6 +72,7 @@ type machine struct {
 var machines = []machine{
 	agentsMachine,
 	gfs2Machine,
+	cfsNFSMachine,
 	nfsMachine,
 	drbdMachine,
 	devicesMachine("devices", "^TestVMDevices$", "", "nbd"),

@@ -21,6 +21,7 @@ import (
 //	flock FILE       waits for its flock
 //	count FILE N     adds 1 to the file's number N times, under a lock
 //	append FILE TAG  appends "TAG N" under a lock, and prints "TAG synced N" after each fsync
+//	own FILE TAG     the same under one lock that it keeps
 func load(args []string) error {
 	if len(args) < 2 {
 		return errors.New("which load, on which file?")
@@ -42,7 +43,10 @@ func load(args []string) error {
 	case "count":
 		return count(f, last)
 	case "append":
-		return appendRecords(f, last)
+		return appendRecords(f, last, locked)
+	case "own":
+		asItIs := func(_ *os.File, do func() error) error { return do() }
+		return locked(f, func() error { return appendRecords(f, last, asItIs) })
 	}
 	return fmt.Errorf("there is no load %s", args[0])
 }
@@ -107,10 +111,10 @@ func count(f *os.File, times string) error {
 	return err
 }
 
-func appendRecords(f *os.File, tag string) error {
+func appendRecords(f *os.File, tag string, around func(*os.File, func() error) error) error {
 	const pace = 200 * time.Millisecond // leaves an emulated processor to the daemons
 	for n := 1; ; n++ {
-		err := locked(f, func() error {
+		err := around(f, func() error {
 			if _, err := f.Seek(0, io.SeekEnd); err != nil {
 				return err
 			}
