@@ -20,7 +20,7 @@ const exportPatience = 10 * time.Second
 // stepExport passes a step on to the server. The agent has changed its note before.
 func (c *clientDaemon) stepExport(q *fspb.Request) *fspb.Reply {
 	c.exports = c.dir.Noted(mountdir.Exports) != ""
-	return c.core.Ask(q)
+	return c.core.AskNew(q)
 }
 
 // isNFSServer looks each time, since threads come and go. A node in a container sees the kernel's threads as 0.

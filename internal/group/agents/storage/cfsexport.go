@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -52,7 +53,7 @@ func exportOf(r host.Subject) (cfsExport, error) {
 	path := r.Attributes["PathName"]
 	mount := mountOfPath(path)
 	e, found := findExport(r, func(e cfsExport) bool { return e.order.Point == mount.Point })
-	if !found || mount.FSType != cfsType {
+	if !found || !clusterfs.IsMountType(mount.FSType) {
 		return e, fmt.Errorf("%s is in no cluster file system that this node mounts; see holdfast fs list", path)
 	}
 	if e.order.Flags&unix.MS_RDONLY != 0 {

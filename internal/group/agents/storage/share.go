@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -56,7 +57,7 @@ var shareSetting = host.Setting{
 		return host.IsUp()
 	},
 	Up: func(ctx context.Context, r host.Subject) error {
-		if dir := r.Attributes["PathName"]; mountOfPath(dir).FSType == cfsType {
+		if dir := r.Attributes["PathName"]; clusterfs.IsMountType(mountOfPath(dir).FSType) {
 			return fmt.Errorf("%s is in a cluster file system, whose locks this type can't keep: use CFSShare", dir)
 		}
 		return exportDirectory(ctx, r)
