@@ -70,6 +70,8 @@ type Order struct {
 	Flags uintptr `json:"flags"`
 	// Label is the SELinux context of all files.
 	Label string `json:"label,omitempty"`
+	// Exportable: the kernel finds files by their handles. It learns that only at a mount, and not at an upgrade.
+	Exportable bool `json:"exportable,omitempty"`
 }
 
 // Begin empties the directory, and leaves an order in it.

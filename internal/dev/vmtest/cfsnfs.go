@@ -47,7 +47,10 @@ func shareDirectory(n1, n2 *directed) {
 	const create = "holdfast service create cfs-nfs files --yes --address 10.9.0.100/24 --set grace=40 --set path="
 	n1.run(installNFS)
 	n2.run(installNFS)
-	n1.run("holdfast fs create data/home --size 300M --mirrors 2 --mount /srv/home")
+	// An emulated processor can't mirror the usual log of 64 MiB before the data path's timers expire.
+	n1.run("holdfast volume create data/home --size 32M --mirrors 2; holdfast volume attach data/home")
+	n1.run("mkfs.xfs -q -K --unsupported /dev/holdfast/data/home; holdfast volume detach data/home")
+	n1.run("holdfast fs create data/home --adopt --mount /srv/home")
 	n1.run("mkdir -m 777 " + shared)
 	n1.refuses(create+shared+" --set options=rw,async", "leave out async")
 	n1.run(create+shared, "files runs on n1, and n2 can take it over", "mount -t nfs4 10.9.0.100:"+shared+" /mnt")

@@ -6,12 +6,11 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
+	"github.com/holdfast-ha/holdfast/internal/linux/proc"
 )
 
 // exportPatience is longer than a failover leaves an export without a node.
@@ -31,20 +30,12 @@ func (c *clientDaemon) isNFSServer(thread uint32) bool {
 	if thread == 0 {
 		return true
 	}
-	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", thread)) // a thread of the server awaits its answer
-	return isNFSThread(string(stat))
-}
-
-// isNFSThread reads a line of /proc/PID/stat. Any program can take the name, but not the flag.
-func isNFSThread(stat string) bool {
-	const flagsField, kernelThread = 6, 0x00200000
-	end := strings.LastIndexByte(stat, ')') + 1
-	fields := strings.Fields(stat[end:])
-	if !strings.HasSuffix(stat[:end], "(nfsd)") || len(fields) <= flagsField {
+	if name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", thread)); string(name) != "nfsd\n" {
 		return false
 	}
-	flags, _ := strconv.ParseUint(fields[flagsField], 10, 64)
-	return flags&kernelThread != 0
+	const kernelThread = 0x200000 // any program can take the name, but not this flag
+	stat, err := proc.ReadStat(int(thread))
+	return err == nil && stat.Flags&kernelThread != 0
 }
 
 // tellReservations has the agent warn while files stay reserved for an export that no node runs.

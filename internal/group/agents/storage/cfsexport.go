@@ -48,22 +48,40 @@ func begunExport(r host.Subject) (_ cfsExport, found bool) {
 	return findExport(r, func(e cfsExport) bool { return e.dir.Noted(mountdir.Exports) == r.Resource })
 }
 
-// exportOf finds the mount that has a resource's directory.
+// mountedExport finds the mount that has a resource's directory.
+func mountedExport(r host.Subject) (_ cfsExport, found bool) {
+	mount := mountOfPath(r.Attributes["PathName"])
+	return findExport(r, func(e cfsExport) bool {
+		return e.order.Point == mount.Point && clusterfs.IsMountType(mount.FSType)
+	})
+}
+
+// exportOf is mountedExport with the checks for a start.
 func exportOf(r host.Subject) (cfsExport, error) {
 	path := r.Attributes["PathName"]
-	mount := mountOfPath(path)
-	e, found := findExport(r, func(e cfsExport) bool { return e.order.Point == mount.Point })
-	if !found || !clusterfs.IsMountType(mount.FSType) {
+	e, found := mountedExport(r)
+	if !found {
 		return e, fmt.Errorf("%s is in no cluster file system that this node mounts; see holdfast fs list", path)
 	}
-	if e.order.Flags&unix.MS_RDONLY != 0 {
-		return e, fmt.Errorf("this node mounts %s read-only, so it can't keep the list of clients", e.order.Volume)
+	if err := e.checkMount(); err != nil {
+		return e, err
 	}
 	plain, _ := filepath.EvalSymlinks(path)
 	if info, err := os.Stat(path); err != nil || !info.IsDir() || plain != path {
 		return e, fmt.Errorf("%s is no directory, or its path has a symbolic link", path)
 	}
 	return e, nil
+}
+
+func (e cfsExport) checkMount() error {
+	if !e.order.Exportable {
+		return fmt.Errorf("an older release has mounted %s here, so clients would lose their handles: run holdfast "+
+			"fs unmount %[1]s --nodes %s, and mount it again", e.order.Volume, e.Host.Node)
+	}
+	if e.order.Flags&unix.MS_RDONLY != 0 {
+		return fmt.Errorf("this node mounts %s read-only, so it can't keep the list of clients", e.order.Volume)
+	}
+	return nil
 }
 
 // mountOfPath does not touch the path, which may hang.

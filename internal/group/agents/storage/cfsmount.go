@@ -155,6 +155,7 @@ func (m cfsMount) online(ctx context.Context) error {
 	flags, label, _ := cfsOptions(m.a["MountOpt"])
 	err = m.dir.Begin(mountdir.Order{
 		Volume: m.volume, Resource: m.Resource, Session: session, Point: m.point, Flags: flags, Label: label,
+		Exportable: true,
 	})
 	if err == nil {
 		err = m.startKeeper()

@@ -38,6 +38,15 @@ var cfsShareSetting = host.Setting{
 func cfsShareKind() host.Kind {
 	k := cfsShareSetting.Kind()
 	k.Type.Limits.MonitorInterval = attr.Seconds(2) // the monitor frees the files that were reserved for reclaims
+	findTools := k.Drill
+	k.Drill = func(ctx context.Context, a map[string]string, d *host.Findings) {
+		findTools(ctx, a, d)
+		if export, mounted := mountedExport(host.Subject{Place: d.Host.Place(d.Key), Attributes: a}); mounted {
+			if err := export.checkMount(); err != nil {
+				d.Fails("%v", err)
+			}
+		}
+	}
 	return k
 }
 
