@@ -241,7 +241,7 @@ func machineSuites() []suite {
 		},
 		{
 			name: "vm-fs-nfs", area: "fs", about: "the recipe cfs-nfs on Linux 6.1 and 6.12 in QEMU",
-			needs: forSystem, machines: []string{"cfs-nfs"},
+			needs: slices.Concat(forSystem, forWholeSystems), machines: []string{"cfs-nfs"},
 		},
 		{
 			name: "vm-gfs2", area: "fs", about: "GFS2 on Linux 6.1 and 6.12 in QEMU, from Debian 12's packages",

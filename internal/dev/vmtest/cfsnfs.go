@@ -14,7 +14,7 @@ import (
 // The recipe cfs-nfs, with Linux 6.1 on n1 and 6.12 on n2. The client is on n2, and the export begins on n1.
 
 var cfsNFSMachine = machine{
-	name: "cfs-nfs", direct: testCFSNFS,
+	name: "cfs-nfs", direct: testCFSNFS, slow: true,
 	modules:  slices.Concat(nfsMachine.modules, []string{"fuse", "xfs", "loop"}),
 	packages: nfsMachine.packages, files: nfsMachine.files,
 	programs: []string{"mkfs.xfs"},
@@ -24,11 +24,11 @@ var cfsNFSSteps = []pairStep{
 	{"a cluster forms", formCluster},
 	{"the recipe exports a directory of a cluster file system", shareDirectory},
 	{"a client and a node see each other's writes and locks", workTogether},
-	{"a silent client loses its lock", silenceClient},
 	{"a client's lock binds the nodes through two switches", switchShare},
 	{"it binds them when the daemons are killed", killShareDaemons},
 	{"it binds them when the exporter and the file system's server lose their power", killExporter},
 	{"a stopped export keeps its locks until its clients are forgotten", abandonShare},
+	{"a silent client loses its lock", silenceClient},
 	{"a deletion frees the locks", deleteShare},
 }
 
@@ -44,10 +44,10 @@ func testCFSNFS(ctx context.Context, m *machine, first *bootimage.Kernel, work s
 }
 
 func shareDirectory(n1, n2 *directed) {
-	const create = "holdfast service create cfs-nfs files --yes --address 10.9.0.100/24 --set grace=40 --set path="
+	const create = "holdfast service create cfs-nfs files --yes --address 10.9.0.100/24 --set path="
 	n1.run(installNFS)
 	n2.run(installNFS)
-	// An emulated processor can't mirror the usual log of 64 MiB before the data path's timers expire.
+	// An emulated processor would mirror the usual log of 64 MiB for minutes.
 	n1.run("holdfast volume create data/home --size 32M --mirrors 2; holdfast volume attach data/home")
 	n1.run("mkfs.xfs -q -K --unsupported /dev/holdfast/data/home; holdfast volume detach data/home")
 	n1.run("holdfast fs create data/home --adopt --mount /srv/home")
@@ -62,12 +62,12 @@ func workTogether(n1, n2 *directed) {
 		n2.run("echo "+word+" >"+shared+"/order; cat /mnt/order; cat /mnt/order", word+"\n"+word)
 	}
 	n2.run("touch /mnt/count /mnt/node")
-	client := n2.start("/test load count /mnt/count 30")
-	n1.run("/test load count " + shared + "/count 30")
+	client := n2.start("/test load count /mnt/count 10")
+	n1.run("/test load count " + shared + "/count 10")
 	if a := client(); a.status != 0 {
 		n2.failf("the client's count: %s", a.output)
 	}
-	n2.run("cat /mnt/count", "60")
+	n2.run("cat /mnt/count", "20")
 	holder := background(n2, "keep", shared+"/node", "node")
 	n2.awaitLine("node holds")
 	n2.run("/test load try /mnt/node", taken)
@@ -75,20 +75,10 @@ func workTogether(n1, n2 *directed) {
 	n2.await("/test load try /mnt/node", "blocked=false fcntl=true")
 }
 
-func silenceClient(n1, n2 *directed) {
-	silent := background(n2, "keep", "/mnt/silent", "silent")
-	n2.awaitLine("silent holds")
-	n2.run("ip route add blackhole 10.9.0.100/32")
-	n1.run("/test load try "+shared+"/silent", "blocked=true")
-	background(n1, "keep", shared+"/silent", "heir")
-	n1.awaitLine("heir holds")
-	n2.run("ip route del blackhole 10.9.0.100/32; kill " + silent)
-	n2.run("mkdir -p /mnt/deep/down")
-}
-
 // switchShare starts what runs until the export is abandoned. The rivals wait for the client's lock, so they would get
 // it in the shortest gap.
 func switchShare(n1, n2 *directed) {
+	n2.run("mkdir -p /mnt/deep/down")
 	background(n2, "own", "/mnt/deep/down/records", "client")
 	awaitRecord(n2)
 	background(n1, "keep", shared+"/deep/down/records", "rival")
@@ -151,8 +141,20 @@ func abandonShare(_, n2 *directed) {
 	n2.run("holdfast fs forget-clients data/home")
 	n2.awaitLine("rival holds")
 	n2.run("kill $(ps -o pid,args | awk '/records [r]ival/ {print $1}')") // so that it is not what refuses the reclaim
+	n2.run("holdfast export | sed '/GraceTime/s/90/10/' | holdfast apply -f -") // for the next step
 	n2.run("holdfast group online files")
 	n2.awaitLine("records: input/output error")
+}
+
+func silenceClient(_, n2 *directed) {
+	const route = " local 10.9.0.100 dev eth0 table 255"
+	background(n2, "keep", "/mnt/silent", "silent")
+	n2.awaitLine("silent holds")
+	n2.run("/test load try "+shared+"/silent", "blocked=true")
+	n2.run("ip route del" + route)
+	background(n2, "keep", shared+"/silent", "heir")
+	n2.awaitLine("heir holds")
+	n2.run("ip route add" + route)
 }
 
 func deleteShare(_, n2 *directed) {

@@ -20,6 +20,9 @@ import (
 // stepLimit is for each command and each wait of a directed machine.
 const stepLimit = 3 * time.Minute
 
+// slowdown of slow clocks.
+const slowdown = 5
+
 // A directed machine runs vmshell, and the test runs outside. Its methods end the test by a panic with a failure.
 type directed struct {
 	ctx     context.Context
@@ -27,6 +30,8 @@ type directed struct {
 	args    []string
 	socket  string
 	verbose bool
+	// slow: its clocks are.
+	slow bool
 
 	qemu  *exec.Cmd
 	port  net.Conn
@@ -56,6 +61,14 @@ func (d *directed) must(err error) {
 	}
 }
 
+// wall returns how long a time of the machine lasts outside.
+func (d *directed) wall(inside time.Duration) time.Duration {
+	if d.slow {
+		return slowdown * inside
+	}
+	return inside
+}
+
 // powerOn returns before the machine has booted.
 func (d *directed) powerOn() {
 	l, err := net.ListenUnix("unix", &net.UnixAddr{Name: d.socket, Net: "unix"})
@@ -64,6 +77,10 @@ func (d *directed) powerOn() {
 	d.qemu = exec.CommandContext(d.ctx, qemu, append(slices.Clone(d.args),
 		"-device", "virtio-serial-pci", "-chardev", "socket,id=shell,path="+d.socket,
 		"-device", "virtserialport,chardev=shell")...)
+	if d.slow {
+		d.qemu.Env = append(d.qemu.Environ(), "LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1",
+			fmt.Sprint("FAKETIME=+0 x", 1.0/slowdown))
+	}
 	console, err := d.qemu.StdoutPipe()
 	d.must(err)
 	d.qemu.Stderr = d.qemu.Stdout
@@ -72,7 +89,7 @@ func (d *directed) powerOn() {
 	d.lines, d.answers, d.ended = nil, map[int]answer{}, make(chan struct{})
 	d.mu.Unlock()
 	go d.readConsole(console, d.qemu, d.ended)
-	d.must(l.SetDeadline(time.Now().Add(stepLimit)))
+	d.must(l.SetDeadline(time.Now().Add(d.wall(stepLimit))))
 	d.port, err = l.Accept()
 	d.must(err)
 	go d.readAnswers(d.port)
@@ -125,7 +142,7 @@ func (d *directed) isOff() bool {
 
 // until waits for a condition, which it tests with the lock held.
 func (d *directed) until(what string, holds func() bool) {
-	for end := time.Now().Add(stepLimit); ; d.must(retry.Sleep(d.ctx, 20*time.Millisecond)) {
+	for end := time.Now().Add(d.wall(stepLimit)); ; d.must(retry.Sleep(d.ctx, 20*time.Millisecond)) {
 		off := d.isOff()
 		d.mu.Lock()
 		done := holds()
@@ -136,7 +153,7 @@ func (d *directed) until(what string, holds func() bool) {
 		case off:
 			d.failf("the machine has ended during the wait for %s", what)
 		case time.Now().After(end):
-			d.failf("waited %v for %s", stepLimit, what)
+			d.failf("waited %v for %s", d.wall(stepLimit), what)
 		}
 	}
 }
@@ -180,7 +197,7 @@ func (d *directed) refuses(command string, want ...string) {
 
 // await repeats a command until it succeeds, and prints all that is wanted.
 func (d *directed) await(command string, want ...string) {
-	for end := time.Now().Add(stepLimit); ; d.must(retry.Sleep(d.ctx, time.Second)) {
+	for end := time.Now().Add(d.wall(stepLimit)); ; d.must(retry.Sleep(d.ctx, d.wall(time.Second))) {
 		a := d.start(command)()
 		if a.status == 0 && containsAll(a.output, want) {
 			return

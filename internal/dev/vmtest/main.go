@@ -47,6 +47,8 @@ type machine struct {
 	benchmark bool
 	// It needs a kernel that is newer than that of Debian's release.
 	recent bool
+	// The clocks of its pair are slow. At the real pace, emulation can't keep the timers of a cluster file system.
+	slow bool
 	// Further arguments of qemu.
 	qemu []string
 	// Not empty: it has a disk of 16 MiB, /dev/vda, with these options of qemu.
