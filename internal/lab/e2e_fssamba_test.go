@@ -37,7 +37,7 @@ for line in sys.stdin:
 
 // underLock runs the command that follows it while it has the lock of the file ledger.
 const underLock = `/usr/bin/python3 -c 'import fcntl, subprocess, sys
-f = open("/run/home/scans/ledger", "r+")
+f = open("/run/cfs/scans/ledger", "r+")
 fcntl.lockf(f, fcntl.LOCK_EX | fcntl.LOCK_NB)
 sys.exit(subprocess.call(sys.argv[1:]))' `
 
@@ -47,8 +47,8 @@ func TestSambaOnAClusterFS(t *testing.T) {
 	defer cancel()
 	r.ctx = ctx
 	client := r.shareBySMB()
-	r.says("n3", "echo gloves | "+client+" -c 'put - ledger'; cat /run/home/scans/ledger", "gloves")
-	r.says("n2", "echo boots >/run/home/scans/ledger; "+client+" -c 'get ledger -'", "boots")
+	r.says("n3", "echo gloves | "+client+" -c 'put - ledger'; cat /run/cfs/scans/ledger", "gloves")
+	r.says("n2", "echo boots >/run/cfs/scans/ledger; "+client+" -c 'get ledger -'", "boots")
 	r.tortureLocks(strings.TrimPrefix(client, "smbclient "))
 
 	const holder, notGranted = "/usr/bin/python3 holder.py", "lock: c0000055"
@@ -71,7 +71,7 @@ func TestSambaOnAClusterFS(t *testing.T) {
 	r.says("n2", underLock+"true")
 	write("shoes", "failed shoes")
 	r.says("n3", client+" -c 'get ledger -'", "socks")
-	r.says("n3", "holdfast service delete scans; cat /run/home/scans/ledger", "socks")
+	r.says("n3", "holdfast service delete scans; cat /run/cfs/scans/ledger", "socks")
 }
 
 // shareBySMB makes a file system and a share, and returns the client's command.
@@ -81,14 +81,14 @@ func (r *reader) shareBySMB() string {
 		r.says(node, "holdfast disk init --create 400M $PWD/"+node+"; holdfast disk share $PWD/"+node)
 	}
 	r.says("n1", `holdfast dg create data --shared n1=$PWD/n1 n2=n2:$PWD/n2 n3=n3:$PWD/n3
-		holdfast fs create data/home --size 300M --mirrors 3 --mount /run/home
-		install -d -o daemon /run/home/scans; ln -s scans /run/home/link`)
+		holdfast fs create data/home --size 300M --mirrors 3 --mount /run/cfs
+		install -d -o daemon /run/cfs/scans; ln -s scans /run/cfs/link`)
 	const create = "holdfast service create --yes cfs-samba scans --address 10.77.1.154/24 --set user=daemon "
 	r.refuses("n1", create+"--dir /run/scans --set path=/run", "is in no cluster file system")
-	r.refuses("n1", create+"--dir /run/scans --set path=/run/home/none", "is no directory")
-	r.refuses("n1", create+"--dir /run/scans --set path=/run/home/link", "has a symbolic link")
-	r.refuses("n1", create+"--dir /run/home/own --set path=/run/home/scans", "overlaps /run/home")
-	said := r.says("n3", create+"--dir /run/scans --set path=/run/home/scans/", "scans runs on n1")
+	r.refuses("n1", create+"--dir /run/scans --set path=/run/cfs/none", "is no directory")
+	r.refuses("n1", create+"--dir /run/scans --set path=/run/cfs/link", "has a symbolic link")
+	r.refuses("n1", create+"--dir /run/cfs/own --set path=/run/cfs/scans", "overlaps /run/cfs")
+	said := r.says("n3", create+"--dir /run/scans --set path=/run/cfs/scans/", "scans runs on n1")
 	const identity = "net -s /run/scans/samba/smb.conf getlocalsid"
 	r.says("n2", identity, r.says("n1", identity, "S-1-5-21-"))
 	r.awaitWholeMirror("n1", "data/home")

@@ -140,7 +140,7 @@ func abandonShare(_, n2 *directed) {
 	demandNoRival(n2)
 	n2.run("holdfast fs forget-clients data/home")
 	n2.awaitLine("rival holds")
-	n2.run("kill $(ps -o pid,args | awk '/records [r]ival/ {print $1}')")       // so that it is not what refuses the reclaim
+	n2.run("kill $(ps -o pid,args | awk '/records [r]ival/ {print $1}')")       // else it refuses the reclaim
 	n2.run("holdfast export | sed '/GraceTime/s/90/10/' | holdfast apply -f -") // for the next step
 	n2.run("holdfast group online files")
 	n2.awaitLine("records: input/output error")
