@@ -130,7 +130,13 @@ func startCFSShare(ctx context.Context, r host.Subject) error {
 	if err := exportDirectory(ctx, r); err != nil {
 		return err
 	}
-	return startNFS(ctx, r)
+	if err := startNFS(ctx, r); err != nil {
+		return err
+	}
+	if err := checkTracker(r); err != nil {
+		return errors.Join(err, stopCFSShare(ctx, r)) // else the next monitor would find it online
+	}
+	return nil
 }
 
 // prepareClientList returns the directory for an epoch's list. Clients in that of another must not reclaim: programs

@@ -59,7 +59,7 @@ func nfsState(r host.Subject, part string) string {
 	return filepath.Join(r.Attributes["StateDir"], part)
 }
 
-// nfsDaemons are the commands of the server's helpers. Each goes into the background when it is ready.
+// nfsDaemons are the commands of the server's helpers. Each goes into the background.
 func nfsDaemons(r host.Subject) [][]string {
 	all := [][]string{{"nfsdcld", "--storagedir", nfsState(r, "v4")}}
 	if r.Attributes["Version3"] != "true" {
@@ -121,6 +121,9 @@ func startNFS(ctx context.Context, r host.Subject) error {
 		if _, err := r.Output(ctx, host.Launch{Argv: append([]string{file}, d[1:]...), Service: true}); err != nil {
 			return err
 		}
+	}
+	if err := awaitTracker(ctx, r); err != nil {
+		return err
 	}
 	nfsd, err := host.Installed("rpc.nfsd")
 	if err != nil {
