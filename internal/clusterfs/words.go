@@ -24,6 +24,8 @@ const (
 	MaxSpares = 256
 	// Subtype names the file system in tables of mounts, after "fuse." or "fuseblk.".
 	Subtype = "holdfs"
+	// SyncingMountType is the type of a mount to which Linux passes sync and syncfs.
+	SyncingMountType = "fuseblk." + Subtype
 	// HiddenName is the directory at the top that no client sees. It has the links of deleted, open files, and spares.
 	HiddenName = ".holdfast"
 	// Version of the protocol. Clients and servers also work with those of version 1.
@@ -35,7 +37,7 @@ const (
 )
 
 // IsMountType says whether a type in a table of mounts is this file system's.
-func IsMountType(name string) bool { return name == "fuse."+Subtype || name == "fuseblk."+Subtype }
+func IsMountType(name string) bool { return name == "fuse."+Subtype || name == SyncingMountType }
 
 // Cost is how much space a change may need, with the blocks that describe its data.
 func Cost(c *fspb.Change, data []byte) int64 {

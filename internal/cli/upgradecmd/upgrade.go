@@ -269,6 +269,9 @@ func (u *upgradeRun) checkWayBack(ctx context.Context) error {
 	if err := checkDevicesGoBack(ctx); err != nil {
 		return err
 	}
+	if err := u.checkMountsGoBack(ctx); err != nil {
+		return err
+	}
 	if err := u.checkGuestsGoBack(ctx); err != nil {
 		return err
 	}
