@@ -302,7 +302,8 @@ func (r run) remove(ctx context.Context, keepVolume bool) error {
 	}
 	if keepVolume {
 		if err := v.use(ctx, makePlain); err != nil {
-			fmt.Fprintf(r.Err, "The volume keeps its directory %s, which you may delete: %v\n", clusterfs.HiddenName, err)
+			fmt.Fprintf(r.Err, "The volume keeps its directory %s, which you may delete: %v\n",
+				clusterfs.HiddenName, err)
 		}
 		return r.Did(name, name+" is a plain volume with XFS now")
 	}
