@@ -123,7 +123,7 @@ func startNFS(ctx context.Context, r host.Subject) error {
 		}
 	}
 	if err := awaitTracker(ctx, r); err != nil {
-		return err
+		r.Host.Log.Warn("NFS clients may not be able to reclaim their locks", "error", err)
 	}
 	nfsd, err := host.Installed("rpc.nfsd")
 	if err != nil {

@@ -18,6 +18,8 @@ import (
 
 // awaitTracker waits until nfsdcld watches for the kernel's pipe, which is the last step of its start.
 func awaitTracker(ctx context.Context, r host.Subject) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
 	for {
 		files := trackerFiles(r)
 		if slices.Contains(files, "anon_inode:inotify") {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -58,7 +57,7 @@ var shareSetting = host.Setting{
 	},
 	Up: func(ctx context.Context, r host.Subject) error {
 		if dir := r.Attributes["PathName"]; clusterfs.IsMountType(mountOfPath(dir).FSType) {
-			return fmt.Errorf("%s is in a cluster file system, whose locks this type can't keep: use CFSShare", dir)
+			r.Host.Log.Warn("a Share can't keep the locks of a cluster file system: use CFSShare", "path", dir)
 		}
 		return exportDirectory(ctx, r)
 	},
