@@ -138,8 +138,9 @@ func mount(device string, flags ...string) (int, error) {
 	if err := unix.FsconfigSetString(config, "source", device); err != nil {
 		return -1, err
 	}
-	// By default XFS allocates up to gigabytes ahead, and would take the room that credits have promised.
-	if err := unix.FsconfigSetString(config, "allocsize", strconv.Itoa(fs.AllocSize)); err != nil {
+	// By default XFS allocates up to gigabytes ahead, and would take the room that credits have promised. It gives
+	// a fixed size to the smallest file too, so this is the least that it takes.
+	if err := unix.FsconfigSetString(config, "allocsize", strconv.Itoa(unix.Getpagesize())); err != nil {
 		return -1, err
 	}
 	for _, flag := range flags {
