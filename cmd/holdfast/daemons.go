@@ -56,9 +56,7 @@ func daemons() []*cobra.Command {
 		})
 	volumed := daemon("volumed", "Run and supervise the volume daemons, iod and vold",
 		func(ctx context.Context, stateDir, runDir string) error {
-			if err := keeper.BecomeFlusher(); err != nil {
-				slog.Warn(err.Error())
-			}
+			warnUnlessFlusher()
 			protect()
 			ctx, stop := supervise.Signals(context.WithoutCancel(ctx))
 			defer stop()
@@ -103,9 +101,7 @@ func fsDaemon(name, short string, run func(context.Context, fsd.Options) error) 
 	var c *cobra.Command
 	c = daemon(name, short, func(ctx context.Context, stateDir, runDir string) error {
 		if name == mountdir.Keeper { // the others inherit both
-			if err := keeper.BecomeFlusher(); err != nil {
-				slog.Warn(err.Error())
-			}
+			warnUnlessFlusher()
 			protect()
 		}
 		ctx, stop := supervise.Signals(context.WithoutCancel(ctx))
@@ -114,6 +110,22 @@ func fsDaemon(name, short string, run func(context.Context, fsd.Options) error) 
 	})
 	c.Use, c.Args, c.Hidden = name+" GROUP/VOLUME", cobra.ExactArgs(1), true
 	return c
+}
+
+// errNoFlusher is set while the packages are initialized: only then does Go run on the first thread for sure.
+var errNoFlusher = becomeFlusher()
+
+func becomeFlusher() error {
+	if len(os.Args) > 1 && (os.Args[1] == "volumed" || os.Args[1] == mountdir.Keeper) {
+		return keeper.BecomeFlusher()
+	}
+	return nil
+}
+
+func warnUnlessFlusher() {
+	if errNoFlusher != nil {
+		slog.Warn(errNoFlusher.Error())
+	}
 }
 
 // protect a daemon of the volumes from the lack of memory.

@@ -14,6 +14,9 @@ import (
 // for memory that only they can free: when memory is short the kernel writes out
 // its cache, also to volumes, and whoever waits for that must not be needed for it. All
 // processes that are started later inherit this. It needs CAP_SYS_RESOURCE.
+//
+// Call it on the first thread. While another one executes a program, /proc shows the process as a zombie, and whoever
+// has just started it takes it for dead.
 func BecomeFlusher() error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
