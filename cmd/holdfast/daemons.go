@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/clusterd"
@@ -109,6 +110,8 @@ func fsDaemon(name, short string, run func(context.Context, fsd.Options) error) 
 		return run(ctx, fsd.Options{StateDir: stateDir, RunDir: runDir, Volume: c.Flags().Arg(0)})
 	})
 	c.Use, c.Args, c.Hidden = name+" GROUP/VOLUME", cobra.ExactArgs(1), true
+	// Before an upgrade goes back to this program, it looks for its mounts' type here.
+	c.Long = short + ".\nThe mount has the type fuse." + clusterfs.Subtype + " or " + clusterfs.SyncingMountType + "."
 	return c
 }
 

@@ -3,10 +3,13 @@ package upgradecmd
 import (
 	"context"
 	"fmt"
+	"os/exec"
+	"strings"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/mountdir"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
@@ -16,9 +19,12 @@ func (u *upgradeRun) checkMountsGoBack(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return checkMountTypes(ctx, u.record.Program(), all)
+}
+
+func checkMountTypes(ctx context.Context, program string, all []mounts.Mount) error {
 	for _, m := range all {
-		// That type of mount came in one release with the guests' state volumes.
-		if m.FSType == clusterfs.SyncingMountType && !knowsGuestState(ctx, u.record.Program()) {
+		if m.FSType == clusterfs.SyncingMountType && !knowsSyncingMounts(ctx, program) {
 			return &kit.Failure{
 				Code:    errcode.Conflict,
 				Message: fmt.Sprintf("the previous program can't take over the mount %s; nothing was changed", m.Point),
@@ -27,4 +33,10 @@ func (u *upgradeRun) checkMountsGoBack(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// knowsSyncingMounts looks for that type in the help of a program's fs-keeper.
+func knowsSyncingMounts(ctx context.Context, program string) bool {
+	help, err := exec.CommandContext(ctx, program, mountdir.Keeper, "--help").Output()
+	return err == nil && strings.Contains(string(help), clusterfs.SyncingMountType)
 }
