@@ -63,7 +63,6 @@ const (
 	// ready tells that the client has a server.
 	ready
 	cacheName
-	// dropNames has a directory's handle in the place of the size.
 	dropNames
 	writeBack
 	pauseWrites
@@ -72,7 +71,9 @@ const (
 
 type errand struct {
 	errandHead
+	// name follows the head of cacheName, and dir that of dropNames.
 	name string
+	dir  fs.Handle
 }
 
 type errandHead struct {
@@ -81,9 +82,26 @@ type errandHead struct {
 	Wanted   fusefs.Summary
 }
 
-func sendErrand(conn *net.UnixConn, e errand) error {
+func (e errand) encode() []byte {
 	packet, _ := binary.Append(nil, binary.LittleEndian, e.errandHead) // it has a fixed size
-	_, err := conn.Write(append(packet, e.name...))
+	if e.Kind == dropNames {
+		return binary.LittleEndian.AppendUint64(packet, e.dir)
+	}
+	return append(packet, e.name...)
+}
+
+func decodeErrand(packet []byte) (e errand, _ error) {
+	head, err := binary.Decode(packet, binary.LittleEndian, &e.errandHead)
+	if rest := packet[head:]; e.Kind == dropNames && len(rest) == binary.Size(e.dir) {
+		e.dir = binary.LittleEndian.Uint64(rest)
+	} else {
+		e.name = string(rest)
+	}
+	return e, err
+}
+
+func sendErrand(conn *net.UnixConn, e errand) error {
+	_, err := conn.Write(e.encode())
 	return err
 }
 
@@ -93,9 +111,7 @@ func receiveErrand(conn *net.UnixConn) (e errand, _ error) {
 	if err != nil {
 		return e, err
 	}
-	head, err := binary.Decode(packet[:length], binary.LittleEndian, &e.errandHead)
-	e.name = string(packet[head:length])
-	return e, err
+	return decodeErrand(packet[:length])
 }
 
 // keeperLink is a client's way to its keeper, and its client.Kernel.
@@ -205,11 +221,11 @@ func (l *keeperLink) Renew(a *fspb.Attr) {
 }
 
 func (l *keeperLink) CacheName(dir fs.Handle, name string) {
-	l.run(errand{errandHead{Kind: cacheName, File: dir}, name})
+	l.run(errand{errandHead: errandHead{Kind: cacheName, File: dir}, name: name})
 }
 
 func (l *keeperLink) DropNames(h, dir fs.Handle) {
-	l.run(errand{errandHead: errandHead{Kind: dropNames, File: h, Wanted: fusefs.Summary{Size: dir}}})
+	l.run(errand{errandHead: errandHead{Kind: dropNames, File: h}, dir: dir})
 }
 
 func (l *keeperLink) PauseWrites(h fs.Handle) {

@@ -44,9 +44,6 @@ type daemon struct {
 	*record
 }
 
-// beatEvery is how often a daemon shows its keeper that it runs.
-const beatEvery = time.Second
-
 func begin(ctx context.Context, name string, o Options) (d *daemon, err error) {
 	o.Log = cmp.Or(o.Log, slog.Default()).With("volume", o.Volume)
 	d = &daemon{Options: o, dir: mountdir.Of(o.RunDir, o.Volume)}
@@ -57,12 +54,13 @@ func begin(ctx context.Context, name string, o Options) (d *daemon, err error) {
 		return nil, err
 	}
 	d.record = watchRecord(ctx, d.local("api.sock"), d.order)
-	go func() {
-		for range time.Tick(beatEvery) {
-			now := time.Now()
-			_ = os.Chtimes(d.lock.Name(), now, now) // else the keeper restarts it
+	go d.beat()
+	// Each watches both others: a new keeper can't begin while the client hangs.
+	for _, other := range []string{mountdir.Keeper, mountdir.Client, mountdir.Server} {
+		if other != name {
+			go d.killWhenHung(ctx, other)
 		}
-	}()
+	}
 	return d, nil
 }
 

@@ -28,9 +28,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 )
 
-// hangAfter so many missed beats, a daemon is killed. That is well before the server would expel its node.
-const hangAfter = 5
-
 type keeper struct {
 	*daemon
 	// has is closed once the keeper has the files.
@@ -82,7 +79,7 @@ func (k *keeper) keep(ctx, life context.Context) error {
 	if err != nil {
 		return err
 	}
-	client, server := k.supervise(life, mountdir.Client), k.supervise(life, mountdir.Server)
+	client, server := k.supervise(mountdir.Client), k.supervise(mountdir.Server)
 	failed := make(chan error, 2)
 	go func() { failed <- k.awaitExpulsion(life) }()
 	go func() {
@@ -229,33 +226,14 @@ func (k *keeper) awaitExpulsion(ctx context.Context) error {
 	return errors.New(why)
 }
 
-// supervise keeps a daemon running, and kills it if it hangs.
-func (k *keeper) supervise(ctx context.Context, name string) *supervise.Supervisor {
+// supervise keeps a daemon running.
+func (k *keeper) supervise(name string) *supervise.Supervisor {
 	self, _ := os.Executable() // else the supervisor reports that it can't start
 	s := supervise.New(supervise.Daemon{
 		Name: name, Argv: []string{self, name, "--state-dir", k.StateDir, "--run-dir", k.RunDir, k.Volume},
 		Lock: k.dir.Lock(name), Eager: true, Renew: true, EndSignal: unix.SIGINT, Log: k.Log,
 	})
 	s.Start()
-	go func() {
-		var last time.Time
-		for missed := 0; pause(ctx, beatEvery); missed++ {
-			if info, err := os.Stat(k.dir.Lock(name)); err != nil || !info.ModTime().Equal(last) {
-				missed = 0
-				if err == nil {
-					last = info.ModTime()
-				}
-			}
-			if missed < hangAfter {
-				continue
-			}
-			if pidfd, _ := supervise.Running(k.dir.Lock(name)); pidfd >= 0 {
-				k.Log.Error(name + " hangs, and is killed")
-				_ = unix.PidfdSendSignal(pidfd, unix.SIGKILL, nil, 0)
-				unix.Close(pidfd)
-			}
-		}
-	}()
 	return s
 }
 
@@ -294,7 +272,7 @@ func (k *keeper) do(e errand) {
 	case cacheName:
 		fusefs.CacheName(k.root(), e.File, e.name)
 	case dropNames:
-		fusefs.DropNames(k.root(), k.files.device, e.File, e.Wanted.Size)
+		fusefs.DropNames(k.root(), k.files.device, e.File, e.dir)
 	case writeBack:
 		fusefs.WriteBack(k.root())
 	case pauseWrites:
