@@ -25,7 +25,7 @@ func TestClusterFSForPrograms(t *testing.T) {
 	for _, check := range []func(){
 		s.locksEndWithTheClose, s.appendsStayWhole, s.mappingsReachOthers, s.heldFilesStay, s.directoriesMove,
 		s.deletedTreesAreFreed, s.copiesShareBlocks, s.allocatesLittleAhead, s.keepsAllThatFits,
-		s.waitersCanBeKilled, s.syncIsDurable,
+		s.repeatsLargeAllocation, s.waitersCanBeKilled, s.hungKeeperIsReplaced, s.syncIsDurable,
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		s.ctx = ctx
@@ -235,6 +235,17 @@ func (s fsSite) keepsAllThatFits() {
 	s.sh("n1", "rm ballast; fallocate -l 100M next; rm next part?") // a deletion makes room at once
 }
 
+// repeatsLargeAllocation, although the space that is left would not do for a second one.
+func (s fsSite) repeatsLargeAllocation() {
+	fd := s.open("n2", "most")
+	s.must(unix.Fallocate(fd, 0, 0, s.freeMiB()<<20*9/10))
+	s.must(s.fs.killDaemons("n2", mountdir.Client))
+	if err := errors.Join(unix.Fsync(fd), unix.Close(fd)); err != nil {
+		s.t.Errorf("after fallocate and the death of fs-client: %v", err)
+	}
+	s.sh("n2", "rm most")
+}
+
 func (s fsSite) waitersCanBeKilled() {
 	s.sh("n1", "echo before >awaited")
 	// With its keeper, the server stays away.
@@ -244,7 +255,9 @@ func (s fsSite) waitersCanBeKilled() {
 	s.must(err)
 	signal := func(signal unix.Signal) {
 		for _, pid := range daemons {
-			s.must(unix.Kill(pid, signal))
+			if err := unix.Kill(pid, signal); !errors.Is(err, unix.ESRCH) { // after 6 s, it is killed as hung
+				s.must(err)
+			}
 		}
 	}
 	signal(unix.SIGSTOP)
@@ -252,6 +265,15 @@ func (s fsSite) waitersCanBeKilled() {
 	for _, name := range []string{"TERM", "ABRT"} {
 		s.refused("n2", "exit status 124", "ulimit -c 0; timeout -s "+name+" 0.3 cat "+s.fs.point()+"/awaited")
 	}
+}
+
+func (s fsSite) hungKeeperIsReplaced() {
+	s.sh("n2", "echo old >renewed")
+	keepers, err := s.find("n2", func(argv []string) bool { return len(argv) > 1 && argv[1] == mountdir.Keeper })
+	s.must(err)
+	s.must(unix.Kill(keepers[0], unix.SIGSTOP))
+	s.sh("n3", "echo new >>renewed")
+	s.sh("n2", "timeout 60 grep new renewed") // only a keeper can give the kernel the new size
 }
 
 func (s fsSite) syncIsDurable() {

@@ -61,12 +61,7 @@ func changeFile(f *openFile, c *fspb.Change, data []byte, written *uint64) error
 	case *fspb.Change_SetAttr:
 		return setAttr(f, k.SetAttr)
 	case *fspb.Change_Allocate:
-		// Other modes move data, and could not be repeated.
-		const modes = unix.FALLOC_FL_KEEP_SIZE | unix.FALLOC_FL_PUNCH_HOLE | unix.FALLOC_FL_ZERO_RANGE
-		if k.Allocate.GetMode()&^modes != 0 {
-			return unix.EOPNOTSUPP
-		}
-		return unix.Fallocate(f.fd, k.Allocate.GetMode(), int64(k.Allocate.GetOffset()), int64(k.Allocate.GetLength()))
+		return f.allocate(k.Allocate, c.GetRepeated())
 	case *fspb.Change_SetXattr:
 		return unix.Setxattr(f.path(), string(k.SetXattr), data, 0)
 	case *fspb.Change_RemoveXattr:
