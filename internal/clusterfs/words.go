@@ -52,6 +52,15 @@ func Cost(c *fspb.Change, data []byte) int64 {
 	return overhead + int64(min(length, beyondAnyVolume))
 }
 
+// FreesBlocks says whether a change may take blocks from a file that stays.
+func FreesBlocks(c *fspb.Change) bool {
+	const punchHole, zeroRange = 2, 16
+	if set := c.GetSetAttr(); set != nil {
+		return set.Size != nil
+	}
+	return c.GetAllocate().GetMode()&(punchHole|zeroRange) != 0
+}
+
 // Inode returns the number that stat shows.
 func Inode(h Handle) uint64 { return h & (1<<InodeBits - 1) }
 

@@ -182,6 +182,7 @@ func (c *Client) returnCredit() {
 	conn := c.conn
 	c.Go(func() {
 		c.awaitAllAnswers()
+		c.flushTruncated()
 		if conn.stage != closed {
 			c.send(&fspb.Request{Op: &fspb.Request_ReturnCredit{ReturnCredit: &fspb.Empty{}}})
 		}

@@ -38,10 +38,14 @@ func (ch *change) change() *fspb.Change { return ch.Record.GetChange().GetChange
 // change stores and sends a change, and waits for its outcome. The caller has pinned the write tokens. request is the
 // kernel's; 0 for a step that may be taken twice.
 func (c *Client) change(request uint64, what *fspb.Change, data []byte) *fspb.Outcome {
+	if fs.ChangesNames(what) {
+		c.flushChosenTimes(what)
+	}
 	c.Until(func() bool { return c.ready() && c.unflushed < c.Limits.Unflushed })
 	if c.abandoned[request] {
 		return &fspb.Outcome{Errno: fs.EINTR}
 	}
+	what.Flush = what.Flush || c.undoesMuch(what)
 	what.Behind = c.mayWriteBehind(what, data)
 	record := &fspb.Record{Kind: &fspb.Record_Change{Change: &fspb.Pending{Request: request, Change: what}}}
 	ch := c.keep(c.Store.Put(record, data), request)
@@ -167,7 +171,7 @@ func (c *Client) forget(ch *change) {
 
 // breakFiles makes the descriptors of a lost change's files fail.
 func (c *Client) breakFiles(ch *change, errno fs.Errno) {
-	c.lost = true
+	c.noteLoss(fs.EIO)
 	for _, f := range ch.files {
 		if f.broken == 0 {
 			f.broken = c.Store.Put(&fspb.Record{Kind: &fspb.Record_Broken{Broken: f.handle}}, nil).Number

@@ -135,8 +135,8 @@ type Client struct {
 	unfinished map[uint64]*change
 	// abandoned are the requests whose programs were killed.
 	abandoned map[uint64]bool
-	// lost: a change has been lost since the last syncfs.
-	lost bool
+	// loss is the record of the first change that was lost since the last syncfs; nil: none was.
+	loss *Stored
 	writeBehind
 }
 
@@ -188,6 +188,8 @@ func Resume(config Config, records []Stored, awaited func(request uint64) bool) 
 			c.file(r.Broken).broken = s.Number
 		case *fspb.Record_Known:
 			c.resumeKnown(s)
+		case *fspb.Record_Loss:
+			c.loss = &s
 		}
 	}
 	for _, f := range c.sortedFiles() {
@@ -213,11 +215,19 @@ func (c *Client) Sync() fs.Errno {
 // Syncfs is Sync for a program. It also tells once of a lost change, whose file may have been closed long ago.
 func (c *Client) Syncfs() fs.Errno {
 	errno := c.Sync()
-	if errno == fs.OK && c.lost {
-		errno = fs.EIO
+	if c.loss != nil {
+		errno = c.loss.Record.GetLoss()
+		c.Store.Delete(c.loss.Number)
+		c.loss = nil
 	}
-	c.lost = false
 	return errno
+}
+
+// noteLoss keeps an error for the next syncfs.
+func (c *Client) noteLoss(errno fs.Errno) {
+	if c.loss == nil {
+		c.loss = new(c.Store.Put(&fspb.Record{Kind: &fspb.Record_Loss{Loss: errno}}, nil))
+	}
 }
 
 // Ask sends a request that needs no token, such as one for the free space.

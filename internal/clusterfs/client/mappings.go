@@ -113,6 +113,7 @@ func (c *Client) finishPages(w Write, written int, errno fs.Errno) fs.Errno {
 	if errno == fs.OK || f == nil {
 		return errno
 	}
+	c.noteLoss(errno) // the keeper's write-back is a syncfs, and Linux tells that instead of a program's
 	// Linux tells each descriptor at its fsync, but only the first at its close.
 	for _, d := range f.opens {
 		if d.isMappable() {

@@ -3560,6 +3560,7 @@ type Record struct {
 	//	*Record_Locks
 	//	*Record_Broken
 	//	*Record_Known
+	//	*Record_Loss
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3656,6 +3657,15 @@ func (x *Record) GetKnown() *Known {
 	return nil
 }
 
+func (x *Record) GetLoss() uint32 {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Loss); ok {
+			return x.Loss
+		}
+	}
+	return 0
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -3685,6 +3695,11 @@ type Record_Known struct {
 	Known *Known `protobuf:"bytes,6,opt,name=known,proto3,oneof"`
 }
 
+type Record_Loss struct {
+	// The error that the next syncfs reports.
+	Loss uint32 `protobuf:"varint,7,opt,name=loss,proto3,oneof"`
+}
+
 func (*Record_Change) isRecord_Kind() {}
 
 func (*Record_Outcome) isRecord_Kind() {}
@@ -3696,6 +3711,8 @@ func (*Record_Locks) isRecord_Kind() {}
 func (*Record_Broken) isRecord_Kind() {}
 
 func (*Record_Known) isRecord_Kind() {}
+
+func (*Record_Loss) isRecord_Kind() {}
 
 // Known is a file that the kernel may hold without a descriptor.
 type Known struct {
@@ -4318,14 +4335,15 @@ const file_internal_clusterfs_fspb_fs_proto_rawDesc = "" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12(\n" +
 	"\x04lock\x18\x02 \x01(\v2\x14.holdfast.fs.v1.LockR\x04lock\x12.\n" +
 	"\ablocker\x18\x03 \x01(\v2\x14.holdfast.fs.v1.LockR\ablocker\x12\x12\n" +
-	"\x04path\x18\x04 \x01(\fR\x04path\"\xa7\x02\n" +
+	"\x04path\x18\x04 \x01(\fR\x04path\"\xbd\x02\n" +
 	"\x06Record\x121\n" +
 	"\x06change\x18\x01 \x01(\v2\x17.holdfast.fs.v1.PendingH\x00R\x06change\x123\n" +
 	"\aoutcome\x18\x02 \x01(\v2\x17.holdfast.fs.v1.OutcomeH\x00R\aoutcome\x120\n" +
 	"\x06opened\x18\x03 \x01(\v2\x16.holdfast.fs.v1.OpenedH\x00R\x06opened\x122\n" +
 	"\x05locks\x18\x04 \x01(\v2\x1a.holdfast.fs.v1.OwnerLocksH\x00R\x05locks\x12\x18\n" +
 	"\x06broken\x18\x05 \x01(\x06H\x00R\x06broken\x12-\n" +
-	"\x05known\x18\x06 \x01(\v2\x15.holdfast.fs.v1.KnownH\x00R\x05knownB\x06\n" +
+	"\x05known\x18\x06 \x01(\v2\x15.holdfast.fs.v1.KnownH\x00R\x05known\x12\x14\n" +
+	"\x04loss\x18\a \x01(\rH\x00R\x04lossB\x06\n" +
 	"\x04kind\"Q\n" +
 	"\x05Known\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\x06R\x04file\x12\x1c\n" +
@@ -4562,6 +4580,7 @@ func file_internal_clusterfs_fspb_fs_proto_init() {
 		(*Record_Locks)(nil),
 		(*Record_Broken)(nil),
 		(*Record_Known)(nil),
+		(*Record_Loss)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -125,6 +125,9 @@ func (s *Session) handle(r *request) fs.Errno {
 		if s.IsKeeper(r.Pid) { // it is [WriteBack]
 			return fs.OK
 		}
+		if number, _ := r.systemCall(); number == unix.SYS_SYNC { // it has no result, and would swallow a loss
+			return s.Client.Sync()
+		}
 		return s.Client.Syncfs()
 	case opIoctl:
 		return fs.Errno(unix.ENOTTY)

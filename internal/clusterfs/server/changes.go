@@ -14,7 +14,9 @@ func (s *Server) change(asker *Conn, c *fspb.Change, data []byte) *fspb.Reply {
 	if !s.admit(asker, c, cost) {
 		return &fspb.Reply{Errno: fs.ESHUTDOWN}
 	}
+	s.secureFreedSpace(c)
 	s.Until(func() bool { return s.holds == 0 })
+	c.Flush = c.Flush || s.mustNotBeRepeated(c)
 	s.changing++
 	defer func() { s.changing-- }()
 	files := fs.FilesOf(c)
@@ -30,13 +32,20 @@ func (s *Server) change(asker *Conn, c *fspb.Change, data []byte) *fspb.Reply {
 	linked := c.GetLink().GetTarget()
 	getsFirstName := s.hidden[linked]
 	superseded := asker.supersedes(c)
-	hid, applied := false, false
+	spendable := s.spendable()
+	happened, hid, applied := false, false, false
 	s.onDisk(func() {
-		if inUse {
+		if c.GetRepeated() && fs.ChangesNames(c) {
+			happened, r.Errno = s.hasHappened(c)
+		}
+		if inUse && !happened && r.Errno == fs.OK {
 			hid, r.Errno = s.hideIfLast(victim, c)
 		}
 		if r.Errno == fs.OK {
-			applied = s.apply(c, data, r)
+			applied = s.apply(c, data, happened, r)
+		}
+		if hid && !applied && !isFailure(r.Errno) { // it has kept its name, and must not count as deleted
+			hid = s.Disk.Unhide(victim) != fs.OK
 		}
 		if applied && getsFirstName {
 			r.Errno = s.Disk.Unhide(linked)
@@ -45,6 +54,9 @@ func (s *Server) change(asker *Conn, c *fspb.Change, data []byte) *fspb.Reply {
 			s.conclude(c, files, len(data), r)
 		}
 	})
+	if c.GetRemove() != nil && !hid || fs.FreesBlocks(c) && !r.Flushed {
+		s.noteFreed(spendable)
+	}
 	if hid {
 		s.hidden[victim] = true
 		s.expectSpace(victim)
@@ -91,12 +103,8 @@ func (s *Server) hideIfLast(victim fs.Handle, c *fspb.Change) (hid bool, _ fs.Er
 }
 
 // apply makes a change, unless it has happened. It reports whether it has made it now.
-func (s *Server) apply(c *fspb.Change, data []byte, r *fspb.Reply) (applied bool) {
-	done := false
-	if c.GetRepeated() && fs.ChangesNames(c) {
-		done, r.Errno = s.hasHappened(c)
-	}
-	if !done && r.Errno == fs.OK {
+func (s *Server) apply(c *fspb.Change, data []byte, happened bool, r *fspb.Reply) (applied bool) {
+	if !happened {
 		r.Count, r.Errno = s.Disk.Apply(c, data)
 		applied = r.Errno == fs.OK
 	}

@@ -101,9 +101,9 @@ func (s *Server) spend(cost int64) {
 	s.spent += cost
 }
 
-// admitsAtOnce says whether a small change is sure to wait for no client.
+// admitsAtOnce says whether a small change is sure to wait for no client and no flush.
 func (s *Server) admitsAtOnce() bool {
-	return !s.anyCredit(outstanding) && len(s.leaving) == 0 && !s.measuring
+	return !s.anyCredit(outstanding) && len(s.leaving) == 0 && !s.measuring && !s.needsFreedSpace()
 }
 
 // offerCredit says whether the reply to a change gives its client a credit.

@@ -15,6 +15,7 @@ type Disk interface {
 	// Apply makes a change, and returns how many bytes it has written.
 	Apply(c *fspb.Change, data []byte) (uint64, fs.Errno)
 	// Flush makes all changes of files durable; of all files if it names none. It passes over those that are gone.
+	// A flush of the top directory also covers the space that has been freed.
 	Flush(files []fs.Handle, dataOnly bool) fs.Errno
 	// Hide gives a file a link that no client sees, unless it has one. Unhide removes that link.
 	Hide(fs.Handle) fs.Errno

@@ -79,6 +79,7 @@ type Server struct {
 	export          export
 
 	space
+	freed
 }
 
 type session struct {

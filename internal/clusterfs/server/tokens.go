@@ -203,7 +203,9 @@ func (s *Server) unhide(f *file) {
 	s.unhiding++
 	s.Go(func() {
 		var errno fs.Errno
+		spendable := s.spendable()
 		s.onDisk(func() { errno = s.Disk.Unhide(f.handle) })
+		s.noteFreed(spendable)
 		if isFailure(errno) {
 			s.resign(errno)
 		}

@@ -154,7 +154,11 @@ func (b *boot) startClient(successor bool) {
 			Files: 2 + w.IntN(20), Names: 2 + w.IntN(20), Unflushed: (2 + w.IntN(30)) << 10,
 			HotLookups: 1 + w.IntN(3), Restless: time.Duration(w.IntN(3)) * 200 * time.Millisecond,
 		},
-		Broken: func(h fs.Handle, errno fs.Errno) { w.found("%s has lost changes of %x: error %d", b.name, h, errno) },
+		Broken: func(h fs.Handle, errno fs.Errno) {
+			if !w.disk.refuses {
+				w.found("%s has lost changes of %x: error %d", b.name, h, errno)
+			}
+		},
 	}
 	if b.remembersAll {
 		config.Limits.Files = client.DefaultLimits.Files

@@ -21,6 +21,8 @@ type disk struct {
 	age    uint64
 	// fullUntil: until then it has room only for changes that were not written behind.
 	fullUntil time.Duration
+	// refuses: it has room for no change, whatever it has promised. So losses are to be expected.
+	refuses bool
 }
 
 const diskSize = 1 << 30
@@ -180,6 +182,9 @@ func (m *mounted) Apply(c *fspb.Change, data []byte) (uint64, fs.Errno) {
 		return 0, errno
 	}
 	m.w.watchChange(c)
+	if m.refuses {
+		return 0, fs.ENOSPC
+	}
 	if c.GetBehind() && !c.GetRepeated() {
 		m.w.seen["written behind"]++
 		if m.w.now < m.fullUntil {
@@ -331,7 +336,7 @@ func (m *mounted) Unhide(h fs.Handle) fs.Errno {
 		m.changeNames(func(n names) {
 			delete(n, hiddenLink(h))
 			delete(n, spareLink(h))
-		})
+		}, fs.Root)
 	}
 	return errno
 }

@@ -19,11 +19,10 @@ type Result struct {
 	Seen map[string]int
 }
 
-// Run one seed.
-func Run(seed uint64) Result {
+// newWorld has mounted nodes, and the shared files.
+func newWorld(seed uint64) *world {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 28)), seen: map[string]int{}, watch: newWatch()}
 	w.fibers = &fiber.Scheduler{Now: func() time.Duration { return w.now }}
-	defer w.fibers.Kill()
 	w.slow = time.Duration(50<<w.IntN(6)) * time.Microsecond
 	w.disk = newDisk(w)
 	for i := range 2 + w.IntN(2) {
@@ -32,6 +31,13 @@ func Run(seed uint64) Result {
 	}
 	w.start(w.nodes[0].boot, (*program).makeFiles)
 	w.awaitPrograms("the first files")
+	return w
+}
+
+// Run one seed.
+func Run(seed uint64) Result {
+	w := newWorld(seed)
+	defer w.fibers.Kill()
 	for _, n := range w.nodes {
 		w.startPrograms(n.boot)
 	}
