@@ -129,6 +129,7 @@ type node struct {
 	notifying   notifying
 	sites       siteSide
 	inspection  inspection
+	sweep       logSweep
 	points      pointsInUse
 	asking      int // requests under way at points
 	started     time.Time
@@ -148,6 +149,7 @@ func newNode(o Options, id *identity.Identity) *node {
 	n.leaseOf = (&guardclient.Lease{RunDir: o.RunDir}).Until
 	n.stopAll = stopAll(o.Log)
 	n.inspection = inspection{troubles: map[string]map[string]string{}, connected: map[string]bool{}}
+	n.sweep.wake = make(chan struct{}, 1)
 	n.guard.init()
 	return n
 }
@@ -324,6 +326,7 @@ func (n *node) carryOut() {
 		n.logEvent(e)
 	}
 	n.eventsOn(out.Changed, out.Events)
+	n.sweepOn()
 	n.wake = out.Wake
 	if out.Exit != "" {
 		n.exit(out.Exit, out.Left)

@@ -209,6 +209,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	n.background(n.notices)
 	n.background(n.measure)
 	go n.keepHistory(ctx) // nobody waits for it: it may hang in a file system, or at vold
+	go n.sweepLogs(ctx, agents.Host)
 	go n.inspectFirewall()
 	go n.inspect() // nobody waits for it: it may hang in a file system
 	stops = append(stops, func() {
