@@ -3,7 +3,12 @@ package peercred
 
 import (
 	"errors"
+	"fmt"
 	"net"
+	"os"
+	"os/user"
+	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,4 +32,24 @@ func Of(c net.Conn) (*unix.Ucred, error) {
 		return nil, err
 	}
 	return cred, nil
+}
+
+// Login returns the user who has logged in to the session of a process, whatever sudo or su have made of them since.
+// For a process without a login, such as a daemon, it returns its own user.
+func Login(cred *unix.Ucred) uint32 {
+	const noLogin = 1<<32 - 1
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/loginuid", cred.Pid)) // a kernel without auditing has none
+	uid, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 32)
+	if err != nil || uid == noLogin {
+		return cred.Uid
+	}
+	return uint32(uid)
+}
+
+// Name of a user, for people.
+func Name(uid uint32) string {
+	if u, err := user.LookupId(fmt.Sprint(uid)); err == nil {
+		return u.Username
+	}
+	return fmt.Sprint("user ", uid)
 }

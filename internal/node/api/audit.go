@@ -132,7 +132,7 @@ func (s *server) noteMishap(ctx context.Context, by *statepb.Audit, err error) {
 	if connect.CodeOf(err) == connect.CodePermissionDenied {
 		e = state.AuditEvent(by, audit.Line(why))
 	}
-	who := by.GetWho()
+	who := accountOf(by.GetWho())
 	if !callerOf(ctx).known {
 		who = "" // there is no end to the names of strangers
 	}

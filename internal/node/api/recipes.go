@@ -242,7 +242,7 @@ func (s *recipeServer) CancelRun(ctx context.Context, req *connect.Request[v1.Ca
 	if err != nil {
 		return nil, err
 	}
-	if caller := callerOf(ctx); !caller.administrator && caller.Who != run.GetUser() {
+	if caller := callerOf(ctx); !caller.administrator && accountOf(caller.Who) != accountOf(run.GetUser()) {
 		return nil, fail(CodeRole, "", "only %s or an administrator may cancel this run", run.GetUser())
 	}
 	s.runs.Cancel(run.GetId())

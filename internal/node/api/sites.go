@@ -210,7 +210,8 @@ func (d *door) passOn(w http.ResponseWriter, r *http.Request, caller Caller) {
 	}
 	var handler http.Handler
 	if b, ok := d.b.(SiteBackend); ok {
-		handler = b.Sites().PassOn(site, sitenet.Caller{Root: caller.Trusted, User: caller.User},
+		login, _ := splitWho(caller.Who)
+		handler = b.Sites().PassOn(site, sitenet.Caller{Root: caller.Trusted, User: caller.User, Login: login},
 			func(_ http.ResponseWriter, _ *http.Request, err error) {
 				refuse(fail(CodeUnreachable, "holdfast site list shows its addresses", "site %s does not answer: %v",
 					site, err))

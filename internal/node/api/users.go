@@ -126,7 +126,7 @@ func (s *userServer) Whoami(ctx context.Context, _ *connect.Request[v1.WhoamiReq
 		return nil, err
 	}
 	caller := callerOf(ctx)
-	resp := &v1.WhoamiResponse{Source: l.source(), Who: caller.Who}
+	resp := &v1.WhoamiResponse{Source: l.source(), Who: accountOf(caller.Who)}
 	if !caller.Trusted {
 		resp.User = l.GetUsers()[caller.User]
 	}

@@ -135,9 +135,9 @@ func (n *node) siteCaller(r *http.Request) api.Caller {
 	case c.Site == "":
 		return api.Caller{Who: "somebody at a site that has not joined", From: from}
 	case c.Root:
-		return api.Caller{Trusted: true, Who: "root of site " + c.Site, From: from}
+		return api.Caller{Trusted: true, Who: "root of site " + c.Site, From: from}.UsedBy(c.Login)
 	default:
-		return api.Caller{User: c.User, Who: "user " + c.User + " of site " + c.Site, From: from}
+		return api.Caller{User: c.User, Who: "user " + c.User + " of site " + c.Site, From: from}.UsedBy(c.Login)
 	}
 }
 

@@ -63,7 +63,7 @@ func serveAPI(ctx context.Context, path string, h http.Handler) (*apiSocket, err
 		Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, userKey{}, c.(*userConn).uid)
+			return context.WithValue(ctx, userKey{}, c.(*userConn))
 		},
 		ErrorLog:  log.New(io.Discard, "", 0),
 		Protocols: new(http.Protocols),
@@ -100,6 +100,8 @@ type userConn struct {
 	*net.UnixConn
 	uid uint32
 	a   *apiSocket
+	// login is the user behind sudo, or else uid.
+	login uint32
 	// counted are the entries of a.conns that count this connection, under a.mu.
 	counted []int64
 	// stranger is asked by the first Read. Accept must not: a name service may hang.
@@ -148,12 +150,13 @@ func (l known) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		uid, err := peerUser(c)
+		cred, err := peercred.Of(c)
 		if err != nil {
 			_ = c.Close()
 			continue
 		}
-		if conn := l.a.admit(c, uid); conn != nil {
+		if conn := l.a.admit(c, cred.Uid); conn != nil {
+			conn.login = peercred.Login(cred)
 			return conn, nil
 		}
 	}
@@ -209,10 +212,18 @@ func (n *node) caller(r *http.Request) api.Caller {
 		}
 		return api.Caller{User: p.Name, Who: "user " + p.Name, From: from}
 	}
-	uid, ok := r.Context().Value(userKey{}).(uint32)
-	switch {
-	case !ok:
+	conn, ok := r.Context().Value(userKey{}).(*userConn)
+	if !ok {
 		return api.Caller{Who: "somebody", From: n.id.Node}
+	}
+	if conn.login == conn.uid {
+		return n.systemUser(conn.uid)
+	}
+	return n.systemUser(conn.uid).UsedBy(peercred.Name(conn.login))
+}
+
+func (n *node) systemUser(uid uint32) api.Caller {
+	switch {
 	case uid == 0:
 		return api.Caller{Trusted: true, Who: "root", From: n.id.Node}
 	case trustedUser(uid):
@@ -223,12 +234,4 @@ func (n *node) caller(r *http.Request) api.Caller {
 		return api.Caller{Who: fmt.Sprintf("system user %d", uid), From: n.id.Node}
 	}
 	return api.Caller{User: u.Username, Who: "user " + u.Username, From: n.id.Node}
-}
-
-func peerUser(c *net.UnixConn) (uint32, error) {
-	cred, err := peercred.Of(c)
-	if err != nil {
-		return 0, err
-	}
-	return cred.Uid, nil
 }

@@ -185,6 +185,7 @@ func (n *Net) PassOn(site string, c Caller, fail func(http.ResponseWriter, *http
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(&url.URL{Scheme: "https", Host: "site"})
 			r.Out.Header.Set(userHeader, c.User)
+			r.Out.Header.Set(loginHeader, c.Login)
 			r.Out.Header.Del(rootHeader)
 			if c.Root {
 				r.Out.Header.Set(rootHeader, "yes")

@@ -22,6 +22,8 @@ const (
 	// A call that is passed on has one of these headers. The site that sends it has proved who has made it.
 	userHeader = "Holdfast-Site-User"
 	rootHeader = "Holdfast-Site-Root"
+	// loginHeader is only for audit events.
+	loginHeader = "Holdfast-Site-Login"
 
 	followerText = "that node does not lead its cluster"
 	strangerText = "it has not joined this cluster, or knows it by an older key: run holdfast site join"
@@ -34,6 +36,8 @@ type Caller struct {
 	// Root is an administrator of every site. Otherwise User has the rights of that name here.
 	Root bool
 	User string
+	// Login is the person behind sudo, if any.
+	Login string
 }
 
 // CallerOf a request that has come through this Net.
@@ -42,7 +46,8 @@ func (n *Net) CallerOf(r *http.Request) Caller {
 	if site == "" {
 		return Caller{}
 	}
-	return Caller{Site: site, Root: r.Header.Get(rootHeader) != "", User: r.Header.Get(userHeader)}
+	return Caller{Site: site, Root: r.Header.Get(rootHeader) != "", User: r.Header.Get(userHeader),
+		Login: r.Header.Get(loginHeader)}
 }
 
 // siteOf asks for each request, since a site may be removed while its connection lasts.

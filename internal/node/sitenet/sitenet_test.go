@@ -118,10 +118,10 @@ func TestCallsKeepTheirCaller(t *testing.T) {
 	east, west := newNode(t, 1, true), newNode(t, 2, false)
 	east.knows(t, "west", west)
 	west.knows(t, "east", east)
-	if got := passOn(east, "west", Caller{User: "alice"}); got != "{Site:east Root:false User:alice}" {
+	if got := passOn(east, "west", Caller{User: "alice"}); got != "{Site:east Root:false User:alice Login:}" {
 		t.Error(got)
 	}
-	if got := passOn(east, "west", Caller{Root: true}); got != "{Site:east Root:true User:}" {
+	if got := passOn(east, "west", Caller{Root: true, Login: "bob"}); got != "{Site:east Root:true User: Login:bob}" {
 		t.Error(got)
 	}
 }

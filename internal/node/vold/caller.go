@@ -1,13 +1,8 @@
 package vold
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"net"
-	"os"
-	"os/user"
-	"strings"
 
 	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 )
@@ -29,14 +24,5 @@ func caller(c net.Conn) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	const nobody = "4294967295" // no login: a daemon
-	uid := fmt.Sprint(cred.Uid)
-	login, err := os.ReadFile(fmt.Sprintf("/proc/%d/loginuid", cred.Pid))
-	if id := strings.TrimSpace(string(login)); err == nil && id != nobody {
-		uid = cmp.Or(id, uid)
-	}
-	if u, err := user.LookupId(uid); err == nil {
-		return u.Username, nil
-	}
-	return "user " + uid, nil
+	return peercred.Name(peercred.Login(cred)), nil
 }
