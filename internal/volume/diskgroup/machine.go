@@ -172,6 +172,10 @@ func (m *Machine) encode(g *recordpb.Group) (*ondisk.Config, error) {
 	return c, nil
 }
 
+// asParent is the digest of a configuration, for its successor. A slice of the field itself would keep that
+// configuration in memory, and through it all earlier ones.
+func asParent(c *ondisk.Config) []byte { return slices.Clone(c.Digest[:]) }
+
 // Config in force. The caller does not change it. It is nil until the import is decided. A group that was imported under
 // another name for this time has that name.
 func (m *Machine) Config() *recordpb.Group {
@@ -263,7 +267,7 @@ func (m *Machine) Commit(g *recordpb.Group, cause *recordpb.Cause) ([]*IO, error
 	m.highest = max(m.highest, g.GetTransfer().GetCargo().GetGeneration()) // its volumes remember that
 	g.History = remember(last)
 	g.Id, g.Lineage, g.Ancestors, g.Epoch, g.Import = last.GetId(), last.GetLineage(), last.GetAncestors(), last.GetEpoch(), last.GetImport()
-	g.Generation, g.Parent, g.Cause = m.highest+1, m.config.Digest[:], causeOf(cause, "change", nil)
+	g.Generation, g.Parent, g.Cause = m.highest+1, asParent(m.config), causeOf(cause, "change", nil)
 	g.Copies, g.Before = last.GetCopies(), nil
 	for _, d := range g.GetDisks() {
 		if id := ondisk.IDOf(d.GetId()); !member(last, id) && !d.GetRemoved() && !m.usable(id) {

@@ -144,7 +144,7 @@ func (m *Machine) withdraw() {
 	}
 	g := proto.CloneOf(m.config.Group)
 	m.highest++
-	g.Generation, g.Parent, g.Before = m.highest, m.config.Digest[:], nil
+	g.Generation, g.Parent, g.Before = m.highest, asParent(m.config), nil
 	g.Cause = causeOf(&recordpb.Cause{Time: m.next.GetCause().GetTime(), Actor: m.next.GetCause().GetActor(), Action: "withdrawn: " + m.next.GetCause().GetAction()}, "", nil)
 	c, err := ondisk.Encode(g)
 	if err != nil {
