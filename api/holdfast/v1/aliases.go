@@ -55,6 +55,8 @@ type (
 	ThawFileSystemsResponse       = messages.ThawFileSystemsResponse
 	ProtectDevicesRequest         = messages.ProtectDevicesRequest
 	ProtectDevicesResponse        = messages.ProtectDevicesResponse
+	GetFootprintRequest           = messages.GetFootprintRequest
+	Footprint                     = messages.Footprint
 	RunPlanRequest                = messages.RunPlanRequest
 	RunPlanResponse               = messages.RunPlanResponse
 	SteerPlanRequest              = messages.SteerPlanRequest
@@ -551,6 +553,10 @@ type (
 	ApplyResponse                 = messages.ApplyResponse
 	ExportRequest                 = messages.ExportRequest
 	ExportResponse                = messages.ExportResponse
+	ConfigHistoryRequest          = messages.ConfigHistoryRequest
+	ConfigHistoryResponse         = messages.ConfigHistoryResponse
+	ConfigVersion                 = messages.ConfigVersion
+	RollbackRequest               = messages.RollbackRequest
 	DiffRequest                   = messages.DiffRequest
 	DiffResponse                  = messages.DiffResponse
 	ListEventsRequest             = messages.ListEventsRequest
@@ -748,6 +754,7 @@ type (
 	DiskGroupHistoryResponse      = messages.DiskGroupHistoryResponse
 	DiskGroupChange               = messages.DiskGroupChange
 	VolumeInfo                    = messages.VolumeInfo
+	ScrubInfo                     = messages.ScrubInfo
 	VolumeLimits                  = messages.VolumeLimits
 	PlexInfo                      = messages.PlexInfo
 	ExportInfo                    = messages.ExportInfo
@@ -761,6 +768,13 @@ type (
 	CreateVolumeResponse          = messages.CreateVolumeResponse
 	DeleteVolumeRequest           = messages.DeleteVolumeRequest
 	DeleteVolumeResponse          = messages.DeleteVolumeResponse
+	DeletedVolumeInfo             = messages.DeletedVolumeInfo
+	ListDeletedVolumesRequest     = messages.ListDeletedVolumesRequest
+	ListDeletedVolumesResponse    = messages.ListDeletedVolumesResponse
+	UndeleteVolumeRequest         = messages.UndeleteVolumeRequest
+	UndeleteVolumeResponse        = messages.UndeleteVolumeResponse
+	PurgeVolumeRequest            = messages.PurgeVolumeRequest
+	PurgeVolumeResponse           = messages.PurgeVolumeResponse
 	StartVolumeRequest            = messages.StartVolumeRequest
 	StartVolumeResponse           = messages.StartVolumeResponse
 	StopVolumeRequest             = messages.StopVolumeRequest
@@ -1121,6 +1135,7 @@ var (
 	File_api_holdfast_v1_console_proto        = messages.File_api_holdfast_v1_console_proto
 	File_api_holdfast_v1_fencing_proto        = messages.File_api_holdfast_v1_fencing_proto
 	File_api_holdfast_v1_filesystems_proto    = messages.File_api_holdfast_v1_filesystems_proto
+	File_api_holdfast_v1_footprint_proto      = messages.File_api_holdfast_v1_footprint_proto
 	File_api_holdfast_v1_global_proto         = messages.File_api_holdfast_v1_global_proto
 	Takeover_name                             = messages.Takeover_name
 	Takeover_value                            = messages.Takeover_value

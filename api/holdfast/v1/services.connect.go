@@ -207,6 +207,10 @@ const (
 	ConfigServiceExportProcedure = "/holdfast.v1.ConfigService/Export"
 	// ConfigServiceDiffProcedure is the fully-qualified name of the ConfigService's Diff RPC.
 	ConfigServiceDiffProcedure = "/holdfast.v1.ConfigService/Diff"
+	// ConfigServiceHistoryProcedure is the fully-qualified name of the ConfigService's History RPC.
+	ConfigServiceHistoryProcedure = "/holdfast.v1.ConfigService/History"
+	// ConfigServiceRollbackProcedure is the fully-qualified name of the ConfigService's Rollback RPC.
+	ConfigServiceRollbackProcedure = "/holdfast.v1.ConfigService/Rollback"
 	// EventServiceListProcedure is the fully-qualified name of the EventService's List RPC.
 	EventServiceListProcedure = "/holdfast.v1.EventService/List"
 	// EventServiceFollowProcedure is the fully-qualified name of the EventService's Follow RPC.
@@ -2458,6 +2462,10 @@ type ConfigServiceClient interface {
 	Export(context.Context, *connect.Request[ExportRequest]) (*connect.Response[ExportResponse], error)
 	// Diff says what Apply would change.
 	Diff(context.Context, *connect.Request[DiffRequest]) (*connect.Response[DiffResponse], error)
+	// History has the last hundred changes.
+	History(context.Context, *connect.Request[ConfigHistoryRequest]) (*connect.Response[ConfigHistoryResponse], error)
+	// Rollback applies an earlier revision as a new one. The set of nodes, their links and all freezes stay.
+	Rollback(context.Context, *connect.Request[RollbackRequest]) (*connect.Response[ApplyResponse], error)
 }
 
 // NewConfigServiceClient constructs a client for the holdfast.v1.ConfigService service. By default,
@@ -2491,14 +2499,29 @@ func NewConfigServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		history: connect.NewClient[ConfigHistoryRequest, ConfigHistoryResponse](
+			httpClient,
+			baseURL+ConfigServiceHistoryProcedure,
+			connect.WithSchema(configServiceMethods.ByName("History")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		rollback: connect.NewClient[RollbackRequest, ApplyResponse](
+			httpClient,
+			baseURL+ConfigServiceRollbackProcedure,
+			connect.WithSchema(configServiceMethods.ByName("Rollback")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // configServiceClient implements ConfigServiceClient.
 type configServiceClient struct {
-	apply  *connect.Client[ApplyRequest, ApplyResponse]
-	export *connect.Client[ExportRequest, ExportResponse]
-	diff   *connect.Client[DiffRequest, DiffResponse]
+	apply    *connect.Client[ApplyRequest, ApplyResponse]
+	export   *connect.Client[ExportRequest, ExportResponse]
+	diff     *connect.Client[DiffRequest, DiffResponse]
+	history  *connect.Client[ConfigHistoryRequest, ConfigHistoryResponse]
+	rollback *connect.Client[RollbackRequest, ApplyResponse]
 }
 
 // Apply calls holdfast.v1.ConfigService.Apply.
@@ -2516,6 +2539,16 @@ func (c *configServiceClient) Diff(ctx context.Context, req *connect.Request[Dif
 	return c.diff.CallUnary(ctx, req)
 }
 
+// History calls holdfast.v1.ConfigService.History.
+func (c *configServiceClient) History(ctx context.Context, req *connect.Request[ConfigHistoryRequest]) (*connect.Response[ConfigHistoryResponse], error) {
+	return c.history.CallUnary(ctx, req)
+}
+
+// Rollback calls holdfast.v1.ConfigService.Rollback.
+func (c *configServiceClient) Rollback(ctx context.Context, req *connect.Request[RollbackRequest]) (*connect.Response[ApplyResponse], error) {
+	return c.rollback.CallUnary(ctx, req)
+}
+
 // ConfigServiceHandler is an implementation of the holdfast.v1.ConfigService service.
 type ConfigServiceHandler interface {
 	// Apply puts the given objects into the configuration: all of it or, when there is any fault, nothing.
@@ -2523,6 +2556,10 @@ type ConfigServiceHandler interface {
 	Export(context.Context, *connect.Request[ExportRequest]) (*connect.Response[ExportResponse], error)
 	// Diff says what Apply would change.
 	Diff(context.Context, *connect.Request[DiffRequest]) (*connect.Response[DiffResponse], error)
+	// History has the last hundred changes.
+	History(context.Context, *connect.Request[ConfigHistoryRequest]) (*connect.Response[ConfigHistoryResponse], error)
+	// Rollback applies an earlier revision as a new one. The set of nodes, their links and all freezes stay.
+	Rollback(context.Context, *connect.Request[RollbackRequest]) (*connect.Response[ApplyResponse], error)
 }
 
 // NewConfigServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -2552,6 +2589,19 @@ func NewConfigServiceHandler(svc ConfigServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	configServiceHistoryHandler := connect.NewUnaryHandler(
+		ConfigServiceHistoryProcedure,
+		svc.History,
+		connect.WithSchema(configServiceMethods.ByName("History")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	configServiceRollbackHandler := connect.NewUnaryHandler(
+		ConfigServiceRollbackProcedure,
+		svc.Rollback,
+		connect.WithSchema(configServiceMethods.ByName("Rollback")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.ConfigService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ConfigServiceApplyProcedure:
@@ -2560,6 +2610,10 @@ func NewConfigServiceHandler(svc ConfigServiceHandler, opts ...connect.HandlerOp
 			configServiceExportHandler.ServeHTTP(w, r)
 		case ConfigServiceDiffProcedure:
 			configServiceDiffHandler.ServeHTTP(w, r)
+		case ConfigServiceHistoryProcedure:
+			configServiceHistoryHandler.ServeHTTP(w, r)
+		case ConfigServiceRollbackProcedure:
+			configServiceRollbackHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -2579,6 +2633,14 @@ func (UnimplementedConfigServiceHandler) Export(context.Context, *connect.Reques
 
 func (UnimplementedConfigServiceHandler) Diff(context.Context, *connect.Request[DiffRequest]) (*connect.Response[DiffResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ConfigService.Diff is not implemented"))
+}
+
+func (UnimplementedConfigServiceHandler) History(context.Context, *connect.Request[ConfigHistoryRequest]) (*connect.Response[ConfigHistoryResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ConfigService.History is not implemented"))
+}
+
+func (UnimplementedConfigServiceHandler) Rollback(context.Context, *connect.Request[RollbackRequest]) (*connect.Response[ApplyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ConfigService.Rollback is not implemented"))
 }
 
 // EventServiceClient is a client for the holdfast.v1.EventService service.

@@ -100,6 +100,13 @@ const (
 	VolumeServiceCreateProcedure = "/holdfast.v1.VolumeService/Create"
 	// VolumeServiceDeleteProcedure is the fully-qualified name of the VolumeService's Delete RPC.
 	VolumeServiceDeleteProcedure = "/holdfast.v1.VolumeService/Delete"
+	// VolumeServiceListDeletedProcedure is the fully-qualified name of the VolumeService's ListDeleted
+	// RPC.
+	VolumeServiceListDeletedProcedure = "/holdfast.v1.VolumeService/ListDeleted"
+	// VolumeServiceUndeleteProcedure is the fully-qualified name of the VolumeService's Undelete RPC.
+	VolumeServiceUndeleteProcedure = "/holdfast.v1.VolumeService/Undelete"
+	// VolumeServicePurgeProcedure is the fully-qualified name of the VolumeService's Purge RPC.
+	VolumeServicePurgeProcedure = "/holdfast.v1.VolumeService/Purge"
 	// VolumeServiceStartProcedure is the fully-qualified name of the VolumeService's Start RPC.
 	VolumeServiceStartProcedure = "/holdfast.v1.VolumeService/Start"
 	// VolumeServiceStopProcedure is the fully-qualified name of the VolumeService's Stop RPC.
@@ -843,6 +850,10 @@ type VolumeServiceClient interface {
 	Show(context.Context, *connect.Request[ShowVolumeRequest]) (*connect.Response[ShowVolumeResponse], error)
 	Create(context.Context, *connect.Request[CreateVolumeRequest]) (*connect.Response[CreateVolumeResponse], error)
 	Delete(context.Context, *connect.Request[DeleteVolumeRequest]) (*connect.Response[DeleteVolumeResponse], error)
+	// ListDeleted has the volumes that Undelete can bring back. Purge ends that, and discards their space.
+	ListDeleted(context.Context, *connect.Request[ListDeletedVolumesRequest]) (*connect.Response[ListDeletedVolumesResponse], error)
+	Undelete(context.Context, *connect.Request[UndeleteVolumeRequest]) (*connect.Response[UndeleteVolumeResponse], error)
+	Purge(context.Context, *connect.Request[PurgeVolumeRequest]) (*connect.Response[PurgeVolumeResponse], error)
 	Start(context.Context, *connect.Request[StartVolumeRequest]) (*connect.Response[StartVolumeResponse], error)
 	Stop(context.Context, *connect.Request[StopVolumeRequest]) (*connect.Response[StopVolumeResponse], error)
 	// Resize: to a length, or the largest.
@@ -905,6 +916,25 @@ func NewVolumeServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			httpClient,
 			baseURL+VolumeServiceDeleteProcedure,
 			connect.WithSchema(volumeServiceMethods.ByName("Delete")),
+			connect.WithClientOptions(opts...),
+		),
+		listDeleted: connect.NewClient[ListDeletedVolumesRequest, ListDeletedVolumesResponse](
+			httpClient,
+			baseURL+VolumeServiceListDeletedProcedure,
+			connect.WithSchema(volumeServiceMethods.ByName("ListDeleted")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		undelete: connect.NewClient[UndeleteVolumeRequest, UndeleteVolumeResponse](
+			httpClient,
+			baseURL+VolumeServiceUndeleteProcedure,
+			connect.WithSchema(volumeServiceMethods.ByName("Undelete")),
+			connect.WithClientOptions(opts...),
+		),
+		purge: connect.NewClient[PurgeVolumeRequest, PurgeVolumeResponse](
+			httpClient,
+			baseURL+VolumeServicePurgeProcedure,
+			connect.WithSchema(volumeServiceMethods.ByName("Purge")),
 			connect.WithClientOptions(opts...),
 		),
 		start: connect.NewClient[StartVolumeRequest, StartVolumeResponse](
@@ -1020,6 +1050,9 @@ type volumeServiceClient struct {
 	show         *connect.Client[ShowVolumeRequest, ShowVolumeResponse]
 	create       *connect.Client[CreateVolumeRequest, CreateVolumeResponse]
 	delete       *connect.Client[DeleteVolumeRequest, DeleteVolumeResponse]
+	listDeleted  *connect.Client[ListDeletedVolumesRequest, ListDeletedVolumesResponse]
+	undelete     *connect.Client[UndeleteVolumeRequest, UndeleteVolumeResponse]
+	purge        *connect.Client[PurgeVolumeRequest, PurgeVolumeResponse]
 	start        *connect.Client[StartVolumeRequest, StartVolumeResponse]
 	stop         *connect.Client[StopVolumeRequest, StopVolumeResponse]
 	resize       *connect.Client[ResizeVolumeRequest, ResizeVolumeResponse]
@@ -1057,6 +1090,21 @@ func (c *volumeServiceClient) Create(ctx context.Context, req *connect.Request[C
 // Delete calls holdfast.v1.VolumeService.Delete.
 func (c *volumeServiceClient) Delete(ctx context.Context, req *connect.Request[DeleteVolumeRequest]) (*connect.Response[DeleteVolumeResponse], error) {
 	return c.delete.CallUnary(ctx, req)
+}
+
+// ListDeleted calls holdfast.v1.VolumeService.ListDeleted.
+func (c *volumeServiceClient) ListDeleted(ctx context.Context, req *connect.Request[ListDeletedVolumesRequest]) (*connect.Response[ListDeletedVolumesResponse], error) {
+	return c.listDeleted.CallUnary(ctx, req)
+}
+
+// Undelete calls holdfast.v1.VolumeService.Undelete.
+func (c *volumeServiceClient) Undelete(ctx context.Context, req *connect.Request[UndeleteVolumeRequest]) (*connect.Response[UndeleteVolumeResponse], error) {
+	return c.undelete.CallUnary(ctx, req)
+}
+
+// Purge calls holdfast.v1.VolumeService.Purge.
+func (c *volumeServiceClient) Purge(ctx context.Context, req *connect.Request[PurgeVolumeRequest]) (*connect.Response[PurgeVolumeResponse], error) {
+	return c.purge.CallUnary(ctx, req)
 }
 
 // Start calls holdfast.v1.VolumeService.Start.
@@ -1150,6 +1198,10 @@ type VolumeServiceHandler interface {
 	Show(context.Context, *connect.Request[ShowVolumeRequest]) (*connect.Response[ShowVolumeResponse], error)
 	Create(context.Context, *connect.Request[CreateVolumeRequest]) (*connect.Response[CreateVolumeResponse], error)
 	Delete(context.Context, *connect.Request[DeleteVolumeRequest]) (*connect.Response[DeleteVolumeResponse], error)
+	// ListDeleted has the volumes that Undelete can bring back. Purge ends that, and discards their space.
+	ListDeleted(context.Context, *connect.Request[ListDeletedVolumesRequest]) (*connect.Response[ListDeletedVolumesResponse], error)
+	Undelete(context.Context, *connect.Request[UndeleteVolumeRequest]) (*connect.Response[UndeleteVolumeResponse], error)
+	Purge(context.Context, *connect.Request[PurgeVolumeRequest]) (*connect.Response[PurgeVolumeResponse], error)
 	Start(context.Context, *connect.Request[StartVolumeRequest]) (*connect.Response[StartVolumeResponse], error)
 	Stop(context.Context, *connect.Request[StopVolumeRequest]) (*connect.Response[StopVolumeResponse], error)
 	// Resize: to a length, or the largest.
@@ -1208,6 +1260,25 @@ func NewVolumeServiceHandler(svc VolumeServiceHandler, opts ...connect.HandlerOp
 		VolumeServiceDeleteProcedure,
 		svc.Delete,
 		connect.WithSchema(volumeServiceMethods.ByName("Delete")),
+		connect.WithHandlerOptions(opts...),
+	)
+	volumeServiceListDeletedHandler := connect.NewUnaryHandler(
+		VolumeServiceListDeletedProcedure,
+		svc.ListDeleted,
+		connect.WithSchema(volumeServiceMethods.ByName("ListDeleted")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	volumeServiceUndeleteHandler := connect.NewUnaryHandler(
+		VolumeServiceUndeleteProcedure,
+		svc.Undelete,
+		connect.WithSchema(volumeServiceMethods.ByName("Undelete")),
+		connect.WithHandlerOptions(opts...),
+	)
+	volumeServicePurgeHandler := connect.NewUnaryHandler(
+		VolumeServicePurgeProcedure,
+		svc.Purge,
+		connect.WithSchema(volumeServiceMethods.ByName("Purge")),
 		connect.WithHandlerOptions(opts...),
 	)
 	volumeServiceStartHandler := connect.NewUnaryHandler(
@@ -1324,6 +1395,12 @@ func NewVolumeServiceHandler(svc VolumeServiceHandler, opts ...connect.HandlerOp
 			volumeServiceCreateHandler.ServeHTTP(w, r)
 		case VolumeServiceDeleteProcedure:
 			volumeServiceDeleteHandler.ServeHTTP(w, r)
+		case VolumeServiceListDeletedProcedure:
+			volumeServiceListDeletedHandler.ServeHTTP(w, r)
+		case VolumeServiceUndeleteProcedure:
+			volumeServiceUndeleteHandler.ServeHTTP(w, r)
+		case VolumeServicePurgeProcedure:
+			volumeServicePurgeHandler.ServeHTTP(w, r)
 		case VolumeServiceStartProcedure:
 			volumeServiceStartHandler.ServeHTTP(w, r)
 		case VolumeServiceStopProcedure:
@@ -1381,6 +1458,18 @@ func (UnimplementedVolumeServiceHandler) Create(context.Context, *connect.Reques
 
 func (UnimplementedVolumeServiceHandler) Delete(context.Context, *connect.Request[DeleteVolumeRequest]) (*connect.Response[DeleteVolumeResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.VolumeService.Delete is not implemented"))
+}
+
+func (UnimplementedVolumeServiceHandler) ListDeleted(context.Context, *connect.Request[ListDeletedVolumesRequest]) (*connect.Response[ListDeletedVolumesResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.VolumeService.ListDeleted is not implemented"))
+}
+
+func (UnimplementedVolumeServiceHandler) Undelete(context.Context, *connect.Request[UndeleteVolumeRequest]) (*connect.Response[UndeleteVolumeResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.VolumeService.Undelete is not implemented"))
+}
+
+func (UnimplementedVolumeServiceHandler) Purge(context.Context, *connect.Request[PurgeVolumeRequest]) (*connect.Response[PurgeVolumeResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.VolumeService.Purge is not implemented"))
 }
 
 func (UnimplementedVolumeServiceHandler) Start(context.Context, *connect.Request[StartVolumeRequest]) (*connect.Response[StartVolumeResponse], error) {

@@ -177,6 +177,22 @@ func (s *fileSystemService) Protect(ctx context.Context, q *v1.ProtectDevicesReq
 	return call(ctx, s.conn, "/holdfast.v1.FileSystemService/Protect", q, new(v1.ProtectDevicesResponse))
 }
 
+// FootprintService is a client of holdfast.v1.FootprintService.
+type FootprintService interface {
+	Get(ctx context.Context, q *v1.GetFootprintRequest) (*v1.Footprint, error)
+}
+
+// NewFootprintService takes the arguments of [NewConn].
+func NewFootprintService(client connect.HTTPClient, url string, options ...connect.ClientOption) FootprintService {
+	return &footprintService{NewConn(client, url, options...)}
+}
+
+type footprintService struct{ conn Conn }
+
+func (s *footprintService) Get(ctx context.Context, q *v1.GetFootprintRequest) (*v1.Footprint, error) {
+	return call(ctx, s.conn, "/holdfast.v1.FootprintService/Get", q, new(v1.Footprint))
+}
+
 // GlobalService is a client of holdfast.v1.GlobalService.
 type GlobalService interface {
 	List(ctx context.Context, q *v1.ListGlobalRequest) (*v1.ListGlobalResponse, error)
@@ -1242,6 +1258,8 @@ type ConfigService interface {
 	Apply(ctx context.Context, q *v1.ApplyRequest) (*v1.ApplyResponse, error)
 	Export(ctx context.Context, q *v1.ExportRequest) (*v1.ExportResponse, error)
 	Diff(ctx context.Context, q *v1.DiffRequest) (*v1.DiffResponse, error)
+	History(ctx context.Context, q *v1.ConfigHistoryRequest) (*v1.ConfigHistoryResponse, error)
+	Rollback(ctx context.Context, q *v1.RollbackRequest) (*v1.ApplyResponse, error)
 }
 
 // NewConfigService takes the arguments of [NewConn].
@@ -1261,6 +1279,14 @@ func (s *configService) Export(ctx context.Context, q *v1.ExportRequest) (*v1.Ex
 
 func (s *configService) Diff(ctx context.Context, q *v1.DiffRequest) (*v1.DiffResponse, error) {
 	return call(ctx, s.conn, "/holdfast.v1.ConfigService/Diff", q, new(v1.DiffResponse))
+}
+
+func (s *configService) History(ctx context.Context, q *v1.ConfigHistoryRequest) (*v1.ConfigHistoryResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ConfigService/History", q, new(v1.ConfigHistoryResponse))
+}
+
+func (s *configService) Rollback(ctx context.Context, q *v1.RollbackRequest) (*v1.ApplyResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ConfigService/Rollback", q, new(v1.ApplyResponse))
 }
 
 // EventService is a client of holdfast.v1.EventService.
@@ -1613,6 +1639,9 @@ type VolumeService interface {
 	Show(ctx context.Context, q *v1.ShowVolumeRequest) (*v1.ShowVolumeResponse, error)
 	Create(ctx context.Context, q *v1.CreateVolumeRequest) (*v1.CreateVolumeResponse, error)
 	Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*v1.DeleteVolumeResponse, error)
+	ListDeleted(ctx context.Context, q *v1.ListDeletedVolumesRequest) (*v1.ListDeletedVolumesResponse, error)
+	Undelete(ctx context.Context, q *v1.UndeleteVolumeRequest) (*v1.UndeleteVolumeResponse, error)
+	Purge(ctx context.Context, q *v1.PurgeVolumeRequest) (*v1.PurgeVolumeResponse, error)
 	Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1.StartVolumeResponse, error)
 	Stop(ctx context.Context, q *v1.StopVolumeRequest) (*v1.StopVolumeResponse, error)
 	Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*v1.ResizeVolumeResponse, error)
@@ -1653,6 +1682,18 @@ func (s *volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (
 
 func (s *volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*v1.DeleteVolumeResponse, error) {
 	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Delete", q, new(v1.DeleteVolumeResponse))
+}
+
+func (s *volumeService) ListDeleted(ctx context.Context, q *v1.ListDeletedVolumesRequest) (*v1.ListDeletedVolumesResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/ListDeleted", q, new(v1.ListDeletedVolumesResponse))
+}
+
+func (s *volumeService) Undelete(ctx context.Context, q *v1.UndeleteVolumeRequest) (*v1.UndeleteVolumeResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Undelete", q, new(v1.UndeleteVolumeResponse))
+}
+
+func (s *volumeService) Purge(ctx context.Context, q *v1.PurgeVolumeRequest) (*v1.PurgeVolumeResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.VolumeService/Purge", q, new(v1.PurgeVolumeResponse))
 }
 
 func (s *volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1.StartVolumeResponse, error) {

@@ -281,6 +281,32 @@ func (UnimplementedFileSystemServiceHandler) Protect(context.Context, *connect.R
 	return nil, unimplemented("holdfast.v1.FileSystemService.Protect")
 }
 
+// The names of holdfast.v1.FootprintService and its procedures.
+const (
+	FootprintServiceName         = "holdfast.v1.FootprintService"
+	FootprintServiceGetProcedure = "/holdfast.v1.FootprintService/Get"
+)
+
+// FootprintServiceHandler answers the calls of holdfast.v1.FootprintService.
+type FootprintServiceHandler interface {
+	Get(context.Context, *connect.Request[v1.GetFootprintRequest]) (*connect.Response[v1.Footprint], error)
+}
+
+// NewFootprintServiceHandler returns the path of the service, and what serves it.
+func NewFootprintServiceHandler(h FootprintServiceHandler, options ...connect.HandlerOption) (string, http.Handler) {
+	s := newService(FootprintServiceName, options)
+	s.handlers[FootprintServiceGetProcedure] = connect.NewUnaryHandler(
+		FootprintServiceGetProcedure, h.Get, s.optionsOf("Get", connect.IdempotencyNoSideEffects))
+	return "/" + FootprintServiceName + "/", s
+}
+
+// UnimplementedFootprintServiceHandler refuses each call.
+type UnimplementedFootprintServiceHandler struct{}
+
+func (UnimplementedFootprintServiceHandler) Get(context.Context, *connect.Request[v1.GetFootprintRequest]) (*connect.Response[v1.Footprint], error) {
+	return nil, unimplemented("holdfast.v1.FootprintService.Get")
+}
+
 // The names of holdfast.v1.GlobalService and its procedures.
 const (
 	GlobalServiceName                  = "holdfast.v1.GlobalService"
@@ -1989,10 +2015,12 @@ func (UnimplementedTypeServiceHandler) Show(context.Context, *connect.Request[v1
 
 // The names of holdfast.v1.ConfigService and its procedures.
 const (
-	ConfigServiceName            = "holdfast.v1.ConfigService"
-	ConfigServiceApplyProcedure  = "/holdfast.v1.ConfigService/Apply"
-	ConfigServiceExportProcedure = "/holdfast.v1.ConfigService/Export"
-	ConfigServiceDiffProcedure   = "/holdfast.v1.ConfigService/Diff"
+	ConfigServiceName              = "holdfast.v1.ConfigService"
+	ConfigServiceApplyProcedure    = "/holdfast.v1.ConfigService/Apply"
+	ConfigServiceExportProcedure   = "/holdfast.v1.ConfigService/Export"
+	ConfigServiceDiffProcedure     = "/holdfast.v1.ConfigService/Diff"
+	ConfigServiceHistoryProcedure  = "/holdfast.v1.ConfigService/History"
+	ConfigServiceRollbackProcedure = "/holdfast.v1.ConfigService/Rollback"
 )
 
 // ConfigServiceHandler answers the calls of holdfast.v1.ConfigService.
@@ -2000,6 +2028,8 @@ type ConfigServiceHandler interface {
 	Apply(context.Context, *connect.Request[v1.ApplyRequest]) (*connect.Response[v1.ApplyResponse], error)
 	Export(context.Context, *connect.Request[v1.ExportRequest]) (*connect.Response[v1.ExportResponse], error)
 	Diff(context.Context, *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error)
+	History(context.Context, *connect.Request[v1.ConfigHistoryRequest]) (*connect.Response[v1.ConfigHistoryResponse], error)
+	Rollback(context.Context, *connect.Request[v1.RollbackRequest]) (*connect.Response[v1.ApplyResponse], error)
 }
 
 // NewConfigServiceHandler returns the path of the service, and what serves it.
@@ -2011,6 +2041,10 @@ func NewConfigServiceHandler(h ConfigServiceHandler, options ...connect.HandlerO
 		ConfigServiceExportProcedure, h.Export, s.optionsOf("Export", connect.IdempotencyNoSideEffects))
 	s.handlers[ConfigServiceDiffProcedure] = connect.NewUnaryHandler(
 		ConfigServiceDiffProcedure, h.Diff, s.optionsOf("Diff", connect.IdempotencyNoSideEffects))
+	s.handlers[ConfigServiceHistoryProcedure] = connect.NewUnaryHandler(
+		ConfigServiceHistoryProcedure, h.History, s.optionsOf("History", connect.IdempotencyNoSideEffects))
+	s.handlers[ConfigServiceRollbackProcedure] = connect.NewUnaryHandler(
+		ConfigServiceRollbackProcedure, h.Rollback, s.optionsOf("Rollback", connect.IdempotencyUnknown))
 	return "/" + ConfigServiceName + "/", s
 }
 
@@ -2027,6 +2061,14 @@ func (UnimplementedConfigServiceHandler) Export(context.Context, *connect.Reques
 
 func (UnimplementedConfigServiceHandler) Diff(context.Context, *connect.Request[v1.DiffRequest]) (*connect.Response[v1.DiffResponse], error) {
 	return nil, unimplemented("holdfast.v1.ConfigService.Diff")
+}
+
+func (UnimplementedConfigServiceHandler) History(context.Context, *connect.Request[v1.ConfigHistoryRequest]) (*connect.Response[v1.ConfigHistoryResponse], error) {
+	return nil, unimplemented("holdfast.v1.ConfigService.History")
+}
+
+func (UnimplementedConfigServiceHandler) Rollback(context.Context, *connect.Request[v1.RollbackRequest]) (*connect.Response[v1.ApplyResponse], error) {
+	return nil, unimplemented("holdfast.v1.ConfigService.Rollback")
 }
 
 // The names of holdfast.v1.EventService and its procedures.
@@ -2590,6 +2632,9 @@ const (
 	VolumeServiceShowProcedure         = "/holdfast.v1.VolumeService/Show"
 	VolumeServiceCreateProcedure       = "/holdfast.v1.VolumeService/Create"
 	VolumeServiceDeleteProcedure       = "/holdfast.v1.VolumeService/Delete"
+	VolumeServiceListDeletedProcedure  = "/holdfast.v1.VolumeService/ListDeleted"
+	VolumeServiceUndeleteProcedure     = "/holdfast.v1.VolumeService/Undelete"
+	VolumeServicePurgeProcedure        = "/holdfast.v1.VolumeService/Purge"
 	VolumeServiceStartProcedure        = "/holdfast.v1.VolumeService/Start"
 	VolumeServiceStopProcedure         = "/holdfast.v1.VolumeService/Stop"
 	VolumeServiceResizeProcedure       = "/holdfast.v1.VolumeService/Resize"
@@ -2615,6 +2660,9 @@ type VolumeServiceHandler interface {
 	Show(context.Context, *connect.Request[v1.ShowVolumeRequest]) (*connect.Response[v1.ShowVolumeResponse], error)
 	Create(context.Context, *connect.Request[v1.CreateVolumeRequest]) (*connect.Response[v1.CreateVolumeResponse], error)
 	Delete(context.Context, *connect.Request[v1.DeleteVolumeRequest]) (*connect.Response[v1.DeleteVolumeResponse], error)
+	ListDeleted(context.Context, *connect.Request[v1.ListDeletedVolumesRequest]) (*connect.Response[v1.ListDeletedVolumesResponse], error)
+	Undelete(context.Context, *connect.Request[v1.UndeleteVolumeRequest]) (*connect.Response[v1.UndeleteVolumeResponse], error)
+	Purge(context.Context, *connect.Request[v1.PurgeVolumeRequest]) (*connect.Response[v1.PurgeVolumeResponse], error)
 	Start(context.Context, *connect.Request[v1.StartVolumeRequest]) (*connect.Response[v1.StartVolumeResponse], error)
 	Stop(context.Context, *connect.Request[v1.StopVolumeRequest]) (*connect.Response[v1.StopVolumeResponse], error)
 	Resize(context.Context, *connect.Request[v1.ResizeVolumeRequest]) (*connect.Response[v1.ResizeVolumeResponse], error)
@@ -2645,6 +2693,12 @@ func NewVolumeServiceHandler(h VolumeServiceHandler, options ...connect.HandlerO
 		VolumeServiceCreateProcedure, h.Create, s.optionsOf("Create", connect.IdempotencyUnknown))
 	s.handlers[VolumeServiceDeleteProcedure] = connect.NewUnaryHandler(
 		VolumeServiceDeleteProcedure, h.Delete, s.optionsOf("Delete", connect.IdempotencyUnknown))
+	s.handlers[VolumeServiceListDeletedProcedure] = connect.NewUnaryHandler(
+		VolumeServiceListDeletedProcedure, h.ListDeleted, s.optionsOf("ListDeleted", connect.IdempotencyNoSideEffects))
+	s.handlers[VolumeServiceUndeleteProcedure] = connect.NewUnaryHandler(
+		VolumeServiceUndeleteProcedure, h.Undelete, s.optionsOf("Undelete", connect.IdempotencyUnknown))
+	s.handlers[VolumeServicePurgeProcedure] = connect.NewUnaryHandler(
+		VolumeServicePurgeProcedure, h.Purge, s.optionsOf("Purge", connect.IdempotencyUnknown))
 	s.handlers[VolumeServiceStartProcedure] = connect.NewUnaryHandler(
 		VolumeServiceStartProcedure, h.Start, s.optionsOf("Start", connect.IdempotencyUnknown))
 	s.handlers[VolumeServiceStopProcedure] = connect.NewUnaryHandler(
@@ -2699,6 +2753,18 @@ func (UnimplementedVolumeServiceHandler) Create(context.Context, *connect.Reques
 
 func (UnimplementedVolumeServiceHandler) Delete(context.Context, *connect.Request[v1.DeleteVolumeRequest]) (*connect.Response[v1.DeleteVolumeResponse], error) {
 	return nil, unimplemented("holdfast.v1.VolumeService.Delete")
+}
+
+func (UnimplementedVolumeServiceHandler) ListDeleted(context.Context, *connect.Request[v1.ListDeletedVolumesRequest]) (*connect.Response[v1.ListDeletedVolumesResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeService.ListDeleted")
+}
+
+func (UnimplementedVolumeServiceHandler) Undelete(context.Context, *connect.Request[v1.UndeleteVolumeRequest]) (*connect.Response[v1.UndeleteVolumeResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeService.Undelete")
+}
+
+func (UnimplementedVolumeServiceHandler) Purge(context.Context, *connect.Request[v1.PurgeVolumeRequest]) (*connect.Response[v1.PurgeVolumeResponse], error) {
+	return nil, unimplemented("holdfast.v1.VolumeService.Purge")
 }
 
 func (UnimplementedVolumeServiceHandler) Start(context.Context, *connect.Request[v1.StartVolumeRequest]) (*connect.Response[v1.StartVolumeResponse], error) {

@@ -3,4 +3,4 @@
 package peer
 
 // ProtocolMax is the highest version of the protocol that this program speaks.
-const ProtocolMax = 3
+const ProtocolMax = 4

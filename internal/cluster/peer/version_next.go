@@ -3,4 +3,4 @@
 package peer
 
 // ProtocolMax of a build that stands for the next release in tests of rolling upgrades.
-const ProtocolMax = 4
+const ProtocolMax = 5

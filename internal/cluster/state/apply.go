@@ -63,8 +63,10 @@ func Apply(s *pb.State, c *pb.Command) Outcome {
 	}
 	a := applier{s: s, c: c}
 	was := s.GetConfigRevision()
+	old := a.beforeChange()
 	refused := a.change()
 	if refused == nil {
+		a.keepVersion(old)
 		a.audited()
 		a.advance()
 		a.judgePoints()

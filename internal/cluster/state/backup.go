@@ -26,7 +26,8 @@ var ErrBackup = errors.New("this is not a backup of a cluster")
 func Backup(s *pb.State, authority *pb.SealedAuthority) []byte {
 	b := proto.CloneOf(s)
 	b.Invitations, b.Requests, b.Standings, b.Events, b.Decisions, b.Operations, b.Triggers = nil, nil, nil, nil, nil, nil, nil
-	b.Sites = nil // it has a private key, and old votes must not count again
+	b.Sites = nil         // it has a private key, and old votes must not count again
+	b.ConfigHistory = nil // it may have secrets that were taken out since
 	raw := Marshal(&pb.Backup{State: Marshal(b), Authority: authority})
 	sum := sha256.Sum256(raw)
 	return append(append([]byte(backupHeader), sum[:]...), raw...)

@@ -69,6 +69,7 @@ func (a *applier) configure(c *pb.Configure) *Refused {
 	return nil
 }
 
+// configChanged is for the commands that mayConfigure lists.
 func (a *applier) configChanged() {
 	a.s.ConfigRevision++
 	a.planChanged()

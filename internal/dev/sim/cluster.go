@@ -118,7 +118,7 @@ func newClusterOf(o Options, config *v1.Configuration) *cluster {
 	if err != nil {
 		panic(err)
 	}
-	initial.Protocol = state.LeadProtocol
+	initial.Protocol = state.HistoryProtocol
 	c.addPoints(initial)
 	snap := bootstrap(initial)
 	for i, nc := range c.config.GetNodes() {

@@ -106,7 +106,7 @@ func groups(n int) string {
 // copyState leaves out what planning does not look at. What is reported of places at rest, which is nearly all of a
 // big state, is shared with s: whoever changes a status makes a copy ([own]).
 func copyState(s *statepb.State) *statepb.State {
-	c := state.Clone(without(s, "events", "decisions", "group_status"))
+	c := state.Clone(without(s, "events", "decisions", "group_status", "config_history"))
 	for name, gs := range s.GetGroupStatus() {
 		copied := proto.CloneOf(without(gs, "nodes"))
 		copied.Nodes = make(map[string]*statepb.GroupOnNode, len(gs.GetNodes()))

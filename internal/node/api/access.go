@@ -161,6 +161,8 @@ var permissions = map[string]permission{
 
 	"LinkService/List": {guest, someone},
 
+	"FootprintService/Get": {guest, cluster},
+
 	"QuorumService/Show":     {guest, someone},
 	"QuorumService/Change":   {administrator, cluster},
 	"QuorumService/Watch":    {guest, someone},
@@ -229,6 +231,9 @@ var permissions = map[string]permission{
 	"ConfigService/Apply":  {administrator, group},
 	"ConfigService/Export": {guest, cluster},
 	"ConfigService/Diff":   {guest, cluster},
+
+	"ConfigService/History":  {guest, cluster},
+	"ConfigService/Rollback": {administrator, cluster},
 
 	"EventService/List":   {guest, someone},
 	"EventService/Follow": {guest, someone},
@@ -363,7 +368,7 @@ func allowed(st *statepb.State, caller Caller, need permission, request any) err
 	u := st.GetUsers()[caller.User]
 	if u == nil {
 		return fail(CodeNotAllowed, "an administrator adds users with: holdfast user add NAME --role ROLE",
-			"%s is not a user of this cluster", cmp.Or(caller.Who, "the caller"))
+			"%s is not a user of this cluster", cmp.Or(accountOf(caller.Who), "the caller"))
 	}
 	if may(st, u, need, request) {
 		return nil

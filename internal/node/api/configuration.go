@@ -234,6 +234,11 @@ func (s *configServer) Export(ctx context.Context, req *connect.Request[v1.Expor
 		return nil, err
 	}
 	cfg := state.Configuration(l.State)
+	if revision := req.Msg.GetRevision(); revision != 0 {
+		if cfg, _, err = l.rewind(revision); err != nil {
+			return nil, err
+		}
+	}
 	if req.Msg.GetHideSecrets() || !callerOf(ctx).administrator {
 		cfg = secret.Hide(cfg)
 	} else if found := secret.Find(cfg); len(found) > 0 {

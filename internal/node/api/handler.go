@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/linux/footprint"
 	"github.com/holdfast-ha/holdfast/internal/node/service"
 )
 
@@ -66,6 +67,7 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(apiserver.NewGlobalServiceHandler(&globalServer{s}, opts...))
 	mux.Handle(apiserver.NewRecipeServiceHandler(&recipeServer{s}, opts...))
 	mux.Handle(apiserver.NewRecipeWorkServiceHandler(&recipeWorkServer{s}, opts...))
+	mux.Handle(apiserver.NewFootprintServiceHandler(footprint.Service{}, opts...))
 	s.volumeQuestions(mux, opts)
 	s.machineCalls(mux, opts)
 	return mux

@@ -4805,7 +4805,9 @@ type ScrubRequest struct {
 	// Stop one that runs.
 	Stop bool `protobuf:"varint,2,opt,name=stop,proto3" json:"stop,omitempty"`
 	// Byte of each mirror to begin at.
-	From          int64 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
+	From int64 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
+	// Bytes a second, unless the volume has a rate for copies. 0: what the load leaves.
+	Rate          int64 `protobuf:"varint,120,opt,name=rate,proto3" json:"rate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4857,6 +4859,13 @@ func (x *ScrubRequest) GetStop() bool {
 func (x *ScrubRequest) GetFrom() int64 {
 	if x != nil {
 		return x.From
+	}
+	return 0
+}
+
+func (x *ScrubRequest) GetRate() int64 {
+	if x != nil {
+		return x.Rate
 	}
 	return 0
 }
@@ -5420,11 +5429,12 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\"\x12\n" +
-	"\x10UnexportResponse\"N\n" +
+	"\x10UnexportResponse\"b\n" +
 	"\fScrubRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04stop\x18\x02 \x01(\bR\x04stop\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\x03R\x04from\"\x0f\n" +
+	"\x04from\x18\x03 \x01(\x03R\x04from\x12\x12\n" +
+	"\x04rate\x18x \x01(\x03R\x04rate\"\x0f\n" +
 	"\rScrubResponse\":\n" +
 	"\fTraceRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +

@@ -369,7 +369,9 @@ type Group struct {
 	// At most one for each volume.
 	Shiftings []*Shifting `protobuf:"bytes,63,rep,name=shiftings,proto3" json:"shiftings,omitempty"`
 	// Level 2.
-	Site          *Site `protobuf:"bytes,90,opt,name=site,proto3" json:"site,omitempty"`
+	Site *Site `protobuf:"bytes,90,opt,name=site,proto3" json:"site,omitempty"`
+	// Oldest first.
+	Deleted       []*DeletedVolume `protobuf:"bytes,120,rep,name=deleted,proto3" json:"deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -579,6 +581,75 @@ func (x *Group) GetSite() *Site {
 	return nil
 }
 
+func (x *Group) GetDeleted() []*DeletedVolume {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+// DeletedVolume lies in free space that nothing has written to since. See docs/design/undo.md.
+type DeletedVolume struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Volume *Volume                `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Cause  *Cause                 `protobuf:"bytes,2,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The last import that has looked after it. A release without this message leaves that as it is.
+	Import        []byte `protobuf:"bytes,3,opt,name=import,proto3" json:"import,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletedVolume) Reset() {
+	*x = DeletedVolume{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedVolume) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedVolume) ProtoMessage() {}
+
+func (x *DeletedVolume) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedVolume.ProtoReflect.Descriptor instead.
+func (*DeletedVolume) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *DeletedVolume) GetVolume() *Volume {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+func (x *DeletedVolume) GetCause() *Cause {
+	if x != nil {
+		return x.Cause
+	}
+	return nil
+}
+
+func (x *DeletedVolume) GetImport() []byte {
+	if x != nil {
+		return x.Import
+	}
+	return nil
+}
+
 // Site is a group as other sites know it.
 type Site struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -598,7 +669,7 @@ type Site struct {
 
 func (x *Site) Reset() {
 	*x = Site{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -610,7 +681,7 @@ func (x *Site) String() string {
 func (*Site) ProtoMessage() {}
 
 func (x *Site) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[1]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -623,7 +694,7 @@ func (x *Site) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Site.ProtoReflect.Descriptor instead.
 func (*Site) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Site) GetName() string {
@@ -684,7 +755,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -696,7 +767,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[2]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -709,7 +780,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Peer) GetName() string {
@@ -759,7 +830,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -771,7 +842,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[3]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -784,7 +855,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Invitation) GetHash() []byte {
@@ -835,7 +906,7 @@ type Replica struct {
 
 func (x *Replica) Reset() {
 	*x = Replica{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -847,7 +918,7 @@ func (x *Replica) String() string {
 func (*Replica) ProtoMessage() {}
 
 func (x *Replica) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[4]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -860,7 +931,7 @@ func (x *Replica) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Replica.ProtoReflect.Descriptor instead.
 func (*Replica) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{4}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Replica) GetConfig() *replicapb.Config {
@@ -988,7 +1059,7 @@ type Verification struct {
 
 func (x *Verification) Reset() {
 	*x = Verification{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1071,7 @@ func (x *Verification) String() string {
 func (*Verification) ProtoMessage() {}
 
 func (x *Verification) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[5]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1084,7 @@ func (x *Verification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Verification.ProtoReflect.Descriptor instead.
 func (*Verification) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Verification) GetMember() string {
@@ -1090,7 +1161,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1102,7 +1173,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[6]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1115,7 +1186,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Difference) GetVolume() string {
@@ -1162,7 +1233,7 @@ type Transfer struct {
 
 func (x *Transfer) Reset() {
 	*x = Transfer{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1245,7 @@ func (x *Transfer) String() string {
 func (*Transfer) ProtoMessage() {}
 
 func (x *Transfer) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[7]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1258,7 @@ func (x *Transfer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transfer.ProtoReflect.Descriptor instead.
 func (*Transfer) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Transfer) GetId() []byte {
@@ -1264,7 +1335,7 @@ type Past struct {
 
 func (x *Past) Reset() {
 	*x = Past{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1276,7 +1347,7 @@ func (x *Past) String() string {
 func (*Past) ProtoMessage() {}
 
 func (x *Past) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[8]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1289,7 +1360,7 @@ func (x *Past) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Past.ProtoReflect.Descriptor instead.
 func (*Past) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Past) GetGeneration() uint64 {
@@ -1318,7 +1389,7 @@ type Ancestor struct {
 
 func (x *Ancestor) Reset() {
 	*x = Ancestor{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1401,7 @@ func (x *Ancestor) String() string {
 func (*Ancestor) ProtoMessage() {}
 
 func (x *Ancestor) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[9]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1414,7 @@ func (x *Ancestor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ancestor.ProtoReflect.Descriptor instead.
 func (*Ancestor) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Ancestor) GetLineage() []byte {
@@ -1382,7 +1453,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1394,7 +1465,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[10]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1407,7 +1478,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Copy) GetDisk() []byte {
@@ -1447,7 +1518,7 @@ type Cause struct {
 
 func (x *Cause) Reset() {
 	*x = Cause{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1459,7 +1530,7 @@ func (x *Cause) String() string {
 func (*Cause) ProtoMessage() {}
 
 func (x *Cause) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[11]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1472,7 +1543,7 @@ func (x *Cause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cause.ProtoReflect.Descriptor instead.
 func (*Cause) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Cause) GetTime() *timestamppb.Timestamp {
@@ -1541,7 +1612,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1624,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[12]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1637,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Disk) GetName() string {
@@ -1750,14 +1821,17 @@ type Volume struct {
 	// It has left a replica before it was copied completely.
 	Incomplete bool `protobuf:"varint,92,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// It may be a mix of older and newer blocks. While it is in a replica, this follows the mark in the log.
-	Torn          bool `protobuf:"varint,93,opt,name=torn,proto3" json:"torn,omitempty"`
+	Torn          bool           `protobuf:"varint,93,opt,name=torn,proto3" json:"torn,omitempty"`
+	ScrubSchedule *ScrubSchedule `protobuf:"bytes,120,opt,name=scrub_schedule,json=scrubSchedule,proto3" json:"scrub_schedule,omitempty"`
+	// When a scrub has last reached its end.
+	Scrubbed      *timestamppb.Timestamp `protobuf:"bytes,121,opt,name=scrubbed,proto3" json:"scrubbed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1769,7 +1843,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[13]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1782,7 +1856,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Volume) GetName() string {
@@ -2009,6 +2083,75 @@ func (x *Volume) GetTorn() bool {
 	return false
 }
 
+func (x *Volume) GetScrubSchedule() *ScrubSchedule {
+	if x != nil {
+		return x.ScrubSchedule
+	}
+	return nil
+}
+
+func (x *Volume) GetScrubbed() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Scrubbed
+	}
+	return nil
+}
+
+// ScrubSchedule has a volume scrubbed without a command.
+type ScrubSchedule struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Seconds.
+	Every int64 `protobuf:"varint,1,opt,name=every,proto3" json:"every,omitempty"`
+	// The next scrub is due so long after this.
+	From          *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScrubSchedule) Reset() {
+	*x = ScrubSchedule{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubSchedule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubSchedule) ProtoMessage() {}
+
+func (x *ScrubSchedule) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubSchedule.ProtoReflect.Descriptor instead.
+func (*ScrubSchedule) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *ScrubSchedule) GetEvery() int64 {
+	if x != nil {
+		return x.Every
+	}
+	return 0
+}
+
+func (x *ScrubSchedule) GetFrom() *timestamppb.Timestamp {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
 // Relayout is the plan by which a volume gets another layout.
 type Relayout struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2027,7 +2170,7 @@ type Relayout struct {
 
 func (x *Relayout) Reset() {
 	*x = Relayout{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2182,7 @@ func (x *Relayout) String() string {
 func (*Relayout) ProtoMessage() {}
 
 func (x *Relayout) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2195,7 @@ func (x *Relayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayout.ProtoReflect.Descriptor instead.
 func (*Relayout) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Relayout) GetTo() *Volume {
@@ -2109,7 +2252,7 @@ type TierPolicy struct {
 
 func (x *TierPolicy) Reset() {
 	*x = TierPolicy{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2121,7 +2264,7 @@ func (x *TierPolicy) String() string {
 func (*TierPolicy) ProtoMessage() {}
 
 func (x *TierPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2134,7 +2277,7 @@ func (x *TierPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierPolicy.ProtoReflect.Descriptor instead.
 func (*TierPolicy) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *TierPolicy) GetFastLimit() int64 {
@@ -2198,7 +2341,7 @@ type Shifting struct {
 
 func (x *Shifting) Reset() {
 	*x = Shifting{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2353,7 @@ func (x *Shifting) String() string {
 func (*Shifting) ProtoMessage() {}
 
 func (x *Shifting) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2366,7 @@ func (x *Shifting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shifting.ProtoReflect.Descriptor instead.
 func (*Shifting) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Shifting) GetVolume() []byte {
@@ -2286,7 +2429,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2298,7 +2441,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2311,7 +2454,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Shift) GetFrom() *Subdisk {
@@ -2342,7 +2485,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2354,7 +2497,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2367,7 +2510,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Limits) GetIops() int64 {
@@ -2420,7 +2563,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2432,7 +2575,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2445,7 +2588,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Snapshot) GetSource() []byte {
@@ -2549,7 +2692,7 @@ type Tracking struct {
 
 func (x *Tracking) Reset() {
 	*x = Tracking{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2561,7 +2704,7 @@ func (x *Tracking) String() string {
 func (*Tracking) ProtoMessage() {}
 
 func (x *Tracking) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2574,7 +2717,7 @@ func (x *Tracking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracking.ProtoReflect.Descriptor instead.
 func (*Tracking) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Tracking) GetLog() []byte {
@@ -2629,7 +2772,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2641,7 +2784,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2654,7 +2797,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -2703,7 +2846,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2858,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2871,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Point) GetVolume() []byte {
@@ -2764,7 +2907,7 @@ type Cache struct {
 
 func (x *Cache) Reset() {
 	*x = Cache{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2776,7 +2919,7 @@ func (x *Cache) String() string {
 func (*Cache) ProtoMessage() {}
 
 func (x *Cache) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2789,7 +2932,7 @@ func (x *Cache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cache.ProtoReflect.Descriptor instead.
 func (*Cache) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Cache) GetLimit() int64 {
@@ -2846,7 +2989,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2858,7 +3001,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2871,7 +3014,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Schedule) GetName() string {
@@ -2938,7 +3081,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2950,7 +3093,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2963,7 +3106,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *User) GetNode() string {
@@ -3010,7 +3153,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3022,7 +3165,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3035,7 +3178,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Listener) GetAddress() string {
@@ -3091,7 +3234,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3103,7 +3246,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3116,7 +3259,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Rules) GetLayout() string {
@@ -3193,7 +3336,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3205,7 +3348,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3218,7 +3361,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -3322,7 +3465,7 @@ type Area struct {
 
 func (x *Area) Reset() {
 	*x = Area{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3334,7 +3477,7 @@ func (x *Area) String() string {
 func (*Area) ProtoMessage() {}
 
 func (x *Area) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3347,7 +3490,7 @@ func (x *Area) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Area.ProtoReflect.Descriptor instead.
 func (*Area) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Area) GetSubdisks() []*Subdisk {
@@ -3366,7 +3509,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3378,7 +3521,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3391,7 +3534,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Column) GetPieces() []*Piece {
@@ -3415,7 +3558,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3427,7 +3570,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3440,7 +3583,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Piece) GetKind() isPiece_Kind {
@@ -3497,7 +3640,7 @@ type Subdisk struct {
 
 func (x *Subdisk) Reset() {
 	*x = Subdisk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3509,7 +3652,7 @@ func (x *Subdisk) String() string {
 func (*Subdisk) ProtoMessage() {}
 
 func (x *Subdisk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3522,7 +3665,7 @@ func (x *Subdisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subdisk.ProtoReflect.Descriptor instead.
 func (*Subdisk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Subdisk) GetDisk() []byte {
@@ -3561,7 +3704,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3573,7 +3716,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3586,7 +3729,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -3626,14 +3769,16 @@ type Task struct {
 	Started *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=started,proto3" json:"started,omitempty"`
 	Paused  bool                   `protobuf:"varint,6,opt,name=paused,proto3" json:"paused,omitempty"`
 	// Where a restart goes on, bytes of each mirror of the volume.
-	Checkpoint    int64 `protobuf:"varint,9,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	Checkpoint int64 `protobuf:"varint,9,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
+	// A schedule has started it, and no person waits for it.
+	Scheduled     bool `protobuf:"varint,120,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3645,7 +3790,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3658,7 +3803,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Task) GetKind() string {
@@ -3696,11 +3841,18 @@ func (x *Task) GetCheckpoint() int64 {
 	return 0
 }
 
+func (x *Task) GetScheduled() bool {
+	if x != nil {
+		return x.Scheduled
+	}
+	return false
+}
+
 var File_internal_volume_recordpb_record_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
-	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a&internal/volume/replicapb/config.proto\"\x9c\b\n" +
+	"%internal/volume/recordpb/record.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a&internal/volume/replicapb/config.proto\"\xd9\b\n" +
 	"\x05Group\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -3731,7 +3883,12 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\btransfer\x18= \x01(\v2\x1c.holdfast.record.v1.TransferR\btransfer\x12'\n" +
 	"\x0fsite_consistent\x18> \x01(\bR\x0esiteConsistent\x12:\n" +
 	"\tshiftings\x18? \x03(\v2\x1c.holdfast.record.v1.ShiftingR\tshiftings\x12,\n" +
-	"\x04site\x18Z \x01(\v2\x18.holdfast.record.v1.SiteR\x04siteJ\x04\b\x0e\x10\x0f\"\xd9\x01\n" +
+	"\x04site\x18Z \x01(\v2\x18.holdfast.record.v1.SiteR\x04site\x12;\n" +
+	"\adeleted\x18x \x03(\v2!.holdfast.record.v1.DeletedVolumeR\adeletedJ\x04\b\x0e\x10\x0f\"\x8c\x01\n" +
+	"\rDeletedVolume\x122\n" +
+	"\x06volume\x18\x01 \x01(\v2\x1a.holdfast.record.v1.VolumeR\x06volume\x12/\n" +
+	"\x05cause\x18\x02 \x01(\v2\x19.holdfast.record.v1.CauseR\x05cause\x12\x16\n" +
+	"\x06import\x18\x03 \x01(\fR\x06import\"\xd9\x01\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
 	"\x03key\x18\x02 \x01(\fB\x03\x80\x01\x01R\x03key\x12\x1c\n" +
@@ -3835,8 +3992,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aleaving\x18\x10 \x01(\bR\aleaving\x12\x12\n" +
 	"\x04tier\x18< \x01(\tR\x04tier\x12\x1f\n" +
 	"\vdevice_tier\x18= \x01(\tR\n" +
-	"deviceTier\"\x9f\n" +
-	"\n" +
+	"deviceTier\"\xa1\v\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -3877,10 +4033,15 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\\ \x01(\bR\n" +
 	"incomplete\x12\x12\n" +
-	"\x04torn\x18] \x01(\bR\x04torn\x1a7\n" +
+	"\x04torn\x18] \x01(\bR\x04torn\x12H\n" +
+	"\x0escrub_schedule\x18x \x01(\v2!.holdfast.record.v1.ScrubScheduleR\rscrubSchedule\x126\n" +
+	"\bscrubbed\x18y \x01(\v2\x1a.google.protobuf.TimestampR\bscrubbed\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x0f\x10\x10\"\xb2\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01J\x04\b\x0f\x10\x10\"U\n" +
+	"\rScrubSchedule\x12\x14\n" +
+	"\x05every\x18\x01 \x01(\x03R\x05every\x12.\n" +
+	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\"\xb2\x01\n" +
 	"\bRelayout\x12*\n" +
 	"\x02to\x18\x01 \x01(\v2\x1a.holdfast.record.v1.VolumeR\x02to\x12\x16\n" +
 	"\x06border\x18\x02 \x01(\x03R\x06border\x12\x12\n" +
@@ -4015,7 +4176,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x18\n" +
 	"\avolumes\x18\x03 \x03(\tR\avolumes\x12?\n" +
 	"\vtier_policy\x18< \x01(\v2\x1e.holdfast.record.v1.TierPolicyR\n" +
-	"tierPolicy\"\xb8\x01\n" +
+	"tierPolicy\"\xd6\x01\n" +
 	"\x04Task\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
 	"\x06volume\x18\x03 \x01(\tR\x06volume\x124\n" +
@@ -4023,7 +4184,8 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x06paused\x18\x06 \x01(\bR\x06paused\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\t \x01(\x03R\n" +
-	"checkpointJ\x04\b\x01\x10\x02J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\b\x10\t*t\n" +
+	"checkpoint\x12\x1c\n" +
+	"\tscheduled\x18x \x01(\bR\tscheduledJ\x04\b\x01\x10\x02J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\b\x10\t*t\n" +
 	"\n" +
 	"ShiftPhase\x12\x1b\n" +
 	"\x17SHIFT_PHASE_UNSPECIFIED\x10\x00\x12\x17\n" +
@@ -4067,7 +4229,7 @@ func file_internal_volume_recordpb_record_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_internal_volume_recordpb_record_proto_goTypes = []any{
 	(ShiftPhase)(0),               // 0: holdfast.record.v1.ShiftPhase
 	(SnapshotUse)(0),              // 1: holdfast.record.v1.SnapshotUse
@@ -4075,116 +4237,124 @@ var file_internal_volume_recordpb_record_proto_goTypes = []any{
 	(SnapshotPhase)(0),            // 3: holdfast.record.v1.SnapshotPhase
 	(PlexState)(0),                // 4: holdfast.record.v1.PlexState
 	(*Group)(nil),                 // 5: holdfast.record.v1.Group
-	(*Site)(nil),                  // 6: holdfast.record.v1.Site
-	(*Peer)(nil),                  // 7: holdfast.record.v1.Peer
-	(*Invitation)(nil),            // 8: holdfast.record.v1.Invitation
-	(*Replica)(nil),               // 9: holdfast.record.v1.Replica
-	(*Verification)(nil),          // 10: holdfast.record.v1.Verification
-	(*Difference)(nil),            // 11: holdfast.record.v1.Difference
-	(*Transfer)(nil),              // 12: holdfast.record.v1.Transfer
-	(*Past)(nil),                  // 13: holdfast.record.v1.Past
-	(*Ancestor)(nil),              // 14: holdfast.record.v1.Ancestor
-	(*Copy)(nil),                  // 15: holdfast.record.v1.Copy
-	(*Cause)(nil),                 // 16: holdfast.record.v1.Cause
-	(*Disk)(nil),                  // 17: holdfast.record.v1.Disk
-	(*Volume)(nil),                // 18: holdfast.record.v1.Volume
-	(*Relayout)(nil),              // 19: holdfast.record.v1.Relayout
-	(*TierPolicy)(nil),            // 20: holdfast.record.v1.TierPolicy
-	(*Shifting)(nil),              // 21: holdfast.record.v1.Shifting
-	(*Shift)(nil),                 // 22: holdfast.record.v1.Shift
-	(*Limits)(nil),                // 23: holdfast.record.v1.Limits
-	(*Snapshot)(nil),              // 24: holdfast.record.v1.Snapshot
-	(*Tracking)(nil),              // 25: holdfast.record.v1.Tracking
-	(*Fill)(nil),                  // 26: holdfast.record.v1.Fill
-	(*Point)(nil),                 // 27: holdfast.record.v1.Point
-	(*Cache)(nil),                 // 28: holdfast.record.v1.Cache
-	(*Schedule)(nil),              // 29: holdfast.record.v1.Schedule
-	(*User)(nil),                  // 30: holdfast.record.v1.User
-	(*Listener)(nil),              // 31: holdfast.record.v1.Listener
-	(*Rules)(nil),                 // 32: holdfast.record.v1.Rules
-	(*Plex)(nil),                  // 33: holdfast.record.v1.Plex
-	(*Area)(nil),                  // 34: holdfast.record.v1.Area
-	(*Column)(nil),                // 35: holdfast.record.v1.Column
-	(*Piece)(nil),                 // 36: holdfast.record.v1.Piece
-	(*Subdisk)(nil),               // 37: holdfast.record.v1.Subdisk
-	(*VolumeSet)(nil),             // 38: holdfast.record.v1.VolumeSet
-	(*Task)(nil),                  // 39: holdfast.record.v1.Task
-	nil,                           // 40: holdfast.record.v1.Volume.TagsEntry
-	(*timestamppb.Timestamp)(nil), // 41: google.protobuf.Timestamp
-	(*replicapb.Config)(nil),      // 42: holdfast.replica.v1.Config
-	(*replicapb.Renewal)(nil),     // 43: holdfast.replica.v1.Renewal
-	(*replicapb.Binding)(nil),     // 44: holdfast.replica.v1.Binding
+	(*DeletedVolume)(nil),         // 6: holdfast.record.v1.DeletedVolume
+	(*Site)(nil),                  // 7: holdfast.record.v1.Site
+	(*Peer)(nil),                  // 8: holdfast.record.v1.Peer
+	(*Invitation)(nil),            // 9: holdfast.record.v1.Invitation
+	(*Replica)(nil),               // 10: holdfast.record.v1.Replica
+	(*Verification)(nil),          // 11: holdfast.record.v1.Verification
+	(*Difference)(nil),            // 12: holdfast.record.v1.Difference
+	(*Transfer)(nil),              // 13: holdfast.record.v1.Transfer
+	(*Past)(nil),                  // 14: holdfast.record.v1.Past
+	(*Ancestor)(nil),              // 15: holdfast.record.v1.Ancestor
+	(*Copy)(nil),                  // 16: holdfast.record.v1.Copy
+	(*Cause)(nil),                 // 17: holdfast.record.v1.Cause
+	(*Disk)(nil),                  // 18: holdfast.record.v1.Disk
+	(*Volume)(nil),                // 19: holdfast.record.v1.Volume
+	(*ScrubSchedule)(nil),         // 20: holdfast.record.v1.ScrubSchedule
+	(*Relayout)(nil),              // 21: holdfast.record.v1.Relayout
+	(*TierPolicy)(nil),            // 22: holdfast.record.v1.TierPolicy
+	(*Shifting)(nil),              // 23: holdfast.record.v1.Shifting
+	(*Shift)(nil),                 // 24: holdfast.record.v1.Shift
+	(*Limits)(nil),                // 25: holdfast.record.v1.Limits
+	(*Snapshot)(nil),              // 26: holdfast.record.v1.Snapshot
+	(*Tracking)(nil),              // 27: holdfast.record.v1.Tracking
+	(*Fill)(nil),                  // 28: holdfast.record.v1.Fill
+	(*Point)(nil),                 // 29: holdfast.record.v1.Point
+	(*Cache)(nil),                 // 30: holdfast.record.v1.Cache
+	(*Schedule)(nil),              // 31: holdfast.record.v1.Schedule
+	(*User)(nil),                  // 32: holdfast.record.v1.User
+	(*Listener)(nil),              // 33: holdfast.record.v1.Listener
+	(*Rules)(nil),                 // 34: holdfast.record.v1.Rules
+	(*Plex)(nil),                  // 35: holdfast.record.v1.Plex
+	(*Area)(nil),                  // 36: holdfast.record.v1.Area
+	(*Column)(nil),                // 37: holdfast.record.v1.Column
+	(*Piece)(nil),                 // 38: holdfast.record.v1.Piece
+	(*Subdisk)(nil),               // 39: holdfast.record.v1.Subdisk
+	(*VolumeSet)(nil),             // 40: holdfast.record.v1.VolumeSet
+	(*Task)(nil),                  // 41: holdfast.record.v1.Task
+	nil,                           // 42: holdfast.record.v1.Volume.TagsEntry
+	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
+	(*replicapb.Config)(nil),      // 44: holdfast.replica.v1.Config
+	(*replicapb.Renewal)(nil),     // 45: holdfast.replica.v1.Renewal
+	(*replicapb.Binding)(nil),     // 46: holdfast.replica.v1.Binding
 }
 var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
-	14, // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
-	17, // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
-	18, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
-	38, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
-	39, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
-	29, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
-	16, // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
-	15, // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
-	15, // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
-	13, // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
-	12, // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
-	21, // 11: holdfast.record.v1.Group.shiftings:type_name -> holdfast.record.v1.Shifting
-	6,  // 12: holdfast.record.v1.Group.site:type_name -> holdfast.record.v1.Site
-	7,  // 13: holdfast.record.v1.Site.peers:type_name -> holdfast.record.v1.Peer
-	8,  // 14: holdfast.record.v1.Site.invitations:type_name -> holdfast.record.v1.Invitation
-	41, // 15: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
-	41, // 16: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	42, // 17: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
-	10, // 18: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
-	43, // 19: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
-	41, // 20: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
-	41, // 21: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
-	11, // 22: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
-	5,  // 23: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
-	16, // 24: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
-	41, // 25: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
-	33, // 26: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
-	40, // 27: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
-	32, // 28: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
-	24, // 29: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
-	28, // 30: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
-	25, // 31: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
-	31, // 32: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
-	30, // 33: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
-	23, // 34: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
-	19, // 35: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
-	20, // 36: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	9,  // 37: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
-	44, // 38: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
-	18, // 39: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
-	41, // 40: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
-	0,  // 41: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
-	22, // 42: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
-	41, // 43: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
-	37, // 44: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
-	37, // 45: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
-	2,  // 46: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
-	41, // 47: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
-	3,  // 48: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
-	1,  // 49: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
-	26, // 50: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
-	27, // 51: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
-	27, // 52: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
-	41, // 53: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
-	4,  // 54: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
-	35, // 55: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
-	34, // 56: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
-	34, // 57: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	37, // 58: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	36, // 59: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	37, // 60: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	18, // 61: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	20, // 62: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	41, // 63: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	64, // [64:64] is the sub-list for method output_type
-	64, // [64:64] is the sub-list for method input_type
-	64, // [64:64] is the sub-list for extension type_name
-	64, // [64:64] is the sub-list for extension extendee
-	0,  // [0:64] is the sub-list for field type_name
+	15, // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
+	18, // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
+	19, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
+	40, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
+	41, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
+	31, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
+	17, // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
+	16, // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
+	16, // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
+	14, // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
+	13, // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
+	23, // 11: holdfast.record.v1.Group.shiftings:type_name -> holdfast.record.v1.Shifting
+	7,  // 12: holdfast.record.v1.Group.site:type_name -> holdfast.record.v1.Site
+	6,  // 13: holdfast.record.v1.Group.deleted:type_name -> holdfast.record.v1.DeletedVolume
+	19, // 14: holdfast.record.v1.DeletedVolume.volume:type_name -> holdfast.record.v1.Volume
+	17, // 15: holdfast.record.v1.DeletedVolume.cause:type_name -> holdfast.record.v1.Cause
+	8,  // 16: holdfast.record.v1.Site.peers:type_name -> holdfast.record.v1.Peer
+	9,  // 17: holdfast.record.v1.Site.invitations:type_name -> holdfast.record.v1.Invitation
+	43, // 18: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
+	43, // 19: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	44, // 20: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
+	11, // 21: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
+	45, // 22: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
+	43, // 23: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
+	43, // 24: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
+	12, // 25: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
+	5,  // 26: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
+	17, // 27: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
+	43, // 28: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
+	35, // 29: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
+	42, // 30: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
+	34, // 31: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
+	26, // 32: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
+	30, // 33: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
+	27, // 34: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
+	33, // 35: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
+	32, // 36: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
+	25, // 37: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
+	21, // 38: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
+	22, // 39: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	10, // 40: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
+	46, // 41: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
+	20, // 42: holdfast.record.v1.Volume.scrub_schedule:type_name -> holdfast.record.v1.ScrubSchedule
+	43, // 43: holdfast.record.v1.Volume.scrubbed:type_name -> google.protobuf.Timestamp
+	43, // 44: holdfast.record.v1.ScrubSchedule.from:type_name -> google.protobuf.Timestamp
+	19, // 45: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
+	43, // 46: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
+	0,  // 47: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
+	24, // 48: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
+	43, // 49: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
+	39, // 50: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
+	39, // 51: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
+	2,  // 52: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
+	43, // 53: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
+	3,  // 54: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
+	1,  // 55: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
+	28, // 56: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
+	29, // 57: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
+	29, // 58: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
+	43, // 59: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	4,  // 60: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
+	37, // 61: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
+	36, // 62: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
+	36, // 63: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
+	39, // 64: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	38, // 65: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	39, // 66: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	19, // 67: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	22, // 68: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	43, // 69: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	70, // [70:70] is the sub-list for method output_type
+	70, // [70:70] is the sub-list for method input_type
+	70, // [70:70] is the sub-list for extension type_name
+	70, // [70:70] is the sub-list for extension extendee
+	0,  // [0:70] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }
@@ -4192,7 +4362,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 	if File_internal_volume_recordpb_record_proto != nil {
 		return
 	}
-	file_internal_volume_recordpb_record_proto_msgTypes[31].OneofWrappers = []any{
+	file_internal_volume_recordpb_record_proto_msgTypes[33].OneofWrappers = []any{
 		(*Piece_Subdisk)(nil),
 		(*Piece_Volume)(nil),
 	}
@@ -4202,7 +4372,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_recordpb_record_proto_rawDesc), len(file_internal_volume_recordpb_record_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -9113,7 +9113,9 @@ func (x *ApplyResponse) GetConfigRevision() uint64 {
 type ExportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Hide secrets from an administrator, too.
-	HideSecrets   bool `protobuf:"varint,1,opt,name=hide_secrets,json=hideSecrets,proto3" json:"hide_secrets,omitempty"`
+	HideSecrets bool `protobuf:"varint,1,opt,name=hide_secrets,json=hideSecrets,proto3" json:"hide_secrets,omitempty"`
+	// An earlier one, which the history still has. 0: the present one.
+	Revision      uint64 `protobuf:"varint,120,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9153,6 +9155,13 @@ func (x *ExportRequest) GetHideSecrets() bool {
 		return x.HideSecrets
 	}
 	return false
+}
+
+func (x *ExportRequest) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 type ExportResponse struct {
@@ -9207,6 +9216,279 @@ func (x *ExportResponse) GetConfiguration() *Configuration {
 	return nil
 }
 
+type ConfigHistoryRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Only this one, with the values of its changes. 0: all, without values.
+	Revision      uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigHistoryRequest) Reset() {
+	*x = ConfigHistoryRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigHistoryRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigHistoryRequest) ProtoMessage() {}
+
+func (x *ConfigHistoryRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigHistoryRequest.ProtoReflect.Descriptor instead.
+func (*ConfigHistoryRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{133}
+}
+
+func (x *ConfigHistoryRequest) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+type ConfigHistoryResponse struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Source *Source                `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// Oldest first.
+	Versions []*ConfigVersion `protobuf:"bytes,2,rep,name=versions,proto3" json:"versions,omitempty"`
+	// The oldest revision that Rollback and Export take.
+	OldestRevision uint64 `protobuf:"varint,3,opt,name=oldest_revision,json=oldestRevision,proto3" json:"oldest_revision,omitempty"`
+	ConfigRevision uint64 `protobuf:"varint,4,opt,name=config_revision,json=configRevision,proto3" json:"config_revision,omitempty"`
+	// Why no changes are recorded now; empty: they are.
+	Note          string `protobuf:"bytes,5,opt,name=note,proto3" json:"note,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigHistoryResponse) Reset() {
+	*x = ConfigHistoryResponse{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigHistoryResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigHistoryResponse) ProtoMessage() {}
+
+func (x *ConfigHistoryResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigHistoryResponse.ProtoReflect.Descriptor instead.
+func (*ConfigHistoryResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{134}
+}
+
+func (x *ConfigHistoryResponse) GetSource() *Source {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *ConfigHistoryResponse) GetVersions() []*ConfigVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *ConfigHistoryResponse) GetOldestRevision() uint64 {
+	if x != nil {
+		return x.OldestRevision
+	}
+	return 0
+}
+
+func (x *ConfigHistoryResponse) GetConfigRevision() uint64 {
+	if x != nil {
+		return x.ConfigRevision
+	}
+	return 0
+}
+
+func (x *ConfigHistoryResponse) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
+}
+
+// ConfigVersion is how a revision came about.
+type ConfigVersion struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Unix milliseconds.
+	TimeMs int64 `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// As in audit events. Empty: no call of the API has made it.
+	Who       string `protobuf:"bytes,3,opt,name=who,proto3" json:"who,omitempty"`
+	From      string `protobuf:"bytes,4,opt,name=from,proto3" json:"from,omitempty"`
+	Procedure string `protobuf:"bytes,5,opt,name=procedure,proto3" json:"procedure,omitempty"`
+	// Secrets are hidden.
+	Changes       []*Change `protobuf:"bytes,6,rep,name=changes,proto3" json:"changes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigVersion) Reset() {
+	*x = ConfigVersion{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigVersion) ProtoMessage() {}
+
+func (x *ConfigVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigVersion.ProtoReflect.Descriptor instead.
+func (*ConfigVersion) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{135}
+}
+
+func (x *ConfigVersion) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ConfigVersion) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *ConfigVersion) GetWho() string {
+	if x != nil {
+		return x.Who
+	}
+	return ""
+}
+
+func (x *ConfigVersion) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *ConfigVersion) GetProcedure() string {
+	if x != nil {
+		return x.Procedure
+	}
+	return ""
+}
+
+func (x *ConfigVersion) GetChanges() []*Change {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+type RollbackRequest struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Revision uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	// As in ApplyRequest.
+	BaseRevision  uint64 `protobuf:"varint,2,opt,name=base_revision,json=baseRevision,proto3" json:"base_revision,omitempty"`
+	DryRun        bool   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RollbackRequest) Reset() {
+	*x = RollbackRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RollbackRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RollbackRequest) ProtoMessage() {}
+
+func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
+func (*RollbackRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{136}
+}
+
+func (x *RollbackRequest) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *RollbackRequest) GetBaseRevision() uint64 {
+	if x != nil {
+		return x.BaseRevision
+	}
+	return 0
+}
+
+func (x *RollbackRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
 type DiffRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Documents     *Configuration         `protobuf:"bytes,1,opt,name=documents,proto3" json:"documents,omitempty"`
@@ -9217,7 +9499,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9229,7 +9511,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[133]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9242,7 +9524,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{133}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *DiffRequest) GetDocuments() *Configuration {
@@ -9271,7 +9553,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9283,7 +9565,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[134]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9296,7 +9578,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{134}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *DiffResponse) GetSource() *Source {
@@ -9352,7 +9634,7 @@ type ListEventsRequest struct {
 
 func (x *ListEventsRequest) Reset() {
 	*x = ListEventsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9364,7 +9646,7 @@ func (x *ListEventsRequest) String() string {
 func (*ListEventsRequest) ProtoMessage() {}
 
 func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[135]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9377,7 +9659,7 @@ func (x *ListEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListEventsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{135}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ListEventsRequest) GetAfter() uint64 {
@@ -9465,7 +9747,7 @@ type ListEventsResponse struct {
 
 func (x *ListEventsResponse) Reset() {
 	*x = ListEventsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9477,7 +9759,7 @@ func (x *ListEventsResponse) String() string {
 func (*ListEventsResponse) ProtoMessage() {}
 
 func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[136]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9490,7 +9772,7 @@ func (x *ListEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListEventsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{136}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ListEventsResponse) GetSource() *Source {
@@ -9533,7 +9815,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9545,7 +9827,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[137]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9558,7 +9840,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{137}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *EventGap) GetFirst() uint64 {
@@ -9584,7 +9866,7 @@ type FollowEventsRequest struct {
 
 func (x *FollowEventsRequest) Reset() {
 	*x = FollowEventsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9596,7 +9878,7 @@ func (x *FollowEventsRequest) String() string {
 func (*FollowEventsRequest) ProtoMessage() {}
 
 func (x *FollowEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[138]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9609,7 +9891,7 @@ func (x *FollowEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowEventsRequest.ProtoReflect.Descriptor instead.
 func (*FollowEventsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{138}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *FollowEventsRequest) GetFilter() *ListEventsRequest {
@@ -9632,7 +9914,7 @@ type FollowEventsResponse struct {
 
 func (x *FollowEventsResponse) Reset() {
 	*x = FollowEventsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9644,7 +9926,7 @@ func (x *FollowEventsResponse) String() string {
 func (*FollowEventsResponse) ProtoMessage() {}
 
 func (x *FollowEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[139]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9657,7 +9939,7 @@ func (x *FollowEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowEventsResponse.ProtoReflect.Descriptor instead.
 func (*FollowEventsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{139}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *FollowEventsResponse) GetEvents() []*Event {
@@ -9690,7 +9972,7 @@ type ExplainGroupRequest struct {
 
 func (x *ExplainGroupRequest) Reset() {
 	*x = ExplainGroupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9702,7 +9984,7 @@ func (x *ExplainGroupRequest) String() string {
 func (*ExplainGroupRequest) ProtoMessage() {}
 
 func (x *ExplainGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[140]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9715,7 +9997,7 @@ func (x *ExplainGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainGroupRequest.ProtoReflect.Descriptor instead.
 func (*ExplainGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{140}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *ExplainGroupRequest) GetGroup() string {
@@ -9747,7 +10029,7 @@ type ExplainGroupResponse struct {
 
 func (x *ExplainGroupResponse) Reset() {
 	*x = ExplainGroupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9759,7 +10041,7 @@ func (x *ExplainGroupResponse) String() string {
 func (*ExplainGroupResponse) ProtoMessage() {}
 
 func (x *ExplainGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[141]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9772,7 +10054,7 @@ func (x *ExplainGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainGroupResponse.ProtoReflect.Descriptor instead.
 func (*ExplainGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{141}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *ExplainGroupResponse) GetSource() *Source {
@@ -9843,7 +10125,7 @@ type ExplainResourceRequest struct {
 
 func (x *ExplainResourceRequest) Reset() {
 	*x = ExplainResourceRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9855,7 +10137,7 @@ func (x *ExplainResourceRequest) String() string {
 func (*ExplainResourceRequest) ProtoMessage() {}
 
 func (x *ExplainResourceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[142]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9868,7 +10150,7 @@ func (x *ExplainResourceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResourceRequest.ProtoReflect.Descriptor instead.
 func (*ExplainResourceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{142}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *ExplainResourceRequest) GetGroup() string {
@@ -9908,7 +10190,7 @@ type ExplainResourceResponse struct {
 
 func (x *ExplainResourceResponse) Reset() {
 	*x = ExplainResourceResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9920,7 +10202,7 @@ func (x *ExplainResourceResponse) String() string {
 func (*ExplainResourceResponse) ProtoMessage() {}
 
 func (x *ExplainResourceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[143]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9933,7 +10215,7 @@ func (x *ExplainResourceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResourceResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResourceResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{143}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ExplainResourceResponse) GetSource() *Source {
@@ -10002,7 +10284,7 @@ type ExplainedResource struct {
 
 func (x *ExplainedResource) Reset() {
 	*x = ExplainedResource{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10014,7 +10296,7 @@ func (x *ExplainedResource) String() string {
 func (*ExplainedResource) ProtoMessage() {}
 
 func (x *ExplainedResource) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[144]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10027,7 +10309,7 @@ func (x *ExplainedResource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainedResource.ProtoReflect.Descriptor instead.
 func (*ExplainedResource) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{144}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ExplainedResource) GetNode() string {
@@ -10081,7 +10363,7 @@ type ExplainNodeRequest struct {
 
 func (x *ExplainNodeRequest) Reset() {
 	*x = ExplainNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10093,7 +10375,7 @@ func (x *ExplainNodeRequest) String() string {
 func (*ExplainNodeRequest) ProtoMessage() {}
 
 func (x *ExplainNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[145]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10106,7 +10388,7 @@ func (x *ExplainNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNodeRequest.ProtoReflect.Descriptor instead.
 func (*ExplainNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{145}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *ExplainNodeRequest) GetNode() string {
@@ -10139,7 +10421,7 @@ type ExplainNodeResponse struct {
 
 func (x *ExplainNodeResponse) Reset() {
 	*x = ExplainNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10151,7 +10433,7 @@ func (x *ExplainNodeResponse) String() string {
 func (*ExplainNodeResponse) ProtoMessage() {}
 
 func (x *ExplainNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[146]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10164,7 +10446,7 @@ func (x *ExplainNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainNodeResponse.ProtoReflect.Descriptor instead.
 func (*ExplainNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{146}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *ExplainNodeResponse) GetSource() *Source {
@@ -10255,7 +10537,7 @@ type GroupReason struct {
 
 func (x *GroupReason) Reset() {
 	*x = GroupReason{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10267,7 +10549,7 @@ func (x *GroupReason) String() string {
 func (*GroupReason) ProtoMessage() {}
 
 func (x *GroupReason) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[147]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10280,7 +10562,7 @@ func (x *GroupReason) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReason.ProtoReflect.Descriptor instead.
 func (*GroupReason) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{147}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *GroupReason) GetGroup() string {
@@ -10306,7 +10588,7 @@ type ExplainEventRequest struct {
 
 func (x *ExplainEventRequest) Reset() {
 	*x = ExplainEventRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10318,7 +10600,7 @@ func (x *ExplainEventRequest) String() string {
 func (*ExplainEventRequest) ProtoMessage() {}
 
 func (x *ExplainEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[148]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10331,7 +10613,7 @@ func (x *ExplainEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainEventRequest.ProtoReflect.Descriptor instead.
 func (*ExplainEventRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{148}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ExplainEventRequest) GetNumber() uint64 {
@@ -10363,7 +10645,7 @@ type ExplainEventResponse struct {
 
 func (x *ExplainEventResponse) Reset() {
 	*x = ExplainEventResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10375,7 +10657,7 @@ func (x *ExplainEventResponse) String() string {
 func (*ExplainEventResponse) ProtoMessage() {}
 
 func (x *ExplainEventResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[149]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10388,7 +10670,7 @@ func (x *ExplainEventResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainEventResponse.ProtoReflect.Descriptor instead.
 func (*ExplainEventResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{149}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ExplainEventResponse) GetSource() *Source {
@@ -10457,7 +10739,7 @@ type SimulateRequest struct {
 
 func (x *SimulateRequest) Reset() {
 	*x = SimulateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10469,7 +10751,7 @@ func (x *SimulateRequest) String() string {
 func (*SimulateRequest) ProtoMessage() {}
 
 func (x *SimulateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[150]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10482,7 +10764,7 @@ func (x *SimulateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateRequest.ProtoReflect.Descriptor instead.
 func (*SimulateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{150}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *SimulateRequest) GetSteps() []*SimulateStep {
@@ -10521,7 +10803,7 @@ type SimulateStep struct {
 
 func (x *SimulateStep) Reset() {
 	*x = SimulateStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10533,7 +10815,7 @@ func (x *SimulateStep) String() string {
 func (*SimulateStep) ProtoMessage() {}
 
 func (x *SimulateStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[151]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10546,7 +10828,7 @@ func (x *SimulateStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateStep.ProtoReflect.Descriptor instead.
 func (*SimulateStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{151}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *SimulateStep) GetStep() isSimulateStep_Step {
@@ -10847,7 +11129,7 @@ type EnableName struct {
 
 func (x *EnableName) Reset() {
 	*x = EnableName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10859,7 +11141,7 @@ func (x *EnableName) String() string {
 func (*EnableName) ProtoMessage() {}
 
 func (x *EnableName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[152]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10872,7 +11154,7 @@ func (x *EnableName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnableName.ProtoReflect.Descriptor instead.
 func (*EnableName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{152}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *EnableName) GetGroup() string {
@@ -10906,7 +11188,7 @@ type SwitchingName struct {
 
 func (x *SwitchingName) Reset() {
 	*x = SwitchingName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10918,7 +11200,7 @@ func (x *SwitchingName) String() string {
 func (*SwitchingName) ProtoMessage() {}
 
 func (x *SwitchingName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[153]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10931,7 +11213,7 @@ func (x *SwitchingName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchingName.ProtoReflect.Descriptor instead.
 func (*SwitchingName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{153}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *SwitchingName) GetGroup() string {
@@ -10957,7 +11239,7 @@ type GroupName struct {
 
 func (x *GroupName) Reset() {
 	*x = GroupName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10969,7 +11251,7 @@ func (x *GroupName) String() string {
 func (*GroupName) ProtoMessage() {}
 
 func (x *GroupName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[154]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10982,7 +11264,7 @@ func (x *GroupName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupName.ProtoReflect.Descriptor instead.
 func (*GroupName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{154}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *GroupName) GetGroup() string {
@@ -11002,7 +11284,7 @@ type StopNodeName struct {
 
 func (x *StopNodeName) Reset() {
 	*x = StopNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11014,7 +11296,7 @@ func (x *StopNodeName) String() string {
 func (*StopNodeName) ProtoMessage() {}
 
 func (x *StopNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[155]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11027,7 +11309,7 @@ func (x *StopNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopNodeName.ProtoReflect.Descriptor instead.
 func (*StopNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{155}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *StopNodeName) GetNode() string {
@@ -11056,7 +11338,7 @@ type FreezeName struct {
 
 func (x *FreezeName) Reset() {
 	*x = FreezeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11068,7 +11350,7 @@ func (x *FreezeName) String() string {
 func (*FreezeName) ProtoMessage() {}
 
 func (x *FreezeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[156]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11081,7 +11363,7 @@ func (x *FreezeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreezeName.ProtoReflect.Descriptor instead.
 func (*FreezeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{156}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *FreezeName) GetGroup() string {
@@ -11114,7 +11396,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11126,7 +11408,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[157]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11139,7 +11421,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{157}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *NodeNames) GetNodes() []string {
@@ -11163,7 +11445,7 @@ type GroupOnNodeName struct {
 
 func (x *GroupOnNodeName) Reset() {
 	*x = GroupOnNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11175,7 +11457,7 @@ func (x *GroupOnNodeName) String() string {
 func (*GroupOnNodeName) ProtoMessage() {}
 
 func (x *GroupOnNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[158]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11188,7 +11470,7 @@ func (x *GroupOnNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNodeName.ProtoReflect.Descriptor instead.
 func (*GroupOnNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{158}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *GroupOnNodeName) GetGroup() string {
@@ -11230,7 +11512,7 @@ type ResourceOnNodeName struct {
 
 func (x *ResourceOnNodeName) Reset() {
 	*x = ResourceOnNodeName{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11242,7 +11524,7 @@ func (x *ResourceOnNodeName) String() string {
 func (*ResourceOnNodeName) ProtoMessage() {}
 
 func (x *ResourceOnNodeName) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[159]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11255,7 +11537,7 @@ func (x *ResourceOnNodeName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceOnNodeName.ProtoReflect.Descriptor instead.
 func (*ResourceOnNodeName) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{159}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *ResourceOnNodeName) GetGroup() string {
@@ -11295,7 +11577,7 @@ type SimulateResponse struct {
 
 func (x *SimulateResponse) Reset() {
 	*x = SimulateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11307,7 +11589,7 @@ func (x *SimulateResponse) String() string {
 func (*SimulateResponse) ProtoMessage() {}
 
 func (x *SimulateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[160]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11320,7 +11602,7 @@ func (x *SimulateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulateResponse.ProtoReflect.Descriptor instead.
 func (*SimulateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{160}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *SimulateResponse) GetSource() *Source {
@@ -11379,7 +11661,7 @@ type SiteLoss struct {
 
 func (x *SiteLoss) Reset() {
 	*x = SiteLoss{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11391,7 +11673,7 @@ func (x *SiteLoss) String() string {
 func (*SiteLoss) ProtoMessage() {}
 
 func (x *SiteLoss) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[161]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11404,7 +11686,7 @@ func (x *SiteLoss) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteLoss.ProtoReflect.Descriptor instead.
 func (*SiteLoss) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{161}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *SiteLoss) GetSite() string {
@@ -11471,7 +11753,7 @@ type SimulatedStep struct {
 
 func (x *SimulatedStep) Reset() {
 	*x = SimulatedStep{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11483,7 +11765,7 @@ func (x *SimulatedStep) String() string {
 func (*SimulatedStep) ProtoMessage() {}
 
 func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[162]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11496,7 +11778,7 @@ func (x *SimulatedStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedStep.ProtoReflect.Descriptor instead.
 func (*SimulatedStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{162}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *SimulatedStep) GetStep() string {
@@ -11543,7 +11825,7 @@ type SimulatedGroup struct {
 
 func (x *SimulatedGroup) Reset() {
 	*x = SimulatedGroup{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11555,7 +11837,7 @@ func (x *SimulatedGroup) String() string {
 func (*SimulatedGroup) ProtoMessage() {}
 
 func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[163]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11568,7 +11850,7 @@ func (x *SimulatedGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SimulatedGroup.ProtoReflect.Descriptor instead.
 func (*SimulatedGroup) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{163}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *SimulatedGroup) GetGroup() string {
@@ -11616,7 +11898,7 @@ type ListOperationsRequest struct {
 
 func (x *ListOperationsRequest) Reset() {
 	*x = ListOperationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11628,7 +11910,7 @@ func (x *ListOperationsRequest) String() string {
 func (*ListOperationsRequest) ProtoMessage() {}
 
 func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[164]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11641,7 +11923,7 @@ func (x *ListOperationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsRequest.ProtoReflect.Descriptor instead.
 func (*ListOperationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{164}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ListOperationsRequest) GetAll() bool {
@@ -11662,7 +11944,7 @@ type ListOperationsResponse struct {
 
 func (x *ListOperationsResponse) Reset() {
 	*x = ListOperationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11674,7 +11956,7 @@ func (x *ListOperationsResponse) String() string {
 func (*ListOperationsResponse) ProtoMessage() {}
 
 func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[165]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11687,7 +11969,7 @@ func (x *ListOperationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListOperationsResponse.ProtoReflect.Descriptor instead.
 func (*ListOperationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{165}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ListOperationsResponse) GetSource() *Source {
@@ -11713,7 +11995,7 @@ type GetOperationRequest struct {
 
 func (x *GetOperationRequest) Reset() {
 	*x = GetOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11725,7 +12007,7 @@ func (x *GetOperationRequest) String() string {
 func (*GetOperationRequest) ProtoMessage() {}
 
 func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[166]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11738,7 +12020,7 @@ func (x *GetOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationRequest.ProtoReflect.Descriptor instead.
 func (*GetOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{166}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *GetOperationRequest) GetId() uint64 {
@@ -11760,7 +12042,7 @@ type GetOperationResponse struct {
 
 func (x *GetOperationResponse) Reset() {
 	*x = GetOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11772,7 +12054,7 @@ func (x *GetOperationResponse) String() string {
 func (*GetOperationResponse) ProtoMessage() {}
 
 func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[167]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11785,7 +12067,7 @@ func (x *GetOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetOperationResponse.ProtoReflect.Descriptor instead.
 func (*GetOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{167}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *GetOperationResponse) GetSource() *Source {
@@ -11818,7 +12100,7 @@ type WatchOperationRequest struct {
 
 func (x *WatchOperationRequest) Reset() {
 	*x = WatchOperationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11830,7 +12112,7 @@ func (x *WatchOperationRequest) String() string {
 func (*WatchOperationRequest) ProtoMessage() {}
 
 func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[168]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11843,7 +12125,7 @@ func (x *WatchOperationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationRequest.ProtoReflect.Descriptor instead.
 func (*WatchOperationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{168}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *WatchOperationRequest) GetId() uint64 {
@@ -11863,7 +12145,7 @@ type WatchOperationResponse struct {
 
 func (x *WatchOperationResponse) Reset() {
 	*x = WatchOperationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11875,7 +12157,7 @@ func (x *WatchOperationResponse) String() string {
 func (*WatchOperationResponse) ProtoMessage() {}
 
 func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[169]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11888,7 +12170,7 @@ func (x *WatchOperationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchOperationResponse.ProtoReflect.Descriptor instead.
 func (*WatchOperationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{169}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *WatchOperationResponse) GetOperation() *Operation {
@@ -11914,7 +12196,7 @@ type AddNodeRequest struct {
 
 func (x *AddNodeRequest) Reset() {
 	*x = AddNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11926,7 +12208,7 @@ func (x *AddNodeRequest) String() string {
 func (*AddNodeRequest) ProtoMessage() {}
 
 func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[170]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11939,7 +12221,7 @@ func (x *AddNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeRequest.ProtoReflect.Descriptor instead.
 func (*AddNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{170}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AddNodeRequest) GetNode() *Node {
@@ -11958,7 +12240,7 @@ type AddNodeResponse struct {
 
 func (x *AddNodeResponse) Reset() {
 	*x = AddNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11970,7 +12252,7 @@ func (x *AddNodeResponse) String() string {
 func (*AddNodeResponse) ProtoMessage() {}
 
 func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[171]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11983,7 +12265,7 @@ func (x *AddNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddNodeResponse.ProtoReflect.Descriptor instead.
 func (*AddNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{171}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AddNodeResponse) GetConfigRevision() uint64 {
@@ -12005,7 +12287,7 @@ type InviteNodeRequest struct {
 
 func (x *InviteNodeRequest) Reset() {
 	*x = InviteNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12017,7 +12299,7 @@ func (x *InviteNodeRequest) String() string {
 func (*InviteNodeRequest) ProtoMessage() {}
 
 func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[172]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12030,7 +12312,7 @@ func (x *InviteNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeRequest.ProtoReflect.Descriptor instead.
 func (*InviteNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{172}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *InviteNodeRequest) GetNode() *Node {
@@ -12059,7 +12341,7 @@ type InviteNodeResponse struct {
 
 func (x *InviteNodeResponse) Reset() {
 	*x = InviteNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12071,7 +12353,7 @@ func (x *InviteNodeResponse) String() string {
 func (*InviteNodeResponse) ProtoMessage() {}
 
 func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[173]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12084,7 +12366,7 @@ func (x *InviteNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InviteNodeResponse.ProtoReflect.Descriptor instead.
 func (*InviteNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{173}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *InviteNodeResponse) GetToken() string {
@@ -12116,7 +12398,7 @@ type ListInvitationsRequest struct {
 
 func (x *ListInvitationsRequest) Reset() {
 	*x = ListInvitationsRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12128,7 +12410,7 @@ func (x *ListInvitationsRequest) String() string {
 func (*ListInvitationsRequest) ProtoMessage() {}
 
 func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[174]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12141,7 +12423,7 @@ func (x *ListInvitationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsRequest.ProtoReflect.Descriptor instead.
 func (*ListInvitationsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{174}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
 }
 
 type ListInvitationsResponse struct {
@@ -12154,7 +12436,7 @@ type ListInvitationsResponse struct {
 
 func (x *ListInvitationsResponse) Reset() {
 	*x = ListInvitationsResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12166,7 +12448,7 @@ func (x *ListInvitationsResponse) String() string {
 func (*ListInvitationsResponse) ProtoMessage() {}
 
 func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[175]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12179,7 +12461,7 @@ func (x *ListInvitationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListInvitationsResponse.ProtoReflect.Descriptor instead.
 func (*ListInvitationsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{175}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *ListInvitationsResponse) GetSource() *Source {
@@ -12208,7 +12490,7 @@ type InvitationInfo struct {
 
 func (x *InvitationInfo) Reset() {
 	*x = InvitationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12220,7 +12502,7 @@ func (x *InvitationInfo) String() string {
 func (*InvitationInfo) ProtoMessage() {}
 
 func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[176]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12233,7 +12515,7 @@ func (x *InvitationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvitationInfo.ProtoReflect.Descriptor instead.
 func (*InvitationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{176}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *InvitationInfo) GetId() string {
@@ -12273,7 +12555,7 @@ type WithdrawInvitationRequest struct {
 
 func (x *WithdrawInvitationRequest) Reset() {
 	*x = WithdrawInvitationRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12285,7 +12567,7 @@ func (x *WithdrawInvitationRequest) String() string {
 func (*WithdrawInvitationRequest) ProtoMessage() {}
 
 func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[177]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12298,7 +12580,7 @@ func (x *WithdrawInvitationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{177}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *WithdrawInvitationRequest) GetId() string {
@@ -12316,7 +12598,7 @@ type WithdrawInvitationResponse struct {
 
 func (x *WithdrawInvitationResponse) Reset() {
 	*x = WithdrawInvitationResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12328,7 +12610,7 @@ func (x *WithdrawInvitationResponse) String() string {
 func (*WithdrawInvitationResponse) ProtoMessage() {}
 
 func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[178]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12341,7 +12623,7 @@ func (x *WithdrawInvitationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawInvitationResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawInvitationResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{178}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
 }
 
 type RemoveNodeRequest struct {
@@ -12355,7 +12637,7 @@ type RemoveNodeRequest struct {
 
 func (x *RemoveNodeRequest) Reset() {
 	*x = RemoveNodeRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12367,7 +12649,7 @@ func (x *RemoveNodeRequest) String() string {
 func (*RemoveNodeRequest) ProtoMessage() {}
 
 func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[179]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12380,7 +12662,7 @@ func (x *RemoveNodeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeRequest.ProtoReflect.Descriptor instead.
 func (*RemoveNodeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{179}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *RemoveNodeRequest) GetNode() string {
@@ -12405,7 +12687,7 @@ type RemoveNodeResponse struct {
 
 func (x *RemoveNodeResponse) Reset() {
 	*x = RemoveNodeResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12417,7 +12699,7 @@ func (x *RemoveNodeResponse) String() string {
 func (*RemoveNodeResponse) ProtoMessage() {}
 
 func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[180]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12430,7 +12712,7 @@ func (x *RemoveNodeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNodeResponse.ProtoReflect.Descriptor instead.
 func (*RemoveNodeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{180}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
 }
 
 type SecurityRequest struct {
@@ -12441,7 +12723,7 @@ type SecurityRequest struct {
 
 func (x *SecurityRequest) Reset() {
 	*x = SecurityRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12453,7 +12735,7 @@ func (x *SecurityRequest) String() string {
 func (*SecurityRequest) ProtoMessage() {}
 
 func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[181]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12466,7 +12748,7 @@ func (x *SecurityRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityRequest.ProtoReflect.Descriptor instead.
 func (*SecurityRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{181}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
 }
 
 type SecurityResponse struct {
@@ -12487,7 +12769,7 @@ type SecurityResponse struct {
 
 func (x *SecurityResponse) Reset() {
 	*x = SecurityResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12499,7 +12781,7 @@ func (x *SecurityResponse) String() string {
 func (*SecurityResponse) ProtoMessage() {}
 
 func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[182]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12512,7 +12794,7 @@ func (x *SecurityResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecurityResponse.ProtoReflect.Descriptor instead.
 func (*SecurityResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{182}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *SecurityResponse) GetSource() *Source {
@@ -12582,7 +12864,7 @@ type RotationInfo struct {
 
 func (x *RotationInfo) Reset() {
 	*x = RotationInfo{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12594,7 +12876,7 @@ func (x *RotationInfo) String() string {
 func (*RotationInfo) ProtoMessage() {}
 
 func (x *RotationInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[183]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12607,7 +12889,7 @@ func (x *RotationInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotationInfo.ProtoReflect.Descriptor instead.
 func (*RotationInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{183}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *RotationInfo) GetGeneration() uint64 {
@@ -12639,7 +12921,7 @@ type NodeSecurity struct {
 
 func (x *NodeSecurity) Reset() {
 	*x = NodeSecurity{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12651,7 +12933,7 @@ func (x *NodeSecurity) String() string {
 func (*NodeSecurity) ProtoMessage() {}
 
 func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[184]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12664,7 +12946,7 @@ func (x *NodeSecurity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSecurity.ProtoReflect.Descriptor instead.
 func (*NodeSecurity) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{184}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *NodeSecurity) GetNode() string {
@@ -12725,7 +13007,7 @@ type RotateRequest struct {
 
 func (x *RotateRequest) Reset() {
 	*x = RotateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12737,7 +13019,7 @@ func (x *RotateRequest) String() string {
 func (*RotateRequest) ProtoMessage() {}
 
 func (x *RotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[185]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12750,7 +13032,7 @@ func (x *RotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateRequest.ProtoReflect.Descriptor instead.
 func (*RotateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{185}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *RotateRequest) GetWhat() Rotatable {
@@ -12768,7 +13050,7 @@ type RotateResponse struct {
 
 func (x *RotateResponse) Reset() {
 	*x = RotateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12780,7 +13062,7 @@ func (x *RotateResponse) String() string {
 func (*RotateResponse) ProtoMessage() {}
 
 func (x *RotateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[186]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12793,7 +13075,7 @@ func (x *RotateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateResponse.ProtoReflect.Descriptor instead.
 func (*RotateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{186}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
 }
 
 type DestroyClusterRequest struct {
@@ -12806,7 +13088,7 @@ type DestroyClusterRequest struct {
 
 func (x *DestroyClusterRequest) Reset() {
 	*x = DestroyClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12818,7 +13100,7 @@ func (x *DestroyClusterRequest) String() string {
 func (*DestroyClusterRequest) ProtoMessage() {}
 
 func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[187]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12831,7 +13113,7 @@ func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterRequest.ProtoReflect.Descriptor instead.
 func (*DestroyClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{187}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *DestroyClusterRequest) GetName() string {
@@ -12849,7 +13131,7 @@ type DestroyClusterResponse struct {
 
 func (x *DestroyClusterResponse) Reset() {
 	*x = DestroyClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12861,7 +13143,7 @@ func (x *DestroyClusterResponse) String() string {
 func (*DestroyClusterResponse) ProtoMessage() {}
 
 func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[188]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12874,7 +13156,7 @@ func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterResponse.ProtoReflect.Descriptor instead.
 func (*DestroyClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{188}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
 }
 
 type SeedClusterRequest struct {
@@ -12885,7 +13167,7 @@ type SeedClusterRequest struct {
 
 func (x *SeedClusterRequest) Reset() {
 	*x = SeedClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12897,7 +13179,7 @@ func (x *SeedClusterRequest) String() string {
 func (*SeedClusterRequest) ProtoMessage() {}
 
 func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[189]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12910,7 +13192,7 @@ func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterRequest.ProtoReflect.Descriptor instead.
 func (*SeedClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{189}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
 }
 
 type SeedClusterResponse struct {
@@ -12921,7 +13203,7 @@ type SeedClusterResponse struct {
 
 func (x *SeedClusterResponse) Reset() {
 	*x = SeedClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12933,7 +13215,7 @@ func (x *SeedClusterResponse) String() string {
 func (*SeedClusterResponse) ProtoMessage() {}
 
 func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[190]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12946,7 +13228,7 @@ func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterResponse.ProtoReflect.Descriptor instead.
 func (*SeedClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
 }
 
 type BackupRequest struct {
@@ -12959,7 +13241,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12971,7 +13253,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12984,7 +13266,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *BackupRequest) GetAuthority() *Sealing {
@@ -13008,7 +13290,7 @@ type Sealing struct {
 
 func (x *Sealing) Reset() {
 	*x = Sealing{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13020,7 +13302,7 @@ func (x *Sealing) String() string {
 func (*Sealing) ProtoMessage() {}
 
 func (x *Sealing) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13033,7 +13315,7 @@ func (x *Sealing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealing.ProtoReflect.Descriptor instead.
 func (*Sealing) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *Sealing) GetKey() []byte {
@@ -13068,7 +13350,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13080,7 +13362,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13093,7 +13375,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *BackupResponse) GetSource() *Source {
@@ -13118,7 +13400,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13130,7 +13412,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13143,7 +13425,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
 }
 
 type SnapshotResponse struct {
@@ -13157,7 +13439,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13169,7 +13451,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13182,7 +13464,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *SnapshotResponse) GetSource() *Source {
@@ -13207,7 +13489,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13219,7 +13501,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13232,7 +13514,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
 }
 
 type ListUsersResponse struct {
@@ -13245,7 +13527,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13257,7 +13539,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13270,7 +13552,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ListUsersResponse) GetSource() *Source {
@@ -13298,7 +13580,7 @@ type SetUserRequest struct {
 
 func (x *SetUserRequest) Reset() {
 	*x = SetUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13310,7 +13592,7 @@ func (x *SetUserRequest) String() string {
 func (*SetUserRequest) ProtoMessage() {}
 
 func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13323,7 +13605,7 @@ func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserRequest.ProtoReflect.Descriptor instead.
 func (*SetUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *SetUserRequest) GetUser() *User {
@@ -13351,7 +13633,7 @@ type SetUserResponse struct {
 
 func (x *SetUserResponse) Reset() {
 	*x = SetUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13363,7 +13645,7 @@ func (x *SetUserResponse) String() string {
 func (*SetUserResponse) ProtoMessage() {}
 
 func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13376,7 +13658,7 @@ func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserResponse.ProtoReflect.Descriptor instead.
 func (*SetUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *SetUserResponse) GetUser() *User {
@@ -13402,7 +13684,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13414,7 +13696,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13427,7 +13709,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -13445,7 +13727,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13457,7 +13739,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13470,7 +13752,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{205}
 }
 
 type UserCertificateRequest struct {
@@ -13484,7 +13766,7 @@ type UserCertificateRequest struct {
 
 func (x *UserCertificateRequest) Reset() {
 	*x = UserCertificateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13496,7 +13778,7 @@ func (x *UserCertificateRequest) String() string {
 func (*UserCertificateRequest) ProtoMessage() {}
 
 func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13509,7 +13791,7 @@ func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateRequest.ProtoReflect.Descriptor instead.
 func (*UserCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *UserCertificateRequest) GetName() string {
@@ -13537,7 +13819,7 @@ type UserCertificateResponse struct {
 
 func (x *UserCertificateResponse) Reset() {
 	*x = UserCertificateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13549,7 +13831,7 @@ func (x *UserCertificateResponse) String() string {
 func (*UserCertificateResponse) ProtoMessage() {}
 
 func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13562,7 +13844,7 @@ func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateResponse.ProtoReflect.Descriptor instead.
 func (*UserCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{203}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *UserCertificateResponse) GetCertificate() []byte {
@@ -13587,7 +13869,7 @@ type WhoamiRequest struct {
 
 func (x *WhoamiRequest) Reset() {
 	*x = WhoamiRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13599,7 +13881,7 @@ func (x *WhoamiRequest) String() string {
 func (*WhoamiRequest) ProtoMessage() {}
 
 func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13612,7 +13894,7 @@ func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiRequest.ProtoReflect.Descriptor instead.
 func (*WhoamiRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{204}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{208}
 }
 
 type WhoamiResponse struct {
@@ -13627,7 +13909,7 @@ type WhoamiResponse struct {
 
 func (x *WhoamiResponse) Reset() {
 	*x = WhoamiResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13639,7 +13921,7 @@ func (x *WhoamiResponse) String() string {
 func (*WhoamiResponse) ProtoMessage() {}
 
 func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13652,7 +13934,7 @@ func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiResponse.ProtoReflect.Descriptor instead.
 func (*WhoamiResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{205}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *WhoamiResponse) GetSource() *Source {
@@ -14306,12 +14588,32 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\rApplyResponse\x12-\n" +
 	"\achanges\x18\x01 \x03(\v2\x13.holdfast.v1.ChangeR\achanges\x12(\n" +
 	"\x05notes\x18\x02 \x03(\v2\x12.holdfast.v1.FaultR\x05notes\x12'\n" +
-	"\x0fconfig_revision\x18\x03 \x01(\x04R\x0econfigRevision\"2\n" +
+	"\x0fconfig_revision\x18\x03 \x01(\x04R\x0econfigRevision\"N\n" +
 	"\rExportRequest\x12!\n" +
-	"\fhide_secrets\x18\x01 \x01(\bR\vhideSecrets\"\x7f\n" +
+	"\fhide_secrets\x18\x01 \x01(\bR\vhideSecrets\x12\x1a\n" +
+	"\brevision\x18x \x01(\x04R\brevision\"\x7f\n" +
 	"\x0eExportResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12@\n" +
-	"\rconfiguration\x18\x02 \x01(\v2\x1a.holdfast.v1.ConfigurationR\rconfiguration\"]\n" +
+	"\rconfiguration\x18\x02 \x01(\v2\x1a.holdfast.v1.ConfigurationR\rconfiguration\"2\n" +
+	"\x14ConfigHistoryRequest\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xe2\x01\n" +
+	"\x15ConfigHistoryResponse\x12+\n" +
+	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x126\n" +
+	"\bversions\x18\x02 \x03(\v2\x1a.holdfast.v1.ConfigVersionR\bversions\x12'\n" +
+	"\x0foldest_revision\x18\x03 \x01(\x04R\x0eoldestRevision\x12'\n" +
+	"\x0fconfig_revision\x18\x04 \x01(\x04R\x0econfigRevision\x12\x12\n" +
+	"\x04note\x18\x05 \x01(\tR\x04note\"\xb7\x01\n" +
+	"\rConfigVersion\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x10\n" +
+	"\x03who\x18\x03 \x01(\tR\x03who\x12\x12\n" +
+	"\x04from\x18\x04 \x01(\tR\x04from\x12\x1c\n" +
+	"\tprocedure\x18\x05 \x01(\tR\tprocedure\x12-\n" +
+	"\achanges\x18\x06 \x03(\v2\x13.holdfast.v1.ChangeR\achanges\"k\n" +
+	"\x0fRollbackRequest\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12#\n" +
+	"\rbase_revision\x18\x02 \x01(\x04R\fbaseRevision\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"]\n" +
 	"\vDiffRequest\x128\n" +
 	"\tdocuments\x18\x01 \x01(\v2\x1a.holdfast.v1.ConfigurationR\tdocuments\x12\x14\n" +
 	"\x05prune\x18\x02 \x01(\bR\x05prune\"\xbd\x01\n" +
@@ -14770,11 +15072,13 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x05Clear\x12\x1f.holdfast.v1.ClearSignalRequest\x1a .holdfast.v1.ClearSignalResponse2\xa3\x01\n" +
 	"\vTypeService\x12J\n" +
 	"\x04List\x12\x1d.holdfast.v1.ListTypesRequest\x1a\x1e.holdfast.v1.ListTypesResponse\"\x03\x90\x02\x01\x12H\n" +
-	"\x04Show\x12\x1c.holdfast.v1.ShowTypeRequest\x1a\x1d.holdfast.v1.ShowTypeResponse\"\x03\x90\x02\x012\xd9\x01\n" +
+	"\x04Show\x12\x1c.holdfast.v1.ShowTypeRequest\x1a\x1d.holdfast.v1.ShowTypeResponse\"\x03\x90\x02\x012\xf6\x02\n" +
 	"\rConfigService\x12>\n" +
 	"\x05Apply\x12\x19.holdfast.v1.ApplyRequest\x1a\x1a.holdfast.v1.ApplyResponse\x12F\n" +
 	"\x06Export\x12\x1a.holdfast.v1.ExportRequest\x1a\x1b.holdfast.v1.ExportResponse\"\x03\x90\x02\x01\x12@\n" +
-	"\x04Diff\x12\x18.holdfast.v1.DiffRequest\x1a\x19.holdfast.v1.DiffResponse\"\x03\x90\x02\x012\xad\x01\n" +
+	"\x04Diff\x12\x18.holdfast.v1.DiffRequest\x1a\x19.holdfast.v1.DiffResponse\"\x03\x90\x02\x01\x12U\n" +
+	"\aHistory\x12!.holdfast.v1.ConfigHistoryRequest\x1a\".holdfast.v1.ConfigHistoryResponse\"\x03\x90\x02\x01\x12D\n" +
+	"\bRollback\x12\x1c.holdfast.v1.RollbackRequest\x1a\x1a.holdfast.v1.ApplyResponse2\xad\x01\n" +
 	"\fEventService\x12L\n" +
 	"\x04List\x12\x1e.holdfast.v1.ListEventsRequest\x1a\x1f.holdfast.v1.ListEventsResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\x06Follow\x12 .holdfast.v1.FollowEventsRequest\x1a!.holdfast.v1.FollowEventsResponse0\x012\xe2\x02\n" +
@@ -14805,7 +15109,7 @@ func file_api_holdfast_v1_services_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_services_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 210)
+var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 214)
 var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Health)(0),                         // 0: holdfast.v1.Health
 	(NodePhase)(0),                      // 1: holdfast.v1.NodePhase
@@ -14950,134 +15254,138 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(*ApplyResponse)(nil),               // 140: holdfast.v1.ApplyResponse
 	(*ExportRequest)(nil),               // 141: holdfast.v1.ExportRequest
 	(*ExportResponse)(nil),              // 142: holdfast.v1.ExportResponse
-	(*DiffRequest)(nil),                 // 143: holdfast.v1.DiffRequest
-	(*DiffResponse)(nil),                // 144: holdfast.v1.DiffResponse
-	(*ListEventsRequest)(nil),           // 145: holdfast.v1.ListEventsRequest
-	(*ListEventsResponse)(nil),          // 146: holdfast.v1.ListEventsResponse
-	(*EventGap)(nil),                    // 147: holdfast.v1.EventGap
-	(*FollowEventsRequest)(nil),         // 148: holdfast.v1.FollowEventsRequest
-	(*FollowEventsResponse)(nil),        // 149: holdfast.v1.FollowEventsResponse
-	(*ExplainGroupRequest)(nil),         // 150: holdfast.v1.ExplainGroupRequest
-	(*ExplainGroupResponse)(nil),        // 151: holdfast.v1.ExplainGroupResponse
-	(*ExplainResourceRequest)(nil),      // 152: holdfast.v1.ExplainResourceRequest
-	(*ExplainResourceResponse)(nil),     // 153: holdfast.v1.ExplainResourceResponse
-	(*ExplainedResource)(nil),           // 154: holdfast.v1.ExplainedResource
-	(*ExplainNodeRequest)(nil),          // 155: holdfast.v1.ExplainNodeRequest
-	(*ExplainNodeResponse)(nil),         // 156: holdfast.v1.ExplainNodeResponse
-	(*GroupReason)(nil),                 // 157: holdfast.v1.GroupReason
-	(*ExplainEventRequest)(nil),         // 158: holdfast.v1.ExplainEventRequest
-	(*ExplainEventResponse)(nil),        // 159: holdfast.v1.ExplainEventResponse
-	(*SimulateRequest)(nil),             // 160: holdfast.v1.SimulateRequest
-	(*SimulateStep)(nil),                // 161: holdfast.v1.SimulateStep
-	(*EnableName)(nil),                  // 162: holdfast.v1.EnableName
-	(*SwitchingName)(nil),               // 163: holdfast.v1.SwitchingName
-	(*GroupName)(nil),                   // 164: holdfast.v1.GroupName
-	(*StopNodeName)(nil),                // 165: holdfast.v1.StopNodeName
-	(*FreezeName)(nil),                  // 166: holdfast.v1.FreezeName
-	(*NodeNames)(nil),                   // 167: holdfast.v1.NodeNames
-	(*GroupOnNodeName)(nil),             // 168: holdfast.v1.GroupOnNodeName
-	(*ResourceOnNodeName)(nil),          // 169: holdfast.v1.ResourceOnNodeName
-	(*SimulateResponse)(nil),            // 170: holdfast.v1.SimulateResponse
-	(*SiteLoss)(nil),                    // 171: holdfast.v1.SiteLoss
-	(*SimulatedStep)(nil),               // 172: holdfast.v1.SimulatedStep
-	(*SimulatedGroup)(nil),              // 173: holdfast.v1.SimulatedGroup
-	(*ListOperationsRequest)(nil),       // 174: holdfast.v1.ListOperationsRequest
-	(*ListOperationsResponse)(nil),      // 175: holdfast.v1.ListOperationsResponse
-	(*GetOperationRequest)(nil),         // 176: holdfast.v1.GetOperationRequest
-	(*GetOperationResponse)(nil),        // 177: holdfast.v1.GetOperationResponse
-	(*WatchOperationRequest)(nil),       // 178: holdfast.v1.WatchOperationRequest
-	(*WatchOperationResponse)(nil),      // 179: holdfast.v1.WatchOperationResponse
-	(*AddNodeRequest)(nil),              // 180: holdfast.v1.AddNodeRequest
-	(*AddNodeResponse)(nil),             // 181: holdfast.v1.AddNodeResponse
-	(*InviteNodeRequest)(nil),           // 182: holdfast.v1.InviteNodeRequest
-	(*InviteNodeResponse)(nil),          // 183: holdfast.v1.InviteNodeResponse
-	(*ListInvitationsRequest)(nil),      // 184: holdfast.v1.ListInvitationsRequest
-	(*ListInvitationsResponse)(nil),     // 185: holdfast.v1.ListInvitationsResponse
-	(*InvitationInfo)(nil),              // 186: holdfast.v1.InvitationInfo
-	(*WithdrawInvitationRequest)(nil),   // 187: holdfast.v1.WithdrawInvitationRequest
-	(*WithdrawInvitationResponse)(nil),  // 188: holdfast.v1.WithdrawInvitationResponse
-	(*RemoveNodeRequest)(nil),           // 189: holdfast.v1.RemoveNodeRequest
-	(*RemoveNodeResponse)(nil),          // 190: holdfast.v1.RemoveNodeResponse
-	(*SecurityRequest)(nil),             // 191: holdfast.v1.SecurityRequest
-	(*SecurityResponse)(nil),            // 192: holdfast.v1.SecurityResponse
-	(*RotationInfo)(nil),                // 193: holdfast.v1.RotationInfo
-	(*NodeSecurity)(nil),                // 194: holdfast.v1.NodeSecurity
-	(*RotateRequest)(nil),               // 195: holdfast.v1.RotateRequest
-	(*RotateResponse)(nil),              // 196: holdfast.v1.RotateResponse
-	(*DestroyClusterRequest)(nil),       // 197: holdfast.v1.DestroyClusterRequest
-	(*DestroyClusterResponse)(nil),      // 198: holdfast.v1.DestroyClusterResponse
-	(*SeedClusterRequest)(nil),          // 199: holdfast.v1.SeedClusterRequest
-	(*SeedClusterResponse)(nil),         // 200: holdfast.v1.SeedClusterResponse
-	(*BackupRequest)(nil),               // 201: holdfast.v1.BackupRequest
-	(*Sealing)(nil),                     // 202: holdfast.v1.Sealing
-	(*BackupResponse)(nil),              // 203: holdfast.v1.BackupResponse
-	(*SnapshotRequest)(nil),             // 204: holdfast.v1.SnapshotRequest
-	(*SnapshotResponse)(nil),            // 205: holdfast.v1.SnapshotResponse
-	(*ListUsersRequest)(nil),            // 206: holdfast.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),           // 207: holdfast.v1.ListUsersResponse
-	(*SetUserRequest)(nil),              // 208: holdfast.v1.SetUserRequest
-	(*SetUserResponse)(nil),             // 209: holdfast.v1.SetUserResponse
-	(*DeleteUserRequest)(nil),           // 210: holdfast.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),          // 211: holdfast.v1.DeleteUserResponse
-	(*UserCertificateRequest)(nil),      // 212: holdfast.v1.UserCertificateRequest
-	(*UserCertificateResponse)(nil),     // 213: holdfast.v1.UserCertificateResponse
-	(*WhoamiRequest)(nil),               // 214: holdfast.v1.WhoamiRequest
-	(*WhoamiResponse)(nil),              // 215: holdfast.v1.WhoamiResponse
-	nil,                                 // 216: holdfast.v1.SetNodeLoadRequest.LoadEntry
-	nil,                                 // 217: holdfast.v1.PointInfo.ElsewhereEntry
-	nil,                                 // 218: holdfast.v1.LockDiskSpec.PathsEntry
-	nil,                                 // 219: holdfast.v1.SetPointPathsRequest.PathsEntry
-	(*Operation)(nil),                   // 220: holdfast.v1.Operation
-	(*Link)(nil),                        // 221: holdfast.v1.Link
-	(*durationpb.Duration)(nil),         // 222: google.protobuf.Duration
-	(*ResourceStatus)(nil),              // 223: holdfast.v1.ResourceStatus
-	(Want)(0),                           // 224: holdfast.v1.Want
-	(*Resource)(nil),                    // 225: holdfast.v1.Resource
-	(Operations)(0),                     // 226: holdfast.v1.Operations
-	(Replication)(0),                    // 227: holdfast.v1.Replication
-	(*Follower)(nil),                    // 228: holdfast.v1.Follower
-	(Severity)(0),                       // 229: holdfast.v1.Severity
-	(*GlobalSite)(nil),                  // 230: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 231: holdfast.v1.GlobalGroup
-	(*Cluster)(nil),                     // 232: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 233: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 234: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 235: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 236: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 237: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 238: holdfast.v1.Limits
-	(SignalState)(0),                    // 239: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 240: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 241: holdfast.v1.Configuration
-	(*Event)(nil),                       // 242: holdfast.v1.Event
-	(*Rejection)(nil),                   // 243: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 244: holdfast.v1.Decision
-	(*Node)(nil),                        // 245: holdfast.v1.Node
-	(*User)(nil),                        // 246: holdfast.v1.User
+	(*ConfigHistoryRequest)(nil),        // 143: holdfast.v1.ConfigHistoryRequest
+	(*ConfigHistoryResponse)(nil),       // 144: holdfast.v1.ConfigHistoryResponse
+	(*ConfigVersion)(nil),               // 145: holdfast.v1.ConfigVersion
+	(*RollbackRequest)(nil),             // 146: holdfast.v1.RollbackRequest
+	(*DiffRequest)(nil),                 // 147: holdfast.v1.DiffRequest
+	(*DiffResponse)(nil),                // 148: holdfast.v1.DiffResponse
+	(*ListEventsRequest)(nil),           // 149: holdfast.v1.ListEventsRequest
+	(*ListEventsResponse)(nil),          // 150: holdfast.v1.ListEventsResponse
+	(*EventGap)(nil),                    // 151: holdfast.v1.EventGap
+	(*FollowEventsRequest)(nil),         // 152: holdfast.v1.FollowEventsRequest
+	(*FollowEventsResponse)(nil),        // 153: holdfast.v1.FollowEventsResponse
+	(*ExplainGroupRequest)(nil),         // 154: holdfast.v1.ExplainGroupRequest
+	(*ExplainGroupResponse)(nil),        // 155: holdfast.v1.ExplainGroupResponse
+	(*ExplainResourceRequest)(nil),      // 156: holdfast.v1.ExplainResourceRequest
+	(*ExplainResourceResponse)(nil),     // 157: holdfast.v1.ExplainResourceResponse
+	(*ExplainedResource)(nil),           // 158: holdfast.v1.ExplainedResource
+	(*ExplainNodeRequest)(nil),          // 159: holdfast.v1.ExplainNodeRequest
+	(*ExplainNodeResponse)(nil),         // 160: holdfast.v1.ExplainNodeResponse
+	(*GroupReason)(nil),                 // 161: holdfast.v1.GroupReason
+	(*ExplainEventRequest)(nil),         // 162: holdfast.v1.ExplainEventRequest
+	(*ExplainEventResponse)(nil),        // 163: holdfast.v1.ExplainEventResponse
+	(*SimulateRequest)(nil),             // 164: holdfast.v1.SimulateRequest
+	(*SimulateStep)(nil),                // 165: holdfast.v1.SimulateStep
+	(*EnableName)(nil),                  // 166: holdfast.v1.EnableName
+	(*SwitchingName)(nil),               // 167: holdfast.v1.SwitchingName
+	(*GroupName)(nil),                   // 168: holdfast.v1.GroupName
+	(*StopNodeName)(nil),                // 169: holdfast.v1.StopNodeName
+	(*FreezeName)(nil),                  // 170: holdfast.v1.FreezeName
+	(*NodeNames)(nil),                   // 171: holdfast.v1.NodeNames
+	(*GroupOnNodeName)(nil),             // 172: holdfast.v1.GroupOnNodeName
+	(*ResourceOnNodeName)(nil),          // 173: holdfast.v1.ResourceOnNodeName
+	(*SimulateResponse)(nil),            // 174: holdfast.v1.SimulateResponse
+	(*SiteLoss)(nil),                    // 175: holdfast.v1.SiteLoss
+	(*SimulatedStep)(nil),               // 176: holdfast.v1.SimulatedStep
+	(*SimulatedGroup)(nil),              // 177: holdfast.v1.SimulatedGroup
+	(*ListOperationsRequest)(nil),       // 178: holdfast.v1.ListOperationsRequest
+	(*ListOperationsResponse)(nil),      // 179: holdfast.v1.ListOperationsResponse
+	(*GetOperationRequest)(nil),         // 180: holdfast.v1.GetOperationRequest
+	(*GetOperationResponse)(nil),        // 181: holdfast.v1.GetOperationResponse
+	(*WatchOperationRequest)(nil),       // 182: holdfast.v1.WatchOperationRequest
+	(*WatchOperationResponse)(nil),      // 183: holdfast.v1.WatchOperationResponse
+	(*AddNodeRequest)(nil),              // 184: holdfast.v1.AddNodeRequest
+	(*AddNodeResponse)(nil),             // 185: holdfast.v1.AddNodeResponse
+	(*InviteNodeRequest)(nil),           // 186: holdfast.v1.InviteNodeRequest
+	(*InviteNodeResponse)(nil),          // 187: holdfast.v1.InviteNodeResponse
+	(*ListInvitationsRequest)(nil),      // 188: holdfast.v1.ListInvitationsRequest
+	(*ListInvitationsResponse)(nil),     // 189: holdfast.v1.ListInvitationsResponse
+	(*InvitationInfo)(nil),              // 190: holdfast.v1.InvitationInfo
+	(*WithdrawInvitationRequest)(nil),   // 191: holdfast.v1.WithdrawInvitationRequest
+	(*WithdrawInvitationResponse)(nil),  // 192: holdfast.v1.WithdrawInvitationResponse
+	(*RemoveNodeRequest)(nil),           // 193: holdfast.v1.RemoveNodeRequest
+	(*RemoveNodeResponse)(nil),          // 194: holdfast.v1.RemoveNodeResponse
+	(*SecurityRequest)(nil),             // 195: holdfast.v1.SecurityRequest
+	(*SecurityResponse)(nil),            // 196: holdfast.v1.SecurityResponse
+	(*RotationInfo)(nil),                // 197: holdfast.v1.RotationInfo
+	(*NodeSecurity)(nil),                // 198: holdfast.v1.NodeSecurity
+	(*RotateRequest)(nil),               // 199: holdfast.v1.RotateRequest
+	(*RotateResponse)(nil),              // 200: holdfast.v1.RotateResponse
+	(*DestroyClusterRequest)(nil),       // 201: holdfast.v1.DestroyClusterRequest
+	(*DestroyClusterResponse)(nil),      // 202: holdfast.v1.DestroyClusterResponse
+	(*SeedClusterRequest)(nil),          // 203: holdfast.v1.SeedClusterRequest
+	(*SeedClusterResponse)(nil),         // 204: holdfast.v1.SeedClusterResponse
+	(*BackupRequest)(nil),               // 205: holdfast.v1.BackupRequest
+	(*Sealing)(nil),                     // 206: holdfast.v1.Sealing
+	(*BackupResponse)(nil),              // 207: holdfast.v1.BackupResponse
+	(*SnapshotRequest)(nil),             // 208: holdfast.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),            // 209: holdfast.v1.SnapshotResponse
+	(*ListUsersRequest)(nil),            // 210: holdfast.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),           // 211: holdfast.v1.ListUsersResponse
+	(*SetUserRequest)(nil),              // 212: holdfast.v1.SetUserRequest
+	(*SetUserResponse)(nil),             // 213: holdfast.v1.SetUserResponse
+	(*DeleteUserRequest)(nil),           // 214: holdfast.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),          // 215: holdfast.v1.DeleteUserResponse
+	(*UserCertificateRequest)(nil),      // 216: holdfast.v1.UserCertificateRequest
+	(*UserCertificateResponse)(nil),     // 217: holdfast.v1.UserCertificateResponse
+	(*WhoamiRequest)(nil),               // 218: holdfast.v1.WhoamiRequest
+	(*WhoamiResponse)(nil),              // 219: holdfast.v1.WhoamiResponse
+	nil,                                 // 220: holdfast.v1.SetNodeLoadRequest.LoadEntry
+	nil,                                 // 221: holdfast.v1.PointInfo.ElsewhereEntry
+	nil,                                 // 222: holdfast.v1.LockDiskSpec.PathsEntry
+	nil,                                 // 223: holdfast.v1.SetPointPathsRequest.PathsEntry
+	(*Operation)(nil),                   // 224: holdfast.v1.Operation
+	(*Link)(nil),                        // 225: holdfast.v1.Link
+	(*durationpb.Duration)(nil),         // 226: google.protobuf.Duration
+	(*ResourceStatus)(nil),              // 227: holdfast.v1.ResourceStatus
+	(Want)(0),                           // 228: holdfast.v1.Want
+	(*Resource)(nil),                    // 229: holdfast.v1.Resource
+	(Operations)(0),                     // 230: holdfast.v1.Operations
+	(Replication)(0),                    // 231: holdfast.v1.Replication
+	(*Follower)(nil),                    // 232: holdfast.v1.Follower
+	(Severity)(0),                       // 233: holdfast.v1.Severity
+	(*GlobalSite)(nil),                  // 234: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 235: holdfast.v1.GlobalGroup
+	(*Cluster)(nil),                     // 236: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 237: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 238: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 239: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 240: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 241: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 242: holdfast.v1.Limits
+	(SignalState)(0),                    // 243: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 244: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 245: holdfast.v1.Configuration
+	(*Event)(nil),                       // 246: holdfast.v1.Event
+	(*Rejection)(nil),                   // 247: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 248: holdfast.v1.Decision
+	(*Node)(nil),                        // 249: holdfast.v1.Node
+	(*User)(nil),                        // 250: holdfast.v1.User
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
-	220, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
+	224, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
 	15,  // 1: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
 	4,   // 2: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
 	1,   // 3: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
 	2,   // 4: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
-	221, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
+	225, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
 	2,   // 6: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
 	17,  // 7: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
 	18,  // 8: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
 	2,   // 9: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
-	222, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
-	222, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
-	222, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
-	222, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
-	222, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
-	223, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
-	224, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
-	225, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
-	226, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
+	226, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
+	226, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
+	226, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
+	226, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
+	226, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
+	227, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
+	228, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
+	229, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
+	230, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
 	21,  // 19: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
 	3,   // 20: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
-	224, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
+	228, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
 	17,  // 22: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 23: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
 	3,   // 24: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
@@ -15089,34 +15397,34 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	17,  // 30: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 31: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
 	26,  // 32: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
-	227, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
-	228, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
-	223, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
-	229, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
+	231, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
+	232, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
+	227, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
+	233, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
 	16,  // 37: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
 	0,   // 38: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
 	19,  // 39: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
 	25,  // 40: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
 	27,  // 41: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
 	28,  // 42: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
-	220, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
-	230, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
-	231, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
+	224, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
+	234, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
+	235, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
 	16,  // 46: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	232, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	233, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	222, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	222, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	222, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	222, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	236, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	237, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	226, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	226, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	226, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	226, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
 	33,  // 53: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	222, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	222, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	222, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	222, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	222, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	234, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	222, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	226, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	226, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	226, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	226, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	226, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	238, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	226, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
 	138, // 61: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
 	15,  // 62: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
 	16,  // 63: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
@@ -15126,54 +15434,54 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	20,  // 67: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
 	40,  // 68: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
 	23,  // 69: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	222, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	220, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	216, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	222, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	222, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	226, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	224, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	220, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	226, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	226, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
 	16,  // 77: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
 	20,  // 78: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
 	55,  // 79: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
 	2,   // 80: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	235, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	222, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	222, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	217, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	239, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	226, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	226, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	221, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
 	16,  // 85: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
 	56,  // 86: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	235, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	234, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	239, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	238, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
 	28,  // 89: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
 	60,  // 90: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	218, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	222, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
 	59,  // 92: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	235, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	219, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	235, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	235, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	235, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	222, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	239, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	223, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	239, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	239, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	239, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	226, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
 	16,  // 99: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
 	25,  // 100: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
 	16,  // 101: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
 	25,  // 102: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	236, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	240, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
 	22,  // 104: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	220, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	222, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	224, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	226, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
 	16,  // 110: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
 	103, // 111: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
 	18,  // 112: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
 	16,  // 113: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
 	106, // 114: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
 	25,  // 115: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	237, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	222, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	241, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	226, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
 	16,  // 118: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
 	109, // 119: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
 	7,   // 120: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
@@ -15181,273 +15489,280 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	22,  // 122: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
 	16,  // 123: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
 	22,  // 124: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	238, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	220, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	242, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	224, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
 	16,  // 129: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
 	128, // 130: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
 	129, // 131: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	239, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	222, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	239, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	222, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	243, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	226, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	243, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	226, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
 	16,  // 136: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	240, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	244, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
 	16,  // 138: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	240, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	238, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	244, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	242, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
 	8,   // 141: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	241, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	245, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
 	138, // 143: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
 	15,  // 144: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
 	16,  // 145: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	241, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
-	241, // 147: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
-	16,  // 148: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
-	138, // 149: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
-	15,  // 150: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	229, // 151: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
-	16,  // 152: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	242, // 153: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
-	147, // 154: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	145, // 155: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	242, // 156: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
-	147, // 157: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	16,  // 158: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	243, // 159: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	244, // 160: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
-	17,  // 161: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
-	16,  // 162: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
-	154, // 163: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	242, // 164: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	244, // 165: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	223, // 166: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	224, // 167: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
-	17,  // 168: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
-	16,  // 169: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
-	157, // 170: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
-	157, // 171: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
-	157, // 172: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
-	17,  // 173: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
-	18,  // 174: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	242, // 175: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
-	16,  // 176: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	242, // 177: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	244, // 178: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	242, // 179: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	242, // 180: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
-	161, // 181: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
-	167, // 182: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
-	168, // 183: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
-	168, // 184: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
-	168, // 185: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
-	169, // 186: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
-	165, // 187: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
-	166, // 188: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
-	168, // 189: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
-	139, // 190: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
-	162, // 191: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
-	163, // 192: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
-	168, // 193: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
-	164, // 194: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
-	49,  // 195: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
-	168, // 196: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
-	16,  // 197: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
-	172, // 198: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
-	173, // 199: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
-	171, // 200: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
-	244, // 201: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
-	173, // 202: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
-	16,  // 203: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	220, // 204: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
-	16,  // 205: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	220, // 206: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 207: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	245, // 208: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	245, // 209: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	222, // 210: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
-	16,  // 211: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
-	186, // 212: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
-	16,  // 213: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
-	193, // 214: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
-	193, // 215: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
-	194, // 216: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
-	9,   // 217: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	202, // 218: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
-	16,  // 219: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
-	16,  // 220: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
-	16,  // 221: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	246, // 222: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	246, // 223: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	246, // 224: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
-	16,  // 225: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	246, // 226: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
-	29,  // 227: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
-	31,  // 228: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
-	34,  // 229: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	191, // 230: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	195, // 231: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	199, // 232: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	197, // 233: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	201, // 234: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	204, // 235: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	206, // 236: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	208, // 237: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	210, // 238: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	212, // 239: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	214, // 240: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
-	36,  // 241: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
-	38,  // 242: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
-	41,  // 243: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
-	43,  // 244: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
-	45,  // 245: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
-	47,  // 246: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
-	49,  // 247: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
-	51,  // 248: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	180, // 249: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	182, // 250: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	184, // 251: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	187, // 252: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	189, // 253: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
-	53,  // 254: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
-	57,  // 255: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
-	61,  // 256: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
-	65,  // 257: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
-	63,  // 258: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
-	67,  // 259: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
-	69,  // 260: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
-	71,  // 261: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
-	73,  // 262: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
-	75,  // 263: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
-	77,  // 264: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
-	79,  // 265: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	81,  // 266: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
-	83,  // 267: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	85,  // 268: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	87,  // 269: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	89,  // 270: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	91,  // 271: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	93,  // 272: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	95,  // 273: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	97,  // 274: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	99,  // 275: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	101, // 276: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	104, // 277: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	107, // 278: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	110, // 279: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	112, // 280: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	114, // 281: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	116, // 282: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	118, // 283: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	120, // 284: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	122, // 285: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	124, // 286: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	126, // 287: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	130, // 288: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	132, // 289: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	134, // 290: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	136, // 291: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	139, // 292: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	141, // 293: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	143, // 294: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	145, // 295: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	148, // 296: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	150, // 297: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	152, // 298: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	155, // 299: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	158, // 300: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	160, // 301: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	174, // 302: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	176, // 303: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	178, // 304: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	10,  // 305: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
-	12,  // 306: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
-	30,  // 307: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	32,  // 308: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	35,  // 309: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	192, // 310: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	196, // 311: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	200, // 312: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	198, // 313: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	203, // 314: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	205, // 315: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	207, // 316: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	209, // 317: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	211, // 318: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	213, // 319: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	215, // 320: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	37,  // 321: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	39,  // 322: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	42,  // 323: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	44,  // 324: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	46,  // 325: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	48,  // 326: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	50,  // 327: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	52,  // 328: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	181, // 329: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	183, // 330: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	185, // 331: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	188, // 332: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	190, // 333: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	54,  // 334: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	58,  // 335: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	62,  // 336: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	66,  // 337: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	64,  // 338: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	68,  // 339: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	70,  // 340: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	72,  // 341: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	74,  // 342: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	76,  // 343: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	78,  // 344: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	80,  // 345: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	82,  // 346: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
-	84,  // 347: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	86,  // 348: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	88,  // 349: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	90,  // 350: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	92,  // 351: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	94,  // 352: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	96,  // 353: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	98,  // 354: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	100, // 355: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	102, // 356: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	105, // 357: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	108, // 358: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	111, // 359: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	113, // 360: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	115, // 361: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	117, // 362: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	119, // 363: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	121, // 364: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	123, // 365: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	125, // 366: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	127, // 367: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	131, // 368: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	133, // 369: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	135, // 370: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	137, // 371: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	140, // 372: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	142, // 373: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	144, // 374: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	146, // 375: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	149, // 376: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	151, // 377: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	153, // 378: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	156, // 379: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	159, // 380: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	170, // 381: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	175, // 382: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	177, // 383: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	179, // 384: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	11,  // 385: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
-	13,  // 386: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
-	307, // [307:387] is the sub-list for method output_type
-	227, // [227:307] is the sub-list for method input_type
-	227, // [227:227] is the sub-list for extension type_name
-	227, // [227:227] is the sub-list for extension extendee
-	0,   // [0:227] is the sub-list for field type_name
+	245, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	16,  // 147: holdfast.v1.ConfigHistoryResponse.source:type_name -> holdfast.v1.Source
+	145, // 148: holdfast.v1.ConfigHistoryResponse.versions:type_name -> holdfast.v1.ConfigVersion
+	138, // 149: holdfast.v1.ConfigVersion.changes:type_name -> holdfast.v1.Change
+	245, // 150: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	16,  // 151: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
+	138, // 152: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
+	15,  // 153: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
+	233, // 154: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	16,  // 155: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
+	246, // 156: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	151, // 157: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	149, // 158: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
+	246, // 159: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	151, // 160: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	16,  // 161: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
+	247, // 162: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	248, // 163: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	17,  // 164: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
+	16,  // 165: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
+	158, // 166: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
+	246, // 167: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	248, // 168: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	227, // 169: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	228, // 170: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	17,  // 171: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
+	16,  // 172: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
+	161, // 173: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
+	161, // 174: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
+	161, // 175: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
+	17,  // 176: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
+	18,  // 177: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
+	246, // 178: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	16,  // 179: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
+	246, // 180: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	248, // 181: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	246, // 182: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	246, // 183: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	165, // 184: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
+	171, // 185: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
+	172, // 186: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
+	172, // 187: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
+	172, // 188: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
+	173, // 189: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
+	169, // 190: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
+	170, // 191: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
+	172, // 192: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
+	139, // 193: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
+	166, // 194: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
+	167, // 195: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
+	172, // 196: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
+	168, // 197: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
+	49,  // 198: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
+	172, // 199: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
+	16,  // 200: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
+	176, // 201: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
+	177, // 202: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
+	175, // 203: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
+	248, // 204: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	177, // 205: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
+	16,  // 206: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
+	224, // 207: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	16,  // 208: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
+	224, // 209: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	224, // 210: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	249, // 211: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	249, // 212: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	226, // 213: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	16,  // 214: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
+	190, // 215: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
+	16,  // 216: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
+	197, // 217: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
+	197, // 218: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
+	198, // 219: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
+	9,   // 220: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
+	206, // 221: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	16,  // 222: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
+	16,  // 223: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
+	16,  // 224: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
+	250, // 225: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	250, // 226: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	250, // 227: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	16,  // 228: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
+	250, // 229: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	29,  // 230: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
+	31,  // 231: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
+	34,  // 232: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
+	195, // 233: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	199, // 234: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	203, // 235: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	201, // 236: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	205, // 237: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	208, // 238: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	210, // 239: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	212, // 240: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	214, // 241: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	216, // 242: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	218, // 243: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	36,  // 244: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
+	38,  // 245: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
+	41,  // 246: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
+	43,  // 247: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
+	45,  // 248: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
+	47,  // 249: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
+	49,  // 250: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
+	51,  // 251: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
+	184, // 252: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	186, // 253: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	188, // 254: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	191, // 255: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	193, // 256: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	53,  // 257: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
+	57,  // 258: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
+	61,  // 259: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
+	65,  // 260: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
+	63,  // 261: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
+	67,  // 262: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
+	69,  // 263: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
+	71,  // 264: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
+	73,  // 265: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
+	75,  // 266: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
+	77,  // 267: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
+	79,  // 268: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
+	81,  // 269: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	83,  // 270: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	85,  // 271: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	87,  // 272: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	89,  // 273: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	91,  // 274: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	93,  // 275: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	95,  // 276: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	97,  // 277: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	99,  // 278: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	101, // 279: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	104, // 280: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	107, // 281: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	110, // 282: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	112, // 283: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	114, // 284: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	116, // 285: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	118, // 286: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	120, // 287: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	122, // 288: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	124, // 289: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	126, // 290: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	130, // 291: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	132, // 292: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	134, // 293: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	136, // 294: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	139, // 295: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	141, // 296: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	147, // 297: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	143, // 298: holdfast.v1.ConfigService.History:input_type -> holdfast.v1.ConfigHistoryRequest
+	146, // 299: holdfast.v1.ConfigService.Rollback:input_type -> holdfast.v1.RollbackRequest
+	149, // 300: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	152, // 301: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	154, // 302: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	156, // 303: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	159, // 304: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	162, // 305: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	164, // 306: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	178, // 307: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	180, // 308: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	182, // 309: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	10,  // 310: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
+	12,  // 311: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
+	30,  // 312: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	32,  // 313: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	35,  // 314: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	196, // 315: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	200, // 316: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	204, // 317: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	202, // 318: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	207, // 319: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	209, // 320: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	211, // 321: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	213, // 322: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	215, // 323: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	217, // 324: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	219, // 325: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	37,  // 326: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	39,  // 327: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	42,  // 328: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	44,  // 329: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	46,  // 330: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	48,  // 331: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	50,  // 332: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	52,  // 333: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	185, // 334: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	187, // 335: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	189, // 336: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	192, // 337: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	194, // 338: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	54,  // 339: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	58,  // 340: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	62,  // 341: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	66,  // 342: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	64,  // 343: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	68,  // 344: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	70,  // 345: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	72,  // 346: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	74,  // 347: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	76,  // 348: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	78,  // 349: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	80,  // 350: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	82,  // 351: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	84,  // 352: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	86,  // 353: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	88,  // 354: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	90,  // 355: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	92,  // 356: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	94,  // 357: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	96,  // 358: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	98,  // 359: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	100, // 360: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	102, // 361: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	105, // 362: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	108, // 363: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	111, // 364: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	113, // 365: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	115, // 366: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	117, // 367: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	119, // 368: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	121, // 369: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	123, // 370: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	125, // 371: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	127, // 372: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	131, // 373: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	133, // 374: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	135, // 375: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	137, // 376: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	140, // 377: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	142, // 378: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	148, // 379: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	144, // 380: holdfast.v1.ConfigService.History:output_type -> holdfast.v1.ConfigHistoryResponse
+	140, // 381: holdfast.v1.ConfigService.Rollback:output_type -> holdfast.v1.ApplyResponse
+	150, // 382: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	153, // 383: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	155, // 384: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	157, // 385: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	160, // 386: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	163, // 387: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	174, // 388: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	179, // 389: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	181, // 390: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	183, // 391: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	11,  // 392: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
+	13,  // 393: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
+	312, // [312:394] is the sub-list for method output_type
+	230, // [230:312] is the sub-list for method input_type
+	230, // [230:230] is the sub-list for extension type_name
+	230, // [230:230] is the sub-list for extension extendee
+	0,   // [0:230] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_services_proto_init() }
@@ -15465,7 +15780,7 @@ func file_api_holdfast_v1_services_proto_init() {
 		(*PointSpec_ArbiterToken)(nil),
 		(*PointSpec_LockDisk)(nil),
 	}
-	file_api_holdfast_v1_services_proto_msgTypes[151].OneofWrappers = []any{
+	file_api_holdfast_v1_services_proto_msgTypes[155].OneofWrappers = []any{
 		(*SimulateStep_FailNodes)(nil),
 		(*SimulateStep_Online)(nil),
 		(*SimulateStep_Offline)(nil),
@@ -15491,7 +15806,7 @@ func file_api_holdfast_v1_services_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_services_proto_rawDesc), len(file_api_holdfast_v1_services_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   210,
+			NumMessages:   214,
 			NumExtensions: 0,
 			NumServices:   14,
 		},

@@ -3621,7 +3621,9 @@ type VolumeInfo struct {
 	VacateObstacle string `protobuf:"bytes,65,opt,name=vacate_obstacle,json=vacateObstacle,proto3" json:"vacate_obstacle,omitempty"`
 	// Bytes that are no holes, if that was asked for. Each copy takes so much. Unset: its disks can't tell, it has none,
 	// it is not served, or the first count has not ended.
-	Used          *int64 `protobuf:"varint,80,opt,name=used,proto3,oneof" json:"used,omitempty"`
+	Used *int64 `protobuf:"varint,80,opt,name=used,proto3,oneof" json:"used,omitempty"`
+	// Unset: it has nothing to compare, or only serves another volume.
+	Scrub         *ScrubInfo `protobuf:"bytes,120,opt,name=scrub,proto3" json:"scrub,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3831,6 +3833,75 @@ func (x *VolumeInfo) GetUsed() int64 {
 	return 0
 }
 
+func (x *VolumeInfo) GetScrub() *ScrubInfo {
+	if x != nil {
+		return x.Scrub
+	}
+	return nil
+}
+
+type ScrubInfo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When a scrub has last reached its end. Unset: never.
+	Last *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=last,proto3" json:"last,omitempty"`
+	// Both are unset without a schedule.
+	Every         *durationpb.Duration   `protobuf:"bytes,2,opt,name=every,proto3" json:"every,omitempty"`
+	Due           *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=due,proto3" json:"due,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScrubInfo) Reset() {
+	*x = ScrubInfo{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScrubInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScrubInfo) ProtoMessage() {}
+
+func (x *ScrubInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScrubInfo.ProtoReflect.Descriptor instead.
+func (*ScrubInfo) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{56}
+}
+
+func (x *ScrubInfo) GetLast() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Last
+	}
+	return nil
+}
+
+func (x *ScrubInfo) GetEvery() *durationpb.Duration {
+	if x != nil {
+		return x.Every
+	}
+	return nil
+}
+
+func (x *ScrubInfo) GetDue() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Due
+	}
+	return nil
+}
+
 // VolumeLimits of what all users of a volume get together. Who is over them waits; flushes never do.
 type VolumeLimits struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3846,7 +3917,7 @@ type VolumeLimits struct {
 
 func (x *VolumeLimits) Reset() {
 	*x = VolumeLimits{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3858,7 +3929,7 @@ func (x *VolumeLimits) String() string {
 func (*VolumeLimits) ProtoMessage() {}
 
 func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3871,7 +3942,7 @@ func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeLimits.ProtoReflect.Descriptor instead.
 func (*VolumeLimits) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{56}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *VolumeLimits) GetIops() int64 {
@@ -3912,7 +3983,7 @@ type PlexInfo struct {
 
 func (x *PlexInfo) Reset() {
 	*x = PlexInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3924,7 +3995,7 @@ func (x *PlexInfo) String() string {
 func (*PlexInfo) ProtoMessage() {}
 
 func (x *PlexInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3937,7 +4008,7 @@ func (x *PlexInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexInfo.ProtoReflect.Descriptor instead.
 func (*PlexInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PlexInfo) GetVolume() string {
@@ -3995,7 +4066,7 @@ type ExportInfo struct {
 
 func (x *ExportInfo) Reset() {
 	*x = ExportInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4078,7 @@ func (x *ExportInfo) String() string {
 func (*ExportInfo) ProtoMessage() {}
 
 func (x *ExportInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4091,7 @@ func (x *ExportInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportInfo.ProtoReflect.Descriptor instead.
 func (*ExportInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ExportInfo) GetKind() string {
@@ -4062,7 +4133,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4074,7 +4145,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4087,7 +4158,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ListVolumesRequest) GetGroup() string {
@@ -4113,7 +4184,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4196,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4209,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeInfo {
@@ -4159,7 +4230,7 @@ type ShowVolumeRequest struct {
 
 func (x *ShowVolumeRequest) Reset() {
 	*x = ShowVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4171,7 +4242,7 @@ func (x *ShowVolumeRequest) String() string {
 func (*ShowVolumeRequest) ProtoMessage() {}
 
 func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4184,7 +4255,7 @@ func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ShowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ShowVolumeRequest) GetVolume() string {
@@ -4210,7 +4281,7 @@ type ShowVolumeResponse struct {
 
 func (x *ShowVolumeResponse) Reset() {
 	*x = ShowVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4293,7 @@ func (x *ShowVolumeResponse) String() string {
 func (*ShowVolumeResponse) ProtoMessage() {}
 
 func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4306,7 @@ func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ShowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ShowVolumeResponse) GetVolume() *VolumeInfo {
@@ -4259,14 +4330,16 @@ type CreateVolumeRequest struct {
 	// Only say what would be made.
 	DryRun bool `protobuf:"varint,9,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// Do not wait for disks that zero slowly. The new space may then show what they held before.
-	NoZero        bool `protobuf:"varint,10,opt,name=no_zero,json=noZero,proto3" json:"no_zero,omitempty"`
+	NoZero bool `protobuf:"varint,10,opt,name=no_zero,json=noZero,proto3" json:"no_zero,omitempty"`
+	// Time between scrubs. Unset: 30 days. 0: no schedule.
+	ScrubEvery    *durationpb.Duration `protobuf:"bytes,120,opt,name=scrub_every,json=scrubEvery,proto3" json:"scrub_every,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4278,7 +4351,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4291,7 +4364,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CreateVolumeRequest) GetGroup() string {
@@ -4364,6 +4437,13 @@ func (x *CreateVolumeRequest) GetNoZero() bool {
 	return false
 }
 
+func (x *CreateVolumeRequest) GetScrubEvery() *durationpb.Duration {
+	if x != nil {
+		return x.ScrubEvery
+	}
+	return nil
+}
+
 type VolumeRules struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// "concat", "stripe", "mirror", "mirror-stripe", "stripe-mirror". Empty: what mirrors and columns say.
@@ -4382,7 +4462,7 @@ type VolumeRules struct {
 
 func (x *VolumeRules) Reset() {
 	*x = VolumeRules{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4394,7 +4474,7 @@ func (x *VolumeRules) String() string {
 func (*VolumeRules) ProtoMessage() {}
 
 func (x *VolumeRules) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4407,7 +4487,7 @@ func (x *VolumeRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRules.ProtoReflect.Descriptor instead.
 func (*VolumeRules) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *VolumeRules) GetLayout() string {
@@ -4466,7 +4546,7 @@ type RelayoutInfo struct {
 
 func (x *RelayoutInfo) Reset() {
 	*x = RelayoutInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4478,7 +4558,7 @@ func (x *RelayoutInfo) String() string {
 func (*RelayoutInfo) ProtoMessage() {}
 
 func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4491,7 +4571,7 @@ func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutInfo.ProtoReflect.Descriptor instead.
 func (*RelayoutInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RelayoutInfo) GetFrom() *VolumeRules {
@@ -4531,7 +4611,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4543,7 +4623,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4556,7 +4636,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *CreateVolumeResponse) GetVolume() *VolumeInfo {
@@ -4570,14 +4650,16 @@ type DeleteVolumeRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Volume string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// Although it is in use.
-	Force         bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	Force bool `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"`
+	// Discard its space at once.
+	Purge         bool `protobuf:"varint,120,opt,name=purge,proto3" json:"purge,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteVolumeRequest) Reset() {
 	*x = DeleteVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4589,7 +4671,7 @@ func (x *DeleteVolumeRequest) String() string {
 func (*DeleteVolumeRequest) ProtoMessage() {}
 
 func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4602,7 +4684,7 @@ func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *DeleteVolumeRequest) GetVolume() string {
@@ -4619,15 +4701,24 @@ func (x *DeleteVolumeRequest) GetForce() bool {
 	return false
 }
 
+func (x *DeleteVolumeRequest) GetPurge() bool {
+	if x != nil {
+		return x.Purge
+	}
+	return false
+}
+
 type DeleteVolumeResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Unset: it can't be brought back.
+	Kept          *DeletedVolumeInfo `protobuf:"bytes,120,opt,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteVolumeResponse) Reset() {
 	*x = DeleteVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4639,7 +4730,7 @@ func (x *DeleteVolumeResponse) String() string {
 func (*DeleteVolumeResponse) ProtoMessage() {}
 
 func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4652,7 +4743,377 @@ func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
+}
+
+func (x *DeleteVolumeResponse) GetKept() *DeletedVolumeInfo {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
+type DeletedVolumeInfo struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Group string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Name  string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Id    string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	// Bytes.
+	Size    int64                  `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
+	Deleted *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	By      string                 `protobuf:"bytes,6,opt,name=by,proto3" json:"by,omitempty"`
+	// It ends sooner if its space is needed.
+	Until         *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=until,proto3" json:"until,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DeletedVolumeInfo) Reset() {
+	*x = DeletedVolumeInfo{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DeletedVolumeInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DeletedVolumeInfo) ProtoMessage() {}
+
+func (x *DeletedVolumeInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DeletedVolumeInfo.ProtoReflect.Descriptor instead.
+func (*DeletedVolumeInfo) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
+}
+
+func (x *DeletedVolumeInfo) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *DeletedVolumeInfo) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *DeletedVolumeInfo) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *DeletedVolumeInfo) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *DeletedVolumeInfo) GetDeleted() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Deleted
+	}
+	return nil
+}
+
+func (x *DeletedVolumeInfo) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *DeletedVolumeInfo) GetUntil() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Until
+	}
+	return nil
+}
+
+type ListDeletedVolumesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: all.
+	Group         string `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeletedVolumesRequest) Reset() {
+	*x = ListDeletedVolumesRequest{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeletedVolumesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeletedVolumesRequest) ProtoMessage() {}
+
+func (x *ListDeletedVolumesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeletedVolumesRequest.ProtoReflect.Descriptor instead.
+func (*ListDeletedVolumesRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
+}
+
+func (x *ListDeletedVolumesRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type ListDeletedVolumesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In each group the oldest comes first.
+	Volumes       []*DeletedVolumeInfo `protobuf:"bytes,1,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListDeletedVolumesResponse) Reset() {
+	*x = ListDeletedVolumesResponse{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListDeletedVolumesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListDeletedVolumesResponse) ProtoMessage() {}
+
+func (x *ListDeletedVolumesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListDeletedVolumesResponse.ProtoReflect.Descriptor instead.
+func (*ListDeletedVolumesResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
+}
+
+func (x *ListDeletedVolumesResponse) GetVolumes() []*DeletedVolumeInfo {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+type UndeleteVolumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// GROUP/VOLUME, or GROUP/IDENTITY where several had the name.
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// Empty: the name that it had.
+	NewName       string `protobuf:"bytes,2,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndeleteVolumeRequest) Reset() {
+	*x = UndeleteVolumeRequest{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndeleteVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndeleteVolumeRequest) ProtoMessage() {}
+
+func (x *UndeleteVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndeleteVolumeRequest.ProtoReflect.Descriptor instead.
+func (*UndeleteVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
+}
+
+func (x *UndeleteVolumeRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *UndeleteVolumeRequest) GetNewName() string {
+	if x != nil {
+		return x.NewName
+	}
+	return ""
+}
+
+type UndeleteVolumeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        *VolumeInfo            `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndeleteVolumeResponse) Reset() {
+	*x = UndeleteVolumeResponse{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndeleteVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndeleteVolumeResponse) ProtoMessage() {}
+
+func (x *UndeleteVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndeleteVolumeResponse.ProtoReflect.Descriptor instead.
+func (*UndeleteVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
+}
+
+func (x *UndeleteVolumeResponse) GetVolume() *VolumeInfo {
+	if x != nil {
+		return x.Volume
+	}
+	return nil
+}
+
+type PurgeVolumeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// GROUP/VOLUME for all that had the name, or GROUP/IDENTITY.
+	Volume        string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeVolumeRequest) Reset() {
+	*x = PurgeVolumeRequest{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeVolumeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeVolumeRequest) ProtoMessage() {}
+
+func (x *PurgeVolumeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeVolumeRequest.ProtoReflect.Descriptor instead.
+func (*PurgeVolumeRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
+}
+
+func (x *PurgeVolumeRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+type PurgeVolumeResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeVolumeResponse) Reset() {
+	*x = PurgeVolumeResponse{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeVolumeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeVolumeResponse) ProtoMessage() {}
+
+func (x *PurgeVolumeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeVolumeResponse.ProtoReflect.Descriptor instead.
+func (*PurgeVolumeResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
 }
 
 type StartVolumeRequest struct {
@@ -4666,7 +5127,7 @@ type StartVolumeRequest struct {
 
 func (x *StartVolumeRequest) Reset() {
 	*x = StartVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4678,7 +5139,7 @@ func (x *StartVolumeRequest) String() string {
 func (*StartVolumeRequest) ProtoMessage() {}
 
 func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4691,7 +5152,7 @@ func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StartVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *StartVolumeRequest) GetVolume() string {
@@ -4717,7 +5178,7 @@ type StartVolumeResponse struct {
 
 func (x *StartVolumeResponse) Reset() {
 	*x = StartVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4729,7 +5190,7 @@ func (x *StartVolumeResponse) String() string {
 func (*StartVolumeResponse) ProtoMessage() {}
 
 func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4742,7 +5203,7 @@ func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StartVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *StartVolumeResponse) GetVolume() *VolumeInfo {
@@ -4762,7 +5223,7 @@ type StopVolumeRequest struct {
 
 func (x *StopVolumeRequest) Reset() {
 	*x = StopVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4774,7 +5235,7 @@ func (x *StopVolumeRequest) String() string {
 func (*StopVolumeRequest) ProtoMessage() {}
 
 func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4787,7 +5248,7 @@ func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StopVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StopVolumeRequest) GetVolume() string {
@@ -4812,7 +5273,7 @@ type StopVolumeResponse struct {
 
 func (x *StopVolumeResponse) Reset() {
 	*x = StopVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4824,7 +5285,7 @@ func (x *StopVolumeResponse) String() string {
 func (*StopVolumeResponse) ProtoMessage() {}
 
 func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4837,7 +5298,7 @@ func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StopVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
 }
 
 type ResizeVolumeRequest struct {
@@ -4855,7 +5316,7 @@ type ResizeVolumeRequest struct {
 
 func (x *ResizeVolumeRequest) Reset() {
 	*x = ResizeVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4867,7 +5328,7 @@ func (x *ResizeVolumeRequest) String() string {
 func (*ResizeVolumeRequest) ProtoMessage() {}
 
 func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4880,7 +5341,7 @@ func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ResizeVolumeRequest) GetVolume() string {
@@ -4920,7 +5381,7 @@ type ResizeVolumeResponse struct {
 
 func (x *ResizeVolumeResponse) Reset() {
 	*x = ResizeVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4932,7 +5393,7 @@ func (x *ResizeVolumeResponse) String() string {
 func (*ResizeVolumeResponse) ProtoMessage() {}
 
 func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4945,7 +5406,7 @@ func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ResizeVolumeResponse) GetVolume() *VolumeInfo {
@@ -4971,14 +5432,16 @@ type SetVolumeRequest struct {
 	Bandwidth *int64               `protobuf:"varint,9,opt,name=bandwidth,proto3,oneof" json:"bandwidth,omitempty"`
 	Burst     *durationpb.Duration `protobuf:"bytes,10,opt,name=burst,proto3" json:"burst,omitempty"`
 	// As in VolumeInfo.
-	DirtyLimit    *int64 `protobuf:"varint,11,opt,name=dirty_limit,json=dirtyLimit,proto3,oneof" json:"dirty_limit,omitempty"`
+	DirtyLimit *int64 `protobuf:"varint,11,opt,name=dirty_limit,json=dirtyLimit,proto3,oneof" json:"dirty_limit,omitempty"`
+	// Time between scrubs. 0: no schedule.
+	ScrubEvery    *durationpb.Duration `protobuf:"bytes,120,opt,name=scrub_every,json=scrubEvery,proto3" json:"scrub_every,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SetVolumeRequest) Reset() {
 	*x = SetVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4990,7 +5453,7 @@ func (x *SetVolumeRequest) String() string {
 func (*SetVolumeRequest) ProtoMessage() {}
 
 func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5003,7 +5466,7 @@ func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *SetVolumeRequest) GetVolume() string {
@@ -5083,6 +5546,13 @@ func (x *SetVolumeRequest) GetDirtyLimit() int64 {
 	return 0
 }
 
+func (x *SetVolumeRequest) GetScrubEvery() *durationpb.Duration {
+	if x != nil {
+		return x.ScrubEvery
+	}
+	return nil
+}
+
 type SetVolumeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        *VolumeInfo            `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -5092,7 +5562,7 @@ type SetVolumeResponse struct {
 
 func (x *SetVolumeResponse) Reset() {
 	*x = SetVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5104,7 +5574,7 @@ func (x *SetVolumeResponse) String() string {
 func (*SetVolumeResponse) ProtoMessage() {}
 
 func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5117,7 +5587,7 @@ func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SetVolumeResponse) GetVolume() *VolumeInfo {
@@ -5138,7 +5608,7 @@ type AddMirrorRequest struct {
 
 func (x *AddMirrorRequest) Reset() {
 	*x = AddMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5150,7 +5620,7 @@ func (x *AddMirrorRequest) String() string {
 func (*AddMirrorRequest) ProtoMessage() {}
 
 func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5163,7 +5633,7 @@ func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorRequest.ProtoReflect.Descriptor instead.
 func (*AddMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *AddMirrorRequest) GetVolume() string {
@@ -5196,7 +5666,7 @@ type AddMirrorResponse struct {
 
 func (x *AddMirrorResponse) Reset() {
 	*x = AddMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5208,7 +5678,7 @@ func (x *AddMirrorResponse) String() string {
 func (*AddMirrorResponse) ProtoMessage() {}
 
 func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5221,7 +5691,7 @@ func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorResponse.ProtoReflect.Descriptor instead.
 func (*AddMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AddMirrorResponse) GetVolume() *VolumeInfo {
@@ -5241,7 +5711,7 @@ type RemoveMirrorRequest struct {
 
 func (x *RemoveMirrorRequest) Reset() {
 	*x = RemoveMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5253,7 +5723,7 @@ func (x *RemoveMirrorRequest) String() string {
 func (*RemoveMirrorRequest) ProtoMessage() {}
 
 func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5266,7 +5736,7 @@ func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RemoveMirrorRequest) GetVolume() string {
@@ -5292,7 +5762,7 @@ type RemoveMirrorResponse struct {
 
 func (x *RemoveMirrorResponse) Reset() {
 	*x = RemoveMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5304,7 +5774,7 @@ func (x *RemoveMirrorResponse) String() string {
 func (*RemoveMirrorResponse) ProtoMessage() {}
 
 func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5317,7 +5787,7 @@ func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RemoveMirrorResponse) GetVolume() *VolumeInfo {
@@ -5338,7 +5808,7 @@ type SetPlexRequest struct {
 
 func (x *SetPlexRequest) Reset() {
 	*x = SetPlexRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5350,7 +5820,7 @@ func (x *SetPlexRequest) String() string {
 func (*SetPlexRequest) ProtoMessage() {}
 
 func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5363,7 +5833,7 @@ func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexRequest.ProtoReflect.Descriptor instead.
 func (*SetPlexRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *SetPlexRequest) GetVolume() string {
@@ -5396,7 +5866,7 @@ type SetPlexResponse struct {
 
 func (x *SetPlexResponse) Reset() {
 	*x = SetPlexResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5408,7 +5878,7 @@ func (x *SetPlexResponse) String() string {
 func (*SetPlexResponse) ProtoMessage() {}
 
 func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5421,7 +5891,7 @@ func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexResponse.ProtoReflect.Descriptor instead.
 func (*SetPlexResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SetPlexResponse) GetVolume() *VolumeInfo {
@@ -5449,7 +5919,7 @@ type AttachVolumeRequest struct {
 
 func (x *AttachVolumeRequest) Reset() {
 	*x = AttachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5461,7 +5931,7 @@ func (x *AttachVolumeRequest) String() string {
 func (*AttachVolumeRequest) ProtoMessage() {}
 
 func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5474,7 +5944,7 @@ func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*AttachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *AttachVolumeRequest) GetVolume() string {
@@ -5530,7 +6000,7 @@ type AttachVolumeResponse struct {
 
 func (x *AttachVolumeResponse) Reset() {
 	*x = AttachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5542,7 +6012,7 @@ func (x *AttachVolumeResponse) String() string {
 func (*AttachVolumeResponse) ProtoMessage() {}
 
 func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5555,7 +6025,7 @@ func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*AttachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AttachVolumeResponse) GetDevice() string {
@@ -5584,7 +6054,7 @@ type DetachVolumeRequest struct {
 
 func (x *DetachVolumeRequest) Reset() {
 	*x = DetachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5596,7 +6066,7 @@ func (x *DetachVolumeRequest) String() string {
 func (*DetachVolumeRequest) ProtoMessage() {}
 
 func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5609,7 +6079,7 @@ func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DetachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *DetachVolumeRequest) GetVolume() string {
@@ -5641,7 +6111,7 @@ type DetachVolumeResponse struct {
 
 func (x *DetachVolumeResponse) Reset() {
 	*x = DetachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5653,7 +6123,7 @@ func (x *DetachVolumeResponse) String() string {
 func (*DetachVolumeResponse) ProtoMessage() {}
 
 func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5666,7 +6136,7 @@ func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DetachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
 }
 
 type SetVolumeUserRequest struct {
@@ -5683,7 +6153,7 @@ type SetVolumeUserRequest struct {
 
 func (x *SetVolumeUserRequest) Reset() {
 	*x = SetVolumeUserRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5695,7 +6165,7 @@ func (x *SetVolumeUserRequest) String() string {
 func (*SetVolumeUserRequest) ProtoMessage() {}
 
 func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5708,7 +6178,7 @@ func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *SetVolumeUserRequest) GetVolume() string {
@@ -5747,7 +6217,7 @@ type SetVolumeUserResponse struct {
 
 func (x *SetVolumeUserResponse) Reset() {
 	*x = SetVolumeUserResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5759,7 +6229,7 @@ func (x *SetVolumeUserResponse) String() string {
 func (*SetVolumeUserResponse) ProtoMessage() {}
 
 func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5772,7 +6242,7 @@ func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
 }
 
 type ScrubVolumeRequest struct {
@@ -5784,7 +6254,7 @@ type ScrubVolumeRequest struct {
 
 func (x *ScrubVolumeRequest) Reset() {
 	*x = ScrubVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5796,7 +6266,7 @@ func (x *ScrubVolumeRequest) String() string {
 func (*ScrubVolumeRequest) ProtoMessage() {}
 
 func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5809,7 +6279,7 @@ func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *ScrubVolumeRequest) GetVolume() string {
@@ -5827,7 +6297,7 @@ type ScrubVolumeResponse struct {
 
 func (x *ScrubVolumeResponse) Reset() {
 	*x = ScrubVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5839,7 +6309,7 @@ func (x *ScrubVolumeResponse) String() string {
 func (*ScrubVolumeResponse) ProtoMessage() {}
 
 func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5852,7 +6322,7 @@ func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
 }
 
 type LargestVolumeRequest struct {
@@ -5866,7 +6336,7 @@ type LargestVolumeRequest struct {
 
 func (x *LargestVolumeRequest) Reset() {
 	*x = LargestVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5878,7 +6348,7 @@ func (x *LargestVolumeRequest) String() string {
 func (*LargestVolumeRequest) ProtoMessage() {}
 
 func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5891,7 +6361,7 @@ func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeRequest.ProtoReflect.Descriptor instead.
 func (*LargestVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *LargestVolumeRequest) GetGroup() string {
@@ -5924,7 +6394,7 @@ type LargestVolumeResponse struct {
 
 func (x *LargestVolumeResponse) Reset() {
 	*x = LargestVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5936,7 +6406,7 @@ func (x *LargestVolumeResponse) String() string {
 func (*LargestVolumeResponse) ProtoMessage() {}
 
 func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5949,7 +6419,7 @@ func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeResponse.ProtoReflect.Descriptor instead.
 func (*LargestVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *LargestVolumeResponse) GetSize() int64 {
@@ -5975,7 +6445,7 @@ type ExportVolumeRequest struct {
 
 func (x *ExportVolumeRequest) Reset() {
 	*x = ExportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5987,7 +6457,7 @@ func (x *ExportVolumeRequest) String() string {
 func (*ExportVolumeRequest) ProtoMessage() {}
 
 func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6000,7 +6470,7 @@ func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ExportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ExportVolumeRequest) GetVolume() string {
@@ -6054,7 +6524,7 @@ type ExportVolumeResponse struct {
 
 func (x *ExportVolumeResponse) Reset() {
 	*x = ExportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +6536,7 @@ func (x *ExportVolumeResponse) String() string {
 func (*ExportVolumeResponse) ProtoMessage() {}
 
 func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +6549,7 @@ func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ExportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ExportVolumeResponse) GetExport() *ExportInfo {
@@ -6101,7 +6571,7 @@ type UnexportVolumeRequest struct {
 
 func (x *UnexportVolumeRequest) Reset() {
 	*x = UnexportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6113,7 +6583,7 @@ func (x *UnexportVolumeRequest) String() string {
 func (*UnexportVolumeRequest) ProtoMessage() {}
 
 func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6126,7 +6596,7 @@ func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *UnexportVolumeRequest) GetVolume() string {
@@ -6158,7 +6628,7 @@ type UnexportVolumeResponse struct {
 
 func (x *UnexportVolumeResponse) Reset() {
 	*x = UnexportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6170,7 +6640,7 @@ func (x *UnexportVolumeResponse) String() string {
 func (*UnexportVolumeResponse) ProtoMessage() {}
 
 func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6183,7 +6653,7 @@ func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
 }
 
 type VolumeSetInfo struct {
@@ -6198,7 +6668,7 @@ type VolumeSetInfo struct {
 
 func (x *VolumeSetInfo) Reset() {
 	*x = VolumeSetInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6210,7 +6680,7 @@ func (x *VolumeSetInfo) String() string {
 func (*VolumeSetInfo) ProtoMessage() {}
 
 func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6223,7 +6693,7 @@ func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSetInfo.ProtoReflect.Descriptor instead.
 func (*VolumeSetInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *VolumeSetInfo) GetGroup() string {
@@ -6256,7 +6726,7 @@ type ListVolumeSetsRequest struct {
 
 func (x *ListVolumeSetsRequest) Reset() {
 	*x = ListVolumeSetsRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6268,7 +6738,7 @@ func (x *ListVolumeSetsRequest) String() string {
 func (*ListVolumeSetsRequest) ProtoMessage() {}
 
 func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6281,7 +6751,7 @@ func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *ListVolumeSetsRequest) GetGroup() string {
@@ -6300,7 +6770,7 @@ type ListVolumeSetsResponse struct {
 
 func (x *ListVolumeSetsResponse) Reset() {
 	*x = ListVolumeSetsResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6312,7 +6782,7 @@ func (x *ListVolumeSetsResponse) String() string {
 func (*ListVolumeSetsResponse) ProtoMessage() {}
 
 func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6325,7 +6795,7 @@ func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListVolumeSetsResponse) GetSets() []*VolumeSetInfo {
@@ -6348,7 +6818,7 @@ type ChangeVolumeSetRequest struct {
 
 func (x *ChangeVolumeSetRequest) Reset() {
 	*x = ChangeVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6360,7 +6830,7 @@ func (x *ChangeVolumeSetRequest) String() string {
 func (*ChangeVolumeSetRequest) ProtoMessage() {}
 
 func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6373,7 +6843,7 @@ func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ChangeVolumeSetRequest) GetSet() string {
@@ -6406,7 +6876,7 @@ type ChangeVolumeSetResponse struct {
 
 func (x *ChangeVolumeSetResponse) Reset() {
 	*x = ChangeVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6418,7 +6888,7 @@ func (x *ChangeVolumeSetResponse) String() string {
 func (*ChangeVolumeSetResponse) ProtoMessage() {}
 
 func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6431,7 +6901,7 @@ func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ChangeVolumeSetResponse) GetSet() *VolumeSetInfo {
@@ -6455,7 +6925,7 @@ type RunVolumeSetRequest struct {
 
 func (x *RunVolumeSetRequest) Reset() {
 	*x = RunVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6467,7 +6937,7 @@ func (x *RunVolumeSetRequest) String() string {
 func (*RunVolumeSetRequest) ProtoMessage() {}
 
 func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6480,7 +6950,7 @@ func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *RunVolumeSetRequest) GetSet() string {
@@ -6513,7 +6983,7 @@ type RunVolumeSetResponse struct {
 
 func (x *RunVolumeSetResponse) Reset() {
 	*x = RunVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6525,7 +6995,7 @@ func (x *RunVolumeSetResponse) String() string {
 func (*RunVolumeSetResponse) ProtoMessage() {}
 
 func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6538,7 +7008,7 @@ func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RunVolumeSetResponse) GetVolumes() []*VolumeInfo {
@@ -6564,14 +7034,16 @@ type TaskInfo struct {
 	Left   *durationpb.Duration `protobuf:"bytes,9,opt,name=left,proto3" json:"left,omitempty"`
 	Paused bool                 `protobuf:"varint,10,opt,name=paused,proto3" json:"paused,omitempty"`
 	// Why it can't go on, and the way out; empty: it can.
-	Obstacle      string `protobuf:"bytes,11,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	Obstacle string `protobuf:"bytes,11,opt,name=obstacle,proto3" json:"obstacle,omitempty"`
+	// A schedule has started this scrub. Watch leaves it out.
+	Scheduled     bool `protobuf:"varint,120,opt,name=scheduled,proto3" json:"scheduled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6583,7 +7055,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6596,7 +7068,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *TaskInfo) GetId() string {
@@ -6676,6 +7148,13 @@ func (x *TaskInfo) GetObstacle() string {
 	return ""
 }
 
+func (x *TaskInfo) GetScheduled() bool {
+	if x != nil {
+		return x.Scheduled
+	}
+	return false
+}
+
 type ListTasksRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
@@ -6685,7 +7164,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6697,7 +7176,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6710,7 +7189,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ListTasksRequest) GetVolume() string {
@@ -6729,7 +7208,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6741,7 +7220,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6754,7 +7233,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{106}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListTasksResponse) GetTasks() []*TaskInfo {
@@ -6773,7 +7252,7 @@ type WatchTasksRequest struct {
 
 func (x *WatchTasksRequest) Reset() {
 	*x = WatchTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6785,7 +7264,7 @@ func (x *WatchTasksRequest) String() string {
 func (*WatchTasksRequest) ProtoMessage() {}
 
 func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6798,7 +7277,7 @@ func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchTasksRequest.ProtoReflect.Descriptor instead.
 func (*WatchTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{107}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *WatchTasksRequest) GetVolume() string {
@@ -6821,7 +7300,7 @@ type SetTaskRequest struct {
 
 func (x *SetTaskRequest) Reset() {
 	*x = SetTaskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6833,7 +7312,7 @@ func (x *SetTaskRequest) String() string {
 func (*SetTaskRequest) ProtoMessage() {}
 
 func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6846,7 +7325,7 @@ func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskRequest.ProtoReflect.Descriptor instead.
 func (*SetTaskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{108}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *SetTaskRequest) GetId() string {
@@ -6885,7 +7364,7 @@ type SetTaskResponse struct {
 
 func (x *SetTaskResponse) Reset() {
 	*x = SetTaskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6897,7 +7376,7 @@ func (x *SetTaskResponse) String() string {
 func (*SetTaskResponse) ProtoMessage() {}
 
 func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6910,7 +7389,7 @@ func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskResponse.ProtoReflect.Descriptor instead.
 func (*SetTaskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{109}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{117}
 }
 
 var File_api_holdfast_v1_volumes_proto protoreflect.FileDescriptor
@@ -7174,7 +7653,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\x95\a\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xc3\a\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -7207,11 +7686,16 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\vdirty_limit\x18\x15 \x01(\x03R\n" +
 	"dirtyLimit\x12'\n" +
 	"\x0fvacate_obstacle\x18A \x01(\tR\x0evacateObstacle\x12\x17\n" +
-	"\x04used\x18P \x01(\x03H\x00R\x04used\x88\x01\x01\x1a7\n" +
+	"\x04used\x18P \x01(\x03H\x00R\x04used\x88\x01\x01\x12,\n" +
+	"\x05scrub\x18x \x01(\v2\x16.holdfast.v1.ScrubInfoR\x05scrub\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
-	"\x05_used\"q\n" +
+	"\x05_used\"\x9a\x01\n" +
+	"\tScrubInfo\x12.\n" +
+	"\x04last\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12/\n" +
+	"\x05every\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12,\n" +
+	"\x03due\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x03due\"q\n" +
 	"\fVolumeLimits\x12\x12\n" +
 	"\x04iops\x18\x01 \x01(\x03R\x04iops\x12\x1c\n" +
 	"\tbandwidth\x18\x02 \x01(\x03R\tbandwidth\x12/\n" +
@@ -7238,7 +7722,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04used\x18P \x01(\bR\x04used\"E\n" +
 	"\x12ShowVolumeResponse\x12/\n" +
-	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\x8c\x03\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\xc8\x03\n" +
 	"\x13CreateVolumeRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
@@ -7251,7 +7735,9 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04tags\x18\b \x03(\v2*.holdfast.v1.CreateVolumeRequest.TagsEntryR\x04tags\x12\x17\n" +
 	"\adry_run\x18\t \x01(\bR\x06dryRun\x12\x17\n" +
 	"\ano_zero\x18\n" +
-	" \x01(\bR\x06noZero\x1a7\n" +
+	" \x01(\bR\x06noZero\x12:\n" +
+	"\vscrub_every\x18x \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"scrubEvery\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x01\n" +
@@ -7269,11 +7755,33 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05moved\x18\x03 \x01(\x03R\x05moved\x12\x18\n" +
 	"\areverse\x18\x04 \x01(\bR\areverse\"G\n" +
 	"\x14CreateVolumeResponse\x12/\n" +
-	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"C\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"Y\n" +
 	"\x13DeleteVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
-	"\x05force\x18\x02 \x01(\bR\x05force\"\x16\n" +
-	"\x14DeleteVolumeResponse\"B\n" +
+	"\x05force\x18\x02 \x01(\bR\x05force\x12\x14\n" +
+	"\x05purge\x18x \x01(\bR\x05purge\"J\n" +
+	"\x14DeleteVolumeResponse\x122\n" +
+	"\x04kept\x18x \x01(\v2\x1e.holdfast.v1.DeletedVolumeInfoR\x04kept\"\xd9\x01\n" +
+	"\x11DeletedVolumeInfo\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\x124\n" +
+	"\adeleted\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\adeleted\x12\x0e\n" +
+	"\x02by\x18\x06 \x01(\tR\x02by\x120\n" +
+	"\x05until\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x05until\"1\n" +
+	"\x19ListDeletedVolumesRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"V\n" +
+	"\x1aListDeletedVolumesResponse\x128\n" +
+	"\avolumes\x18\x01 \x03(\v2\x1e.holdfast.v1.DeletedVolumeInfoR\avolumes\"J\n" +
+	"\x15UndeleteVolumeRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x19\n" +
+	"\bnew_name\x18\x02 \x01(\tR\anewName\"I\n" +
+	"\x16UndeleteVolumeResponse\x12/\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\",\n" +
+	"\x12PurgeVolumeRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\"\x15\n" +
+	"\x13PurgeVolumeResponse\"B\n" +
 	"\x12StartVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\bR\x05force\"F\n" +
@@ -7289,7 +7797,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
 	"\ano_zero\x18\x04 \x01(\bR\x06noZero\"G\n" +
 	"\x14ResizeVolumeResponse\x12/\n" +
-	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\xc8\x04\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\x84\x05\n" +
 	"\x10SetVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1e\n" +
 	"\bnew_name\x18\x02 \x01(\tH\x00R\anewName\x88\x01\x01\x12\x1d\n" +
@@ -7304,7 +7812,9 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05burst\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\x05burst\x12$\n" +
 	"\vdirty_limit\x18\v \x01(\x03H\aR\n" +
-	"dirtyLimit\x88\x01\x01\x1a7\n" +
+	"dirtyLimit\x88\x01\x01\x12:\n" +
+	"\vscrub_every\x18x \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"scrubEvery\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\v\n" +
@@ -7402,7 +7912,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04stop\x18\x02 \x01(\bR\x04stop\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\"I\n" +
 	"\x14RunVolumeSetResponse\x121\n" +
-	"\avolumes\x18\x01 \x03(\v2\x17.holdfast.v1.VolumeInfoR\avolumes\"\xb1\x02\n" +
+	"\avolumes\x18\x01 \x03(\v2\x17.holdfast.v1.VolumeInfoR\avolumes\"\xcf\x02\n" +
 	"\bTaskInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -7415,7 +7925,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04left\x18\t \x01(\v2\x19.google.protobuf.DurationR\x04left\x12\x16\n" +
 	"\x06paused\x18\n" +
 	" \x01(\bR\x06paused\x12\x1a\n" +
-	"\bobstacle\x18\v \x01(\tR\bobstacle\"*\n" +
+	"\bobstacle\x18\v \x01(\tR\bobstacle\x12\x1c\n" +
+	"\tscheduled\x18x \x01(\bR\tscheduled\"*\n" +
 	"\x10ListTasksRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"@\n" +
 	"\x11ListTasksResponse\x12+\n" +
@@ -7470,12 +7981,15 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x03Set\x12 .holdfast.v1.SetDiskGroupRequest\x1a!.holdfast.v1.SetDiskGroupResponse\x12J\n" +
 	"\tSetMaster\x12\x1d.holdfast.v1.SetMasterRequest\x1a\x1e.holdfast.v1.SetMasterResponse\x12a\n" +
 	"\vShowCluster\x12%.holdfast.v1.ShowVolumeClusterRequest\x1a&.holdfast.v1.ShowVolumeClusterResponse\"\x03\x90\x02\x01\x12[\n" +
-	"\aHistory\x12$.holdfast.v1.DiskGroupHistoryRequest\x1a%.holdfast.v1.DiskGroupHistoryResponse\"\x03\x90\x02\x012\x94\r\n" +
+	"\aHistory\x12$.holdfast.v1.DiskGroupHistoryRequest\x1a%.holdfast.v1.DiskGroupHistoryResponse\"\x03\x90\x02\x012\x9a\x0f\n" +
 	"\rVolumeService\x12N\n" +
 	"\x04List\x12\x1f.holdfast.v1.ListVolumesRequest\x1a .holdfast.v1.ListVolumesResponse\"\x03\x90\x02\x01\x12L\n" +
 	"\x04Show\x12\x1e.holdfast.v1.ShowVolumeRequest\x1a\x1f.holdfast.v1.ShowVolumeResponse\"\x03\x90\x02\x01\x12M\n" +
 	"\x06Create\x12 .holdfast.v1.CreateVolumeRequest\x1a!.holdfast.v1.CreateVolumeResponse\x12M\n" +
-	"\x06Delete\x12 .holdfast.v1.DeleteVolumeRequest\x1a!.holdfast.v1.DeleteVolumeResponse\x12J\n" +
+	"\x06Delete\x12 .holdfast.v1.DeleteVolumeRequest\x1a!.holdfast.v1.DeleteVolumeResponse\x12c\n" +
+	"\vListDeleted\x12&.holdfast.v1.ListDeletedVolumesRequest\x1a'.holdfast.v1.ListDeletedVolumesResponse\"\x03\x90\x02\x01\x12S\n" +
+	"\bUndelete\x12\".holdfast.v1.UndeleteVolumeRequest\x1a#.holdfast.v1.UndeleteVolumeResponse\x12J\n" +
+	"\x05Purge\x12\x1f.holdfast.v1.PurgeVolumeRequest\x1a .holdfast.v1.PurgeVolumeResponse\x12J\n" +
 	"\x05Start\x12\x1f.holdfast.v1.StartVolumeRequest\x1a .holdfast.v1.StartVolumeResponse\x12G\n" +
 	"\x04Stop\x12\x1e.holdfast.v1.StopVolumeRequest\x1a\x1f.holdfast.v1.StopVolumeResponse\x12M\n" +
 	"\x06Resize\x12 .holdfast.v1.ResizeVolumeRequest\x1a!.holdfast.v1.ResizeVolumeResponse\x12D\n" +
@@ -7511,130 +8025,138 @@ func file_api_holdfast_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 114)
+var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
 var file_api_holdfast_v1_volumes_proto_goTypes = []any{
-	(DiskState)(0),                    // 0: holdfast.v1.DiskState
-	(VolumeState)(0),                  // 1: holdfast.v1.VolumeState
-	(*ResizeDiskRequest)(nil),         // 2: holdfast.v1.ResizeDiskRequest
-	(*ResizeDiskResponse)(nil),        // 3: holdfast.v1.ResizeDiskResponse
-	(*MeasureDiskRequest)(nil),        // 4: holdfast.v1.MeasureDiskRequest
-	(*MeasureDiskResponse)(nil),       // 5: holdfast.v1.MeasureDiskResponse
-	(*ShareDisksRequest)(nil),         // 6: holdfast.v1.ShareDisksRequest
-	(*ShareDisksResponse)(nil),        // 7: holdfast.v1.ShareDisksResponse
-	(*ListDisksRequest)(nil),          // 8: holdfast.v1.ListDisksRequest
-	(*ListDisksResponse)(nil),         // 9: holdfast.v1.ListDisksResponse
-	(*DiskInfo)(nil),                  // 10: holdfast.v1.DiskInfo
-	(*InitDiskRequest)(nil),           // 11: holdfast.v1.InitDiskRequest
-	(*InitDiskResponse)(nil),          // 12: holdfast.v1.InitDiskResponse
-	(*ClearDiskRequest)(nil),          // 13: holdfast.v1.ClearDiskRequest
-	(*ClearDiskResponse)(nil),         // 14: holdfast.v1.ClearDiskResponse
-	(*IdentifyDiskRequest)(nil),       // 15: holdfast.v1.IdentifyDiskRequest
-	(*IdentifyDiskResponse)(nil),      // 16: holdfast.v1.IdentifyDiskResponse
-	(*DiskGroupInfo)(nil),             // 17: holdfast.v1.DiskGroupInfo
-	(*ListDiskGroupsRequest)(nil),     // 18: holdfast.v1.ListDiskGroupsRequest
-	(*ListDiskGroupsResponse)(nil),    // 19: holdfast.v1.ListDiskGroupsResponse
-	(*ShowDiskGroupRequest)(nil),      // 20: holdfast.v1.ShowDiskGroupRequest
-	(*ShowDiskGroupResponse)(nil),     // 21: holdfast.v1.ShowDiskGroupResponse
-	(*VolumeTree)(nil),                // 22: holdfast.v1.VolumeTree
-	(*PlexTree)(nil),                  // 23: holdfast.v1.PlexTree
-	(*PlexPiece)(nil),                 // 24: holdfast.v1.PlexPiece
-	(*DiskMap)(nil),                   // 25: holdfast.v1.DiskMap
-	(*DiskUse)(nil),                   // 26: holdfast.v1.DiskUse
-	(*CreateDiskGroupRequest)(nil),    // 27: holdfast.v1.CreateDiskGroupRequest
-	(*CreateDiskGroupResponse)(nil),   // 28: holdfast.v1.CreateDiskGroupResponse
-	(*ImportDiskGroupRequest)(nil),    // 29: holdfast.v1.ImportDiskGroupRequest
-	(*ImportDiskGroupResponse)(nil),   // 30: holdfast.v1.ImportDiskGroupResponse
-	(*DeportDiskGroupRequest)(nil),    // 31: holdfast.v1.DeportDiskGroupRequest
-	(*DeportDiskGroupResponse)(nil),   // 32: holdfast.v1.DeportDiskGroupResponse
-	(*DestroyDiskGroupRequest)(nil),   // 33: holdfast.v1.DestroyDiskGroupRequest
-	(*DestroyDiskGroupResponse)(nil),  // 34: holdfast.v1.DestroyDiskGroupResponse
-	(*RenameDiskGroupRequest)(nil),    // 35: holdfast.v1.RenameDiskGroupRequest
-	(*RenameDiskGroupResponse)(nil),   // 36: holdfast.v1.RenameDiskGroupResponse
-	(*AddDiskRequest)(nil),            // 37: holdfast.v1.AddDiskRequest
-	(*AddDiskResponse)(nil),           // 38: holdfast.v1.AddDiskResponse
-	(*RemoveDiskRequest)(nil),         // 39: holdfast.v1.RemoveDiskRequest
-	(*RemoveDiskResponse)(nil),        // 40: holdfast.v1.RemoveDiskResponse
-	(*ReplaceDiskRequest)(nil),        // 41: holdfast.v1.ReplaceDiskRequest
-	(*ReplaceDiskResponse)(nil),       // 42: holdfast.v1.ReplaceDiskResponse
-	(*SetDiskRequest)(nil),            // 43: holdfast.v1.SetDiskRequest
-	(*SetDiskResponse)(nil),           // 44: holdfast.v1.SetDiskResponse
-	(*SetDiskGroupRequest)(nil),       // 45: holdfast.v1.SetDiskGroupRequest
-	(*SetDiskGroupResponse)(nil),      // 46: holdfast.v1.SetDiskGroupResponse
-	(*SetMasterRequest)(nil),          // 47: holdfast.v1.SetMasterRequest
-	(*SetMasterResponse)(nil),         // 48: holdfast.v1.SetMasterResponse
-	(*ShowVolumeClusterRequest)(nil),  // 49: holdfast.v1.ShowVolumeClusterRequest
-	(*ShowVolumeClusterResponse)(nil), // 50: holdfast.v1.ShowVolumeClusterResponse
-	(*SharedGroup)(nil),               // 51: holdfast.v1.SharedGroup
-	(*SharedVolume)(nil),              // 52: holdfast.v1.SharedVolume
-	(*VolumeUser)(nil),                // 53: holdfast.v1.VolumeUser
-	(*DiskGroupHistoryRequest)(nil),   // 54: holdfast.v1.DiskGroupHistoryRequest
-	(*DiskGroupHistoryResponse)(nil),  // 55: holdfast.v1.DiskGroupHistoryResponse
-	(*DiskGroupChange)(nil),           // 56: holdfast.v1.DiskGroupChange
-	(*VolumeInfo)(nil),                // 57: holdfast.v1.VolumeInfo
-	(*VolumeLimits)(nil),              // 58: holdfast.v1.VolumeLimits
-	(*PlexInfo)(nil),                  // 59: holdfast.v1.PlexInfo
-	(*ExportInfo)(nil),                // 60: holdfast.v1.ExportInfo
-	(*ListVolumesRequest)(nil),        // 61: holdfast.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),       // 62: holdfast.v1.ListVolumesResponse
-	(*ShowVolumeRequest)(nil),         // 63: holdfast.v1.ShowVolumeRequest
-	(*ShowVolumeResponse)(nil),        // 64: holdfast.v1.ShowVolumeResponse
-	(*CreateVolumeRequest)(nil),       // 65: holdfast.v1.CreateVolumeRequest
-	(*VolumeRules)(nil),               // 66: holdfast.v1.VolumeRules
-	(*RelayoutInfo)(nil),              // 67: holdfast.v1.RelayoutInfo
-	(*CreateVolumeResponse)(nil),      // 68: holdfast.v1.CreateVolumeResponse
-	(*DeleteVolumeRequest)(nil),       // 69: holdfast.v1.DeleteVolumeRequest
-	(*DeleteVolumeResponse)(nil),      // 70: holdfast.v1.DeleteVolumeResponse
-	(*StartVolumeRequest)(nil),        // 71: holdfast.v1.StartVolumeRequest
-	(*StartVolumeResponse)(nil),       // 72: holdfast.v1.StartVolumeResponse
-	(*StopVolumeRequest)(nil),         // 73: holdfast.v1.StopVolumeRequest
-	(*StopVolumeResponse)(nil),        // 74: holdfast.v1.StopVolumeResponse
-	(*ResizeVolumeRequest)(nil),       // 75: holdfast.v1.ResizeVolumeRequest
-	(*ResizeVolumeResponse)(nil),      // 76: holdfast.v1.ResizeVolumeResponse
-	(*SetVolumeRequest)(nil),          // 77: holdfast.v1.SetVolumeRequest
-	(*SetVolumeResponse)(nil),         // 78: holdfast.v1.SetVolumeResponse
-	(*AddMirrorRequest)(nil),          // 79: holdfast.v1.AddMirrorRequest
-	(*AddMirrorResponse)(nil),         // 80: holdfast.v1.AddMirrorResponse
-	(*RemoveMirrorRequest)(nil),       // 81: holdfast.v1.RemoveMirrorRequest
-	(*RemoveMirrorResponse)(nil),      // 82: holdfast.v1.RemoveMirrorResponse
-	(*SetPlexRequest)(nil),            // 83: holdfast.v1.SetPlexRequest
-	(*SetPlexResponse)(nil),           // 84: holdfast.v1.SetPlexResponse
-	(*AttachVolumeRequest)(nil),       // 85: holdfast.v1.AttachVolumeRequest
-	(*AttachVolumeResponse)(nil),      // 86: holdfast.v1.AttachVolumeResponse
-	(*DetachVolumeRequest)(nil),       // 87: holdfast.v1.DetachVolumeRequest
-	(*DetachVolumeResponse)(nil),      // 88: holdfast.v1.DetachVolumeResponse
-	(*SetVolumeUserRequest)(nil),      // 89: holdfast.v1.SetVolumeUserRequest
-	(*SetVolumeUserResponse)(nil),     // 90: holdfast.v1.SetVolumeUserResponse
-	(*ScrubVolumeRequest)(nil),        // 91: holdfast.v1.ScrubVolumeRequest
-	(*ScrubVolumeResponse)(nil),       // 92: holdfast.v1.ScrubVolumeResponse
-	(*LargestVolumeRequest)(nil),      // 93: holdfast.v1.LargestVolumeRequest
-	(*LargestVolumeResponse)(nil),     // 94: holdfast.v1.LargestVolumeResponse
-	(*ExportVolumeRequest)(nil),       // 95: holdfast.v1.ExportVolumeRequest
-	(*ExportVolumeResponse)(nil),      // 96: holdfast.v1.ExportVolumeResponse
-	(*UnexportVolumeRequest)(nil),     // 97: holdfast.v1.UnexportVolumeRequest
-	(*UnexportVolumeResponse)(nil),    // 98: holdfast.v1.UnexportVolumeResponse
-	(*VolumeSetInfo)(nil),             // 99: holdfast.v1.VolumeSetInfo
-	(*ListVolumeSetsRequest)(nil),     // 100: holdfast.v1.ListVolumeSetsRequest
-	(*ListVolumeSetsResponse)(nil),    // 101: holdfast.v1.ListVolumeSetsResponse
-	(*ChangeVolumeSetRequest)(nil),    // 102: holdfast.v1.ChangeVolumeSetRequest
-	(*ChangeVolumeSetResponse)(nil),   // 103: holdfast.v1.ChangeVolumeSetResponse
-	(*RunVolumeSetRequest)(nil),       // 104: holdfast.v1.RunVolumeSetRequest
-	(*RunVolumeSetResponse)(nil),      // 105: holdfast.v1.RunVolumeSetResponse
-	(*TaskInfo)(nil),                  // 106: holdfast.v1.TaskInfo
-	(*ListTasksRequest)(nil),          // 107: holdfast.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),         // 108: holdfast.v1.ListTasksResponse
-	(*WatchTasksRequest)(nil),         // 109: holdfast.v1.WatchTasksRequest
-	(*SetTaskRequest)(nil),            // 110: holdfast.v1.SetTaskRequest
-	(*SetTaskResponse)(nil),           // 111: holdfast.v1.SetTaskResponse
-	nil,                               // 112: holdfast.v1.MeasureDiskResponse.SizesEntry
-	nil,                               // 113: holdfast.v1.VolumeInfo.TagsEntry
-	nil,                               // 114: holdfast.v1.CreateVolumeRequest.TagsEntry
-	nil,                               // 115: holdfast.v1.SetVolumeRequest.TagsEntry
-	(*timestamppb.Timestamp)(nil),     // 116: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),       // 117: google.protobuf.Duration
+	(DiskState)(0),                     // 0: holdfast.v1.DiskState
+	(VolumeState)(0),                   // 1: holdfast.v1.VolumeState
+	(*ResizeDiskRequest)(nil),          // 2: holdfast.v1.ResizeDiskRequest
+	(*ResizeDiskResponse)(nil),         // 3: holdfast.v1.ResizeDiskResponse
+	(*MeasureDiskRequest)(nil),         // 4: holdfast.v1.MeasureDiskRequest
+	(*MeasureDiskResponse)(nil),        // 5: holdfast.v1.MeasureDiskResponse
+	(*ShareDisksRequest)(nil),          // 6: holdfast.v1.ShareDisksRequest
+	(*ShareDisksResponse)(nil),         // 7: holdfast.v1.ShareDisksResponse
+	(*ListDisksRequest)(nil),           // 8: holdfast.v1.ListDisksRequest
+	(*ListDisksResponse)(nil),          // 9: holdfast.v1.ListDisksResponse
+	(*DiskInfo)(nil),                   // 10: holdfast.v1.DiskInfo
+	(*InitDiskRequest)(nil),            // 11: holdfast.v1.InitDiskRequest
+	(*InitDiskResponse)(nil),           // 12: holdfast.v1.InitDiskResponse
+	(*ClearDiskRequest)(nil),           // 13: holdfast.v1.ClearDiskRequest
+	(*ClearDiskResponse)(nil),          // 14: holdfast.v1.ClearDiskResponse
+	(*IdentifyDiskRequest)(nil),        // 15: holdfast.v1.IdentifyDiskRequest
+	(*IdentifyDiskResponse)(nil),       // 16: holdfast.v1.IdentifyDiskResponse
+	(*DiskGroupInfo)(nil),              // 17: holdfast.v1.DiskGroupInfo
+	(*ListDiskGroupsRequest)(nil),      // 18: holdfast.v1.ListDiskGroupsRequest
+	(*ListDiskGroupsResponse)(nil),     // 19: holdfast.v1.ListDiskGroupsResponse
+	(*ShowDiskGroupRequest)(nil),       // 20: holdfast.v1.ShowDiskGroupRequest
+	(*ShowDiskGroupResponse)(nil),      // 21: holdfast.v1.ShowDiskGroupResponse
+	(*VolumeTree)(nil),                 // 22: holdfast.v1.VolumeTree
+	(*PlexTree)(nil),                   // 23: holdfast.v1.PlexTree
+	(*PlexPiece)(nil),                  // 24: holdfast.v1.PlexPiece
+	(*DiskMap)(nil),                    // 25: holdfast.v1.DiskMap
+	(*DiskUse)(nil),                    // 26: holdfast.v1.DiskUse
+	(*CreateDiskGroupRequest)(nil),     // 27: holdfast.v1.CreateDiskGroupRequest
+	(*CreateDiskGroupResponse)(nil),    // 28: holdfast.v1.CreateDiskGroupResponse
+	(*ImportDiskGroupRequest)(nil),     // 29: holdfast.v1.ImportDiskGroupRequest
+	(*ImportDiskGroupResponse)(nil),    // 30: holdfast.v1.ImportDiskGroupResponse
+	(*DeportDiskGroupRequest)(nil),     // 31: holdfast.v1.DeportDiskGroupRequest
+	(*DeportDiskGroupResponse)(nil),    // 32: holdfast.v1.DeportDiskGroupResponse
+	(*DestroyDiskGroupRequest)(nil),    // 33: holdfast.v1.DestroyDiskGroupRequest
+	(*DestroyDiskGroupResponse)(nil),   // 34: holdfast.v1.DestroyDiskGroupResponse
+	(*RenameDiskGroupRequest)(nil),     // 35: holdfast.v1.RenameDiskGroupRequest
+	(*RenameDiskGroupResponse)(nil),    // 36: holdfast.v1.RenameDiskGroupResponse
+	(*AddDiskRequest)(nil),             // 37: holdfast.v1.AddDiskRequest
+	(*AddDiskResponse)(nil),            // 38: holdfast.v1.AddDiskResponse
+	(*RemoveDiskRequest)(nil),          // 39: holdfast.v1.RemoveDiskRequest
+	(*RemoveDiskResponse)(nil),         // 40: holdfast.v1.RemoveDiskResponse
+	(*ReplaceDiskRequest)(nil),         // 41: holdfast.v1.ReplaceDiskRequest
+	(*ReplaceDiskResponse)(nil),        // 42: holdfast.v1.ReplaceDiskResponse
+	(*SetDiskRequest)(nil),             // 43: holdfast.v1.SetDiskRequest
+	(*SetDiskResponse)(nil),            // 44: holdfast.v1.SetDiskResponse
+	(*SetDiskGroupRequest)(nil),        // 45: holdfast.v1.SetDiskGroupRequest
+	(*SetDiskGroupResponse)(nil),       // 46: holdfast.v1.SetDiskGroupResponse
+	(*SetMasterRequest)(nil),           // 47: holdfast.v1.SetMasterRequest
+	(*SetMasterResponse)(nil),          // 48: holdfast.v1.SetMasterResponse
+	(*ShowVolumeClusterRequest)(nil),   // 49: holdfast.v1.ShowVolumeClusterRequest
+	(*ShowVolumeClusterResponse)(nil),  // 50: holdfast.v1.ShowVolumeClusterResponse
+	(*SharedGroup)(nil),                // 51: holdfast.v1.SharedGroup
+	(*SharedVolume)(nil),               // 52: holdfast.v1.SharedVolume
+	(*VolumeUser)(nil),                 // 53: holdfast.v1.VolumeUser
+	(*DiskGroupHistoryRequest)(nil),    // 54: holdfast.v1.DiskGroupHistoryRequest
+	(*DiskGroupHistoryResponse)(nil),   // 55: holdfast.v1.DiskGroupHistoryResponse
+	(*DiskGroupChange)(nil),            // 56: holdfast.v1.DiskGroupChange
+	(*VolumeInfo)(nil),                 // 57: holdfast.v1.VolumeInfo
+	(*ScrubInfo)(nil),                  // 58: holdfast.v1.ScrubInfo
+	(*VolumeLimits)(nil),               // 59: holdfast.v1.VolumeLimits
+	(*PlexInfo)(nil),                   // 60: holdfast.v1.PlexInfo
+	(*ExportInfo)(nil),                 // 61: holdfast.v1.ExportInfo
+	(*ListVolumesRequest)(nil),         // 62: holdfast.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),        // 63: holdfast.v1.ListVolumesResponse
+	(*ShowVolumeRequest)(nil),          // 64: holdfast.v1.ShowVolumeRequest
+	(*ShowVolumeResponse)(nil),         // 65: holdfast.v1.ShowVolumeResponse
+	(*CreateVolumeRequest)(nil),        // 66: holdfast.v1.CreateVolumeRequest
+	(*VolumeRules)(nil),                // 67: holdfast.v1.VolumeRules
+	(*RelayoutInfo)(nil),               // 68: holdfast.v1.RelayoutInfo
+	(*CreateVolumeResponse)(nil),       // 69: holdfast.v1.CreateVolumeResponse
+	(*DeleteVolumeRequest)(nil),        // 70: holdfast.v1.DeleteVolumeRequest
+	(*DeleteVolumeResponse)(nil),       // 71: holdfast.v1.DeleteVolumeResponse
+	(*DeletedVolumeInfo)(nil),          // 72: holdfast.v1.DeletedVolumeInfo
+	(*ListDeletedVolumesRequest)(nil),  // 73: holdfast.v1.ListDeletedVolumesRequest
+	(*ListDeletedVolumesResponse)(nil), // 74: holdfast.v1.ListDeletedVolumesResponse
+	(*UndeleteVolumeRequest)(nil),      // 75: holdfast.v1.UndeleteVolumeRequest
+	(*UndeleteVolumeResponse)(nil),     // 76: holdfast.v1.UndeleteVolumeResponse
+	(*PurgeVolumeRequest)(nil),         // 77: holdfast.v1.PurgeVolumeRequest
+	(*PurgeVolumeResponse)(nil),        // 78: holdfast.v1.PurgeVolumeResponse
+	(*StartVolumeRequest)(nil),         // 79: holdfast.v1.StartVolumeRequest
+	(*StartVolumeResponse)(nil),        // 80: holdfast.v1.StartVolumeResponse
+	(*StopVolumeRequest)(nil),          // 81: holdfast.v1.StopVolumeRequest
+	(*StopVolumeResponse)(nil),         // 82: holdfast.v1.StopVolumeResponse
+	(*ResizeVolumeRequest)(nil),        // 83: holdfast.v1.ResizeVolumeRequest
+	(*ResizeVolumeResponse)(nil),       // 84: holdfast.v1.ResizeVolumeResponse
+	(*SetVolumeRequest)(nil),           // 85: holdfast.v1.SetVolumeRequest
+	(*SetVolumeResponse)(nil),          // 86: holdfast.v1.SetVolumeResponse
+	(*AddMirrorRequest)(nil),           // 87: holdfast.v1.AddMirrorRequest
+	(*AddMirrorResponse)(nil),          // 88: holdfast.v1.AddMirrorResponse
+	(*RemoveMirrorRequest)(nil),        // 89: holdfast.v1.RemoveMirrorRequest
+	(*RemoveMirrorResponse)(nil),       // 90: holdfast.v1.RemoveMirrorResponse
+	(*SetPlexRequest)(nil),             // 91: holdfast.v1.SetPlexRequest
+	(*SetPlexResponse)(nil),            // 92: holdfast.v1.SetPlexResponse
+	(*AttachVolumeRequest)(nil),        // 93: holdfast.v1.AttachVolumeRequest
+	(*AttachVolumeResponse)(nil),       // 94: holdfast.v1.AttachVolumeResponse
+	(*DetachVolumeRequest)(nil),        // 95: holdfast.v1.DetachVolumeRequest
+	(*DetachVolumeResponse)(nil),       // 96: holdfast.v1.DetachVolumeResponse
+	(*SetVolumeUserRequest)(nil),       // 97: holdfast.v1.SetVolumeUserRequest
+	(*SetVolumeUserResponse)(nil),      // 98: holdfast.v1.SetVolumeUserResponse
+	(*ScrubVolumeRequest)(nil),         // 99: holdfast.v1.ScrubVolumeRequest
+	(*ScrubVolumeResponse)(nil),        // 100: holdfast.v1.ScrubVolumeResponse
+	(*LargestVolumeRequest)(nil),       // 101: holdfast.v1.LargestVolumeRequest
+	(*LargestVolumeResponse)(nil),      // 102: holdfast.v1.LargestVolumeResponse
+	(*ExportVolumeRequest)(nil),        // 103: holdfast.v1.ExportVolumeRequest
+	(*ExportVolumeResponse)(nil),       // 104: holdfast.v1.ExportVolumeResponse
+	(*UnexportVolumeRequest)(nil),      // 105: holdfast.v1.UnexportVolumeRequest
+	(*UnexportVolumeResponse)(nil),     // 106: holdfast.v1.UnexportVolumeResponse
+	(*VolumeSetInfo)(nil),              // 107: holdfast.v1.VolumeSetInfo
+	(*ListVolumeSetsRequest)(nil),      // 108: holdfast.v1.ListVolumeSetsRequest
+	(*ListVolumeSetsResponse)(nil),     // 109: holdfast.v1.ListVolumeSetsResponse
+	(*ChangeVolumeSetRequest)(nil),     // 110: holdfast.v1.ChangeVolumeSetRequest
+	(*ChangeVolumeSetResponse)(nil),    // 111: holdfast.v1.ChangeVolumeSetResponse
+	(*RunVolumeSetRequest)(nil),        // 112: holdfast.v1.RunVolumeSetRequest
+	(*RunVolumeSetResponse)(nil),       // 113: holdfast.v1.RunVolumeSetResponse
+	(*TaskInfo)(nil),                   // 114: holdfast.v1.TaskInfo
+	(*ListTasksRequest)(nil),           // 115: holdfast.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),          // 116: holdfast.v1.ListTasksResponse
+	(*WatchTasksRequest)(nil),          // 117: holdfast.v1.WatchTasksRequest
+	(*SetTaskRequest)(nil),             // 118: holdfast.v1.SetTaskRequest
+	(*SetTaskResponse)(nil),            // 119: holdfast.v1.SetTaskResponse
+	nil,                                // 120: holdfast.v1.MeasureDiskResponse.SizesEntry
+	nil,                                // 121: holdfast.v1.VolumeInfo.TagsEntry
+	nil,                                // 122: holdfast.v1.CreateVolumeRequest.TagsEntry
+	nil,                                // 123: holdfast.v1.SetVolumeRequest.TagsEntry
+	(*timestamppb.Timestamp)(nil),      // 124: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 125: google.protobuf.Duration
 }
 var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	10,  // 0: holdfast.v1.ResizeDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	112, // 1: holdfast.v1.MeasureDiskResponse.sizes:type_name -> holdfast.v1.MeasureDiskResponse.SizesEntry
+	120, // 1: holdfast.v1.MeasureDiskResponse.sizes:type_name -> holdfast.v1.MeasureDiskResponse.SizesEntry
 	10,  // 2: holdfast.v1.ListDisksResponse.disks:type_name -> holdfast.v1.DiskInfo
 	0,   // 3: holdfast.v1.DiskInfo.state:type_name -> holdfast.v1.DiskState
 	10,  // 4: holdfast.v1.InitDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
@@ -7645,7 +8167,7 @@ var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	57,  // 9: holdfast.v1.ShowDiskGroupResponse.volumes:type_name -> holdfast.v1.VolumeInfo
 	25,  // 10: holdfast.v1.ShowDiskGroupResponse.maps:type_name -> holdfast.v1.DiskMap
 	22,  // 11: holdfast.v1.ShowDiskGroupResponse.trees:type_name -> holdfast.v1.VolumeTree
-	66,  // 12: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
+	67,  // 12: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
 	23,  // 13: holdfast.v1.VolumeTree.plexes:type_name -> holdfast.v1.PlexTree
 	24,  // 14: holdfast.v1.PlexTree.pieces:type_name -> holdfast.v1.PlexPiece
 	22,  // 15: holdfast.v1.PlexPiece.volume:type_name -> holdfast.v1.VolumeTree
@@ -7660,136 +8182,153 @@ var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	52,  // 24: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
 	53,  // 25: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
 	56,  // 26: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
-	116, // 27: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
+	124, // 27: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
 	1,   // 28: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
-	59,  // 29: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
-	113, // 30: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
-	60,  // 31: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
+	60,  // 29: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
+	121, // 30: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
+	61,  // 31: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
 	53,  // 32: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
-	58,  // 33: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
-	67,  // 34: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
-	117, // 35: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
-	57,  // 36: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	57,  // 37: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	66,  // 38: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	114, // 39: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
-	66,  // 40: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
-	66,  // 41: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
-	57,  // 42: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 43: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 44: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	115, // 45: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
-	117, // 46: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
-	57,  // 47: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 48: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 49: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 50: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 51: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
-	66,  // 52: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	60,  // 53: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
-	99,  // 54: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
-	99,  // 55: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
-	57,  // 56: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	116, // 57: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
-	117, // 58: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
-	106, // 59: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
-	8,   // 60: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
-	11,  // 61: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
-	13,  // 62: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
-	15,  // 63: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
-	6,   // 64: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
-	2,   // 65: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
-	4,   // 66: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
-	18,  // 67: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
-	20,  // 68: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
-	27,  // 69: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
-	29,  // 70: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
-	31,  // 71: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
-	33,  // 72: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
-	35,  // 73: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
-	37,  // 74: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
-	39,  // 75: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
-	41,  // 76: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
-	43,  // 77: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
-	45,  // 78: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
-	47,  // 79: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
-	49,  // 80: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
-	54,  // 81: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
-	61,  // 82: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
-	63,  // 83: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
-	65,  // 84: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
-	69,  // 85: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
-	71,  // 86: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
-	73,  // 87: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
-	75,  // 88: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
-	77,  // 89: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
-	79,  // 90: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
-	81,  // 91: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
-	83,  // 92: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
-	85,  // 93: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
-	89,  // 94: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
-	87,  // 95: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
-	91,  // 96: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
-	93,  // 97: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
-	95,  // 98: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
-	97,  // 99: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
-	100, // 100: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
-	102, // 101: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
-	104, // 102: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
-	107, // 103: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
-	109, // 104: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
-	110, // 105: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
-	9,   // 106: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
-	12,  // 107: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
-	14,  // 108: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
-	16,  // 109: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
-	7,   // 110: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
-	3,   // 111: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
-	5,   // 112: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
-	19,  // 113: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
-	21,  // 114: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
-	28,  // 115: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
-	30,  // 116: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
-	32,  // 117: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
-	34,  // 118: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
-	36,  // 119: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
-	38,  // 120: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
-	40,  // 121: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
-	42,  // 122: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
-	44,  // 123: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
-	46,  // 124: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
-	48,  // 125: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
-	50,  // 126: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
-	55,  // 127: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
-	62,  // 128: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
-	64,  // 129: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
-	68,  // 130: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
-	70,  // 131: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
-	72,  // 132: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
-	74,  // 133: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
-	76,  // 134: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
-	78,  // 135: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
-	80,  // 136: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
-	82,  // 137: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
-	84,  // 138: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
-	86,  // 139: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
-	90,  // 140: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
-	88,  // 141: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
-	92,  // 142: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
-	94,  // 143: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
-	96,  // 144: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
-	98,  // 145: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
-	101, // 146: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
-	103, // 147: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
-	105, // 148: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
-	108, // 149: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
-	108, // 150: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
-	111, // 151: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
-	106, // [106:152] is the sub-list for method output_type
-	60,  // [60:106] is the sub-list for method input_type
-	60,  // [60:60] is the sub-list for extension type_name
-	60,  // [60:60] is the sub-list for extension extendee
-	0,   // [0:60] is the sub-list for field type_name
+	59,  // 33: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
+	68,  // 34: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
+	58,  // 35: holdfast.v1.VolumeInfo.scrub:type_name -> holdfast.v1.ScrubInfo
+	124, // 36: holdfast.v1.ScrubInfo.last:type_name -> google.protobuf.Timestamp
+	125, // 37: holdfast.v1.ScrubInfo.every:type_name -> google.protobuf.Duration
+	124, // 38: holdfast.v1.ScrubInfo.due:type_name -> google.protobuf.Timestamp
+	125, // 39: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
+	57,  // 40: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	57,  // 41: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	67,  // 42: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	122, // 43: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
+	125, // 44: holdfast.v1.CreateVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
+	67,  // 45: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
+	67,  // 46: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
+	57,  // 47: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	72,  // 48: holdfast.v1.DeleteVolumeResponse.kept:type_name -> holdfast.v1.DeletedVolumeInfo
+	124, // 49: holdfast.v1.DeletedVolumeInfo.deleted:type_name -> google.protobuf.Timestamp
+	124, // 50: holdfast.v1.DeletedVolumeInfo.until:type_name -> google.protobuf.Timestamp
+	72,  // 51: holdfast.v1.ListDeletedVolumesResponse.volumes:type_name -> holdfast.v1.DeletedVolumeInfo
+	57,  // 52: holdfast.v1.UndeleteVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 53: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 54: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	123, // 55: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
+	125, // 56: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
+	125, // 57: holdfast.v1.SetVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
+	57,  // 58: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 59: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 60: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	57,  // 61: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	53,  // 62: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
+	67,  // 63: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	61,  // 64: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
+	107, // 65: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
+	107, // 66: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
+	57,  // 67: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	124, // 68: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
+	125, // 69: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
+	114, // 70: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
+	8,   // 71: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
+	11,  // 72: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
+	13,  // 73: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
+	15,  // 74: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
+	6,   // 75: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
+	2,   // 76: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
+	4,   // 77: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
+	18,  // 78: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
+	20,  // 79: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
+	27,  // 80: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
+	29,  // 81: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
+	31,  // 82: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
+	33,  // 83: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
+	35,  // 84: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
+	37,  // 85: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
+	39,  // 86: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
+	41,  // 87: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
+	43,  // 88: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
+	45,  // 89: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
+	47,  // 90: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
+	49,  // 91: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
+	54,  // 92: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
+	62,  // 93: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
+	64,  // 94: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
+	66,  // 95: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
+	70,  // 96: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
+	73,  // 97: holdfast.v1.VolumeService.ListDeleted:input_type -> holdfast.v1.ListDeletedVolumesRequest
+	75,  // 98: holdfast.v1.VolumeService.Undelete:input_type -> holdfast.v1.UndeleteVolumeRequest
+	77,  // 99: holdfast.v1.VolumeService.Purge:input_type -> holdfast.v1.PurgeVolumeRequest
+	79,  // 100: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
+	81,  // 101: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
+	83,  // 102: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
+	85,  // 103: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
+	87,  // 104: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
+	89,  // 105: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
+	91,  // 106: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
+	93,  // 107: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
+	97,  // 108: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
+	95,  // 109: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
+	99,  // 110: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
+	101, // 111: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
+	103, // 112: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
+	105, // 113: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
+	108, // 114: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
+	110, // 115: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
+	112, // 116: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
+	115, // 117: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
+	117, // 118: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
+	118, // 119: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
+	9,   // 120: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
+	12,  // 121: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
+	14,  // 122: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
+	16,  // 123: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
+	7,   // 124: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
+	3,   // 125: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
+	5,   // 126: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
+	19,  // 127: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
+	21,  // 128: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
+	28,  // 129: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
+	30,  // 130: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
+	32,  // 131: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
+	34,  // 132: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
+	36,  // 133: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
+	38,  // 134: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
+	40,  // 135: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
+	42,  // 136: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
+	44,  // 137: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
+	46,  // 138: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
+	48,  // 139: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
+	50,  // 140: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
+	55,  // 141: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
+	63,  // 142: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
+	65,  // 143: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
+	69,  // 144: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
+	71,  // 145: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
+	74,  // 146: holdfast.v1.VolumeService.ListDeleted:output_type -> holdfast.v1.ListDeletedVolumesResponse
+	76,  // 147: holdfast.v1.VolumeService.Undelete:output_type -> holdfast.v1.UndeleteVolumeResponse
+	78,  // 148: holdfast.v1.VolumeService.Purge:output_type -> holdfast.v1.PurgeVolumeResponse
+	80,  // 149: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
+	82,  // 150: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
+	84,  // 151: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
+	86,  // 152: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
+	88,  // 153: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
+	90,  // 154: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
+	92,  // 155: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
+	94,  // 156: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
+	98,  // 157: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
+	96,  // 158: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
+	100, // 159: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
+	102, // 160: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
+	104, // 161: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
+	106, // 162: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
+	109, // 163: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
+	111, // 164: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
+	113, // 165: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
+	116, // 166: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
+	116, // 167: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
+	119, // 168: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
+	120, // [120:169] is the sub-list for method output_type
+	71,  // [71:120] is the sub-list for method input_type
+	71,  // [71:71] is the sub-list for extension type_name
+	71,  // [71:71] is the sub-list for extension extendee
+	0,   // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_volumes_proto_init() }
@@ -7800,15 +8339,15 @@ func file_api_holdfast_v1_volumes_proto_init() {
 	file_api_holdfast_v1_volumes_proto_msgTypes[41].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[43].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[55].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[75].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[108].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[83].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[116].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_volumes_proto_rawDesc), len(file_api_holdfast_v1_volumes_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   114,
+			NumMessages:   122,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -318,7 +318,7 @@ func (x Copy_Role) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Copy_Role.Descriptor instead.
 func (Copy_Role) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{4, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{5, 0}
 }
 
 type PointTrouble_Kind int32
@@ -372,7 +372,7 @@ func (x PointTrouble_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PointTrouble_Kind.Descriptor instead.
 func (PointTrouble_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{22, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{23, 0}
 }
 
 type Rotate_What int32
@@ -424,7 +424,7 @@ func (x Rotate_What) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Rotate_What.Descriptor instead.
 func (Rotate_What) EnumDescriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92, 0}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93, 0}
 }
 
 // State is what every node agrees on at one index of the log.
@@ -437,7 +437,9 @@ type State struct {
 	Groups  map[string]*messages.Group        `protobuf:"bytes,5,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Revision of the four above.
 	ConfigRevision uint64 `protobuf:"varint,6,opt,name=config_revision,json=configRevision,proto3" json:"config_revision,omitempty"`
-	View           *View  `protobuf:"bytes,7,opt,name=view,proto3" json:"view,omitempty"`
+	// The last changes of them, oldest first. From protocol 4 on.
+	ConfigHistory []*ConfigVersion `protobuf:"bytes,120,rep,name=config_history,json=configHistory,proto3" json:"config_history,omitempty"`
+	View          *View            `protobuf:"bytes,7,opt,name=view,proto3" json:"view,omitempty"`
 	// Nodes that are catching up, by name: they have a raft id but no vote.
 	Learners      map[string]*Member      `protobuf:"bytes,8,rep,name=learners,proto3" json:"learners,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	NextRaftId    uint64                  `protobuf:"varint,9,opt,name=next_raft_id,json=nextRaftId,proto3" json:"next_raft_id,omitempty"`
@@ -587,6 +589,13 @@ func (x *State) GetConfigRevision() uint64 {
 		return x.ConfigRevision
 	}
 	return 0
+}
+
+func (x *State) GetConfigHistory() []*ConfigVersion {
+	if x != nil {
+		return x.ConfigHistory
+	}
+	return nil
 }
 
 func (x *State) GetView() *View {
@@ -957,6 +966,103 @@ func (x *NodeAttributes) GetUntilReboot() map[string]string {
 	return nil
 }
 
+// ConfigVersion is a change of the configuration, with what takes it back.
+type ConfigVersion struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The revision that it has made.
+	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
+	TimeMs   int64  `protobuf:"varint,2,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	// Without its object.
+	By *Audit `protobuf:"bytes,3,opt,name=by,proto3" json:"by,omitempty"`
+	// A holdfast.v1.Configuration of the objects that it has changed or removed, as they were. Bytes are cheap to copy.
+	Before []byte `protobuf:"bytes,4,opt,name=before,proto3" json:"before,omitempty"`
+	// Names of the objects that it has added.
+	AddedNodes    []string `protobuf:"bytes,5,rep,name=added_nodes,json=addedNodes,proto3" json:"added_nodes,omitempty"`
+	AddedTypes    []string `protobuf:"bytes,6,rep,name=added_types,json=addedTypes,proto3" json:"added_types,omitempty"`
+	AddedGroups   []string `protobuf:"bytes,7,rep,name=added_groups,json=addedGroups,proto3" json:"added_groups,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigVersion) Reset() {
+	*x = ConfigVersion{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigVersion) ProtoMessage() {}
+
+func (x *ConfigVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigVersion.ProtoReflect.Descriptor instead.
+func (*ConfigVersion) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ConfigVersion) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ConfigVersion) GetTimeMs() int64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *ConfigVersion) GetBy() *Audit {
+	if x != nil {
+		return x.By
+	}
+	return nil
+}
+
+func (x *ConfigVersion) GetBefore() []byte {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+func (x *ConfigVersion) GetAddedNodes() []string {
+	if x != nil {
+		return x.AddedNodes
+	}
+	return nil
+}
+
+func (x *ConfigVersion) GetAddedTypes() []string {
+	if x != nil {
+		return x.AddedTypes
+	}
+	return nil
+}
+
+func (x *ConfigVersion) GetAddedGroups() []string {
+	if x != nil {
+		return x.AddedGroups
+	}
+	return nil
+}
+
 // SetNodeAttribute. An empty value removes it.
 type SetNodeAttribute struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -970,7 +1076,7 @@ type SetNodeAttribute struct {
 
 func (x *SetNodeAttribute) Reset() {
 	*x = SetNodeAttribute{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -982,7 +1088,7 @@ func (x *SetNodeAttribute) String() string {
 func (*SetNodeAttribute) ProtoMessage() {}
 
 func (x *SetNodeAttribute) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[2]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -995,7 +1101,7 @@ func (x *SetNodeAttribute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeAttribute.ProtoReflect.Descriptor instead.
 func (*SetNodeAttribute) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{2}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *SetNodeAttribute) GetNode() string {
@@ -1044,7 +1150,7 @@ type Clone struct {
 
 func (x *Clone) Reset() {
 	*x = Clone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1162,7 @@ func (x *Clone) String() string {
 func (*Clone) ProtoMessage() {}
 
 func (x *Clone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[3]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1175,7 @@ func (x *Clone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clone.ProtoReflect.Descriptor instead.
 func (*Clone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{3}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Clone) GetGroup() string {
@@ -1121,7 +1227,7 @@ type Copy struct {
 
 func (x *Copy) Reset() {
 	*x = Copy{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1133,7 +1239,7 @@ func (x *Copy) String() string {
 func (*Copy) ProtoMessage() {}
 
 func (x *Copy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[4]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1146,7 +1252,7 @@ func (x *Copy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Copy.ProtoReflect.Descriptor instead.
 func (*Copy) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{4}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Copy) GetRole() Copy_Role {
@@ -1190,7 +1296,7 @@ type CloneNotification struct {
 
 func (x *CloneNotification) Reset() {
 	*x = CloneNotification{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1202,7 +1308,7 @@ func (x *CloneNotification) String() string {
 func (*CloneNotification) ProtoMessage() {}
 
 func (x *CloneNotification) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[5]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1215,7 +1321,7 @@ func (x *CloneNotification) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloneNotification.ProtoReflect.Descriptor instead.
 func (*CloneNotification) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{5}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CloneNotification) GetNumber() uint64 {
@@ -1286,7 +1392,7 @@ type TellClone struct {
 
 func (x *TellClone) Reset() {
 	*x = TellClone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1298,7 +1404,7 @@ func (x *TellClone) String() string {
 func (*TellClone) ProtoMessage() {}
 
 func (x *TellClone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[6]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1311,7 +1417,7 @@ func (x *TellClone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TellClone.ProtoReflect.Descriptor instead.
 func (*TellClone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{6}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *TellClone) GetGroup() string {
@@ -1414,7 +1520,7 @@ type Password struct {
 
 func (x *Password) Reset() {
 	*x = Password{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1426,7 +1532,7 @@ func (x *Password) String() string {
 func (*Password) ProtoMessage() {}
 
 func (x *Password) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[7]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1439,7 +1545,7 @@ func (x *Password) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Password.ProtoReflect.Descriptor instead.
 func (*Password) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{7}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Password) GetSalt() []byte {
@@ -1481,7 +1587,7 @@ type SetPassword struct {
 
 func (x *SetPassword) Reset() {
 	*x = SetPassword{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1493,7 +1599,7 @@ func (x *SetPassword) String() string {
 func (*SetPassword) ProtoMessage() {}
 
 func (x *SetPassword) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[8]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1506,7 +1612,7 @@ func (x *SetPassword) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPassword.ProtoReflect.Descriptor instead.
 func (*SetPassword) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{8}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SetPassword) GetUser() string {
@@ -1534,7 +1640,7 @@ type EndSession struct {
 
 func (x *EndSession) Reset() {
 	*x = EndSession{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1546,7 +1652,7 @@ func (x *EndSession) String() string {
 func (*EndSession) ProtoMessage() {}
 
 func (x *EndSession) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[9]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1559,7 +1665,7 @@ func (x *EndSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSession.ProtoReflect.Descriptor instead.
 func (*EndSession) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{9}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EndSession) GetId() string {
@@ -1588,7 +1694,7 @@ type DiskGroupRecord struct {
 
 func (x *DiskGroupRecord) Reset() {
 	*x = DiskGroupRecord{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1600,7 +1706,7 @@ func (x *DiskGroupRecord) String() string {
 func (*DiskGroupRecord) ProtoMessage() {}
 
 func (x *DiskGroupRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[10]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1613,7 +1719,7 @@ func (x *DiskGroupRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupRecord.ProtoReflect.Descriptor instead.
 func (*DiskGroupRecord) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{10}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DiskGroupRecord) GetVersion() uint64 {
@@ -1641,7 +1747,7 @@ type Signal struct {
 
 func (x *Signal) Reset() {
 	*x = Signal{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1653,7 +1759,7 @@ func (x *Signal) String() string {
 func (*Signal) ProtoMessage() {}
 
 func (x *Signal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[11]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1666,7 +1772,7 @@ func (x *Signal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Signal.ProtoReflect.Descriptor instead.
 func (*Signal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{11}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Signal) GetNodes() map[string]*SignalValue {
@@ -1695,7 +1801,7 @@ type SignalValue struct {
 
 func (x *SignalValue) Reset() {
 	*x = SignalValue{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +1813,7 @@ func (x *SignalValue) String() string {
 func (*SignalValue) ProtoMessage() {}
 
 func (x *SignalValue) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[12]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1826,7 @@ func (x *SignalValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalValue.ProtoReflect.Descriptor instead.
 func (*SignalValue) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{12}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SignalValue) GetState() messages.SignalState {
@@ -1789,7 +1895,7 @@ type TriggerRun struct {
 
 func (x *TriggerRun) Reset() {
 	*x = TriggerRun{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1801,7 +1907,7 @@ func (x *TriggerRun) String() string {
 func (*TriggerRun) ProtoMessage() {}
 
 func (x *TriggerRun) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[13]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1814,7 +1920,7 @@ func (x *TriggerRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerRun.ProtoReflect.Descriptor instead.
 func (*TriggerRun) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{13}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TriggerRun) GetNumber() uint64 {
@@ -1929,7 +2035,7 @@ type Freeze struct {
 
 func (x *Freeze) Reset() {
 	*x = Freeze{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1941,7 +2047,7 @@ func (x *Freeze) String() string {
 func (*Freeze) ProtoMessage() {}
 
 func (x *Freeze) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[14]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1954,7 +2060,7 @@ func (x *Freeze) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Freeze.ProtoReflect.Descriptor instead.
 func (*Freeze) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{14}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Freeze) GetBy() string {
@@ -2009,7 +2115,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2021,7 +2127,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[15]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2034,7 +2140,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{15}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Witness) GetRaftId() uint64 {
@@ -2097,7 +2203,7 @@ type FormerPoints struct {
 
 func (x *FormerPoints) Reset() {
 	*x = FormerPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2109,7 +2215,7 @@ func (x *FormerPoints) String() string {
 func (*FormerPoints) ProtoMessage() {}
 
 func (x *FormerPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[16]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2122,7 +2228,7 @@ func (x *FormerPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerPoints.ProtoReflect.Descriptor instead.
 func (*FormerPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{16}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *FormerPoints) GetRaftId() uint64 {
@@ -2149,7 +2255,7 @@ type Points struct {
 
 func (x *Points) Reset() {
 	*x = Points{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2267,7 @@ func (x *Points) String() string {
 func (*Points) ProtoMessage() {}
 
 func (x *Points) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[17]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2280,7 @@ func (x *Points) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Points.ProtoReflect.Descriptor instead.
 func (*Points) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{17}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Points) GetPoints() []*messages.CoordinationPoint {
@@ -2204,7 +2310,7 @@ type Invitation struct {
 
 func (x *Invitation) Reset() {
 	*x = Invitation{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2322,7 @@ func (x *Invitation) String() string {
 func (*Invitation) ProtoMessage() {}
 
 func (x *Invitation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[18]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2335,7 @@ func (x *Invitation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invitation.ProtoReflect.Descriptor instead.
 func (*Invitation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{18}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Invitation) GetId() string {
@@ -2288,7 +2394,7 @@ type Secret struct {
 
 func (x *Secret) Reset() {
 	*x = Secret{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2406,7 @@ func (x *Secret) String() string {
 func (*Secret) ProtoMessage() {}
 
 func (x *Secret) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[19]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2419,7 @@ func (x *Secret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Secret.ProtoReflect.Descriptor instead.
 func (*Secret) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{19}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Secret) GetGeneration() uint64 {
@@ -2355,7 +2461,7 @@ type Rotation struct {
 
 func (x *Rotation) Reset() {
 	*x = Rotation{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2367,7 +2473,7 @@ func (x *Rotation) String() string {
 func (*Rotation) ProtoMessage() {}
 
 func (x *Rotation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[20]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2380,7 +2486,7 @@ func (x *Rotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotation.ProtoReflect.Descriptor instead.
 func (*Rotation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{20}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Rotation) GetPhase() RotationPhase {
@@ -2449,7 +2555,7 @@ type Standing struct {
 
 func (x *Standing) Reset() {
 	*x = Standing{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2461,7 +2567,7 @@ func (x *Standing) String() string {
 func (*Standing) ProtoMessage() {}
 
 func (x *Standing) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[21]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2474,7 +2580,7 @@ func (x *Standing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Standing.ProtoReflect.Descriptor instead.
 func (*Standing) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{21}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Standing) GetRaftId() uint64 {
@@ -2574,7 +2680,7 @@ type PointTrouble struct {
 
 func (x *PointTrouble) Reset() {
 	*x = PointTrouble{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2692,7 @@ func (x *PointTrouble) String() string {
 func (*PointTrouble) ProtoMessage() {}
 
 func (x *PointTrouble) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[22]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2705,7 @@ func (x *PointTrouble) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PointTrouble.ProtoReflect.Descriptor instead.
 func (*PointTrouble) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{22}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PointTrouble) GetPoint() string {
@@ -2633,7 +2739,7 @@ type Requests struct {
 
 func (x *Requests) Reset() {
 	*x = Requests{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2645,7 +2751,7 @@ func (x *Requests) String() string {
 func (*Requests) ProtoMessage() {}
 
 func (x *Requests) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[23]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2658,7 +2764,7 @@ func (x *Requests) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Requests.ProtoReflect.Descriptor instead.
 func (*Requests) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{23}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Requests) GetApplied() []uint64 {
@@ -2680,7 +2786,7 @@ type View struct {
 
 func (x *View) Reset() {
 	*x = View{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2692,7 +2798,7 @@ func (x *View) String() string {
 func (*View) ProtoMessage() {}
 
 func (x *View) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[24]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2705,7 +2811,7 @@ func (x *View) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use View.ProtoReflect.Descriptor instead.
 func (*View) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{24}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *View) GetEpoch() uint64 {
@@ -2741,7 +2847,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2753,7 +2859,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[25]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2766,7 +2872,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{25}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Member) GetNode() string {
@@ -2846,7 +2952,7 @@ type NodeStatus struct {
 
 func (x *NodeStatus) Reset() {
 	*x = NodeStatus{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2858,7 +2964,7 @@ func (x *NodeStatus) String() string {
 func (*NodeStatus) ProtoMessage() {}
 
 func (x *NodeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[26]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2871,7 +2977,7 @@ func (x *NodeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeStatus.ProtoReflect.Descriptor instead.
 func (*NodeStatus) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{26}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *NodeStatus) GetPhase() NodePhase {
@@ -3014,7 +3120,7 @@ type Pace struct {
 
 func (x *Pace) Reset() {
 	*x = Pace{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3026,7 +3132,7 @@ func (x *Pace) String() string {
 func (*Pace) ProtoMessage() {}
 
 func (x *Pace) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[27]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3039,7 +3145,7 @@ func (x *Pace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pace.ProtoReflect.Descriptor instead.
 func (*Pace) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{27}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Pace) GetPeerinact() *durationpb.Duration {
@@ -3080,7 +3186,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3092,7 +3198,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[28]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3105,7 +3211,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{28}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Fence) GetRaftId() uint64 {
@@ -3155,7 +3261,7 @@ type Silence struct {
 
 func (x *Silence) Reset() {
 	*x = Silence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3167,7 +3273,7 @@ func (x *Silence) String() string {
 func (*Silence) ProtoMessage() {}
 
 func (x *Silence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[29]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3180,7 +3286,7 @@ func (x *Silence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Silence.ProtoReflect.Descriptor instead.
 func (*Silence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{29}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Silence) GetRaftId() uint64 {
@@ -3225,7 +3331,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3237,7 +3343,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[30]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3250,7 +3356,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{30}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GroupStatus) GetNodes() map[string]*GroupOnNode {
@@ -3387,7 +3493,7 @@ type Instance struct {
 
 func (x *Instance) Reset() {
 	*x = Instance{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3399,7 +3505,7 @@ func (x *Instance) String() string {
 func (*Instance) ProtoMessage() {}
 
 func (x *Instance) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[31]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3412,7 +3518,7 @@ func (x *Instance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Instance.ProtoReflect.Descriptor instead.
 func (*Instance) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{31}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Instance) GetTried() []string {
@@ -3759,7 +3865,7 @@ type Lead struct {
 
 func (x *Lead) Reset() {
 	*x = Lead{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3771,7 +3877,7 @@ func (x *Lead) String() string {
 func (*Lead) ProtoMessage() {}
 
 func (x *Lead) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[32]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3784,7 +3890,7 @@ func (x *Lead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lead.ProtoReflect.Descriptor instead.
 func (*Lead) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{32}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Lead) GetNode() string {
@@ -3907,7 +4013,7 @@ type CatchUp struct {
 
 func (x *CatchUp) Reset() {
 	*x = CatchUp{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3919,7 +4025,7 @@ func (x *CatchUp) String() string {
 func (*CatchUp) ProtoMessage() {}
 
 func (x *CatchUp) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[33]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3932,7 +4038,7 @@ func (x *CatchUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CatchUp.ProtoReflect.Descriptor instead.
 func (*CatchUp) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{33}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CatchUp) GetNode() string {
@@ -4011,7 +4117,7 @@ type GroupOnNode struct {
 
 func (x *GroupOnNode) Reset() {
 	*x = GroupOnNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4023,7 +4129,7 @@ func (x *GroupOnNode) String() string {
 func (*GroupOnNode) ProtoMessage() {}
 
 func (x *GroupOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[34]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4036,7 +4142,7 @@ func (x *GroupOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupOnNode.ProtoReflect.Descriptor instead.
 func (*GroupOnNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{34}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *GroupOnNode) GetWant() messages.Want {
@@ -4230,7 +4336,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4242,7 +4348,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[35]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4255,7 +4361,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{35}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Command) GetFormat() uint32 {
@@ -5184,7 +5290,7 @@ type CancelOperation struct {
 
 func (x *CancelOperation) Reset() {
 	*x = CancelOperation{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5196,7 +5302,7 @@ func (x *CancelOperation) String() string {
 func (*CancelOperation) ProtoMessage() {}
 
 func (x *CancelOperation) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[36]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5209,7 +5315,7 @@ func (x *CancelOperation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelOperation.ProtoReflect.Descriptor instead.
 func (*CancelOperation) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{36}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *CancelOperation) GetId() uint64 {
@@ -5230,7 +5336,7 @@ type Steady struct {
 
 func (x *Steady) Reset() {
 	*x = Steady{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5242,7 +5348,7 @@ func (x *Steady) String() string {
 func (*Steady) ProtoMessage() {}
 
 func (x *Steady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[37]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5255,7 +5361,7 @@ func (x *Steady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Steady.ProtoReflect.Descriptor instead.
 func (*Steady) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{37}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Steady) GetNode() string {
@@ -5284,7 +5390,7 @@ type EndJoin struct {
 
 func (x *EndJoin) Reset() {
 	*x = EndJoin{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5296,7 +5402,7 @@ func (x *EndJoin) String() string {
 func (*EndJoin) ProtoMessage() {}
 
 func (x *EndJoin) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[38]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5309,7 +5415,7 @@ func (x *EndJoin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndJoin.ProtoReflect.Descriptor instead.
 func (*EndJoin) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{38}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *EndJoin) GetNode() string {
@@ -5339,7 +5445,7 @@ type WantPoints struct {
 
 func (x *WantPoints) Reset() {
 	*x = WantPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5351,7 +5457,7 @@ func (x *WantPoints) String() string {
 func (*WantPoints) ProtoMessage() {}
 
 func (x *WantPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[39]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5364,7 +5470,7 @@ func (x *WantPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WantPoints.ProtoReflect.Descriptor instead.
 func (*WantPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{39}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *WantPoints) GetBaseRaftId() uint64 {
@@ -5396,7 +5502,7 @@ type SetPointPaths struct {
 
 func (x *SetPointPaths) Reset() {
 	*x = SetPointPaths{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5408,7 +5514,7 @@ func (x *SetPointPaths) String() string {
 func (*SetPointPaths) ProtoMessage() {}
 
 func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[40]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5421,7 +5527,7 @@ func (x *SetPointPaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPointPaths.ProtoReflect.Descriptor instead.
 func (*SetPointPaths) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{40}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SetPointPaths) GetWitnessRaftId() uint64 {
@@ -5465,7 +5571,7 @@ type SetPoints struct {
 
 func (x *SetPoints) Reset() {
 	*x = SetPoints{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5477,7 +5583,7 @@ func (x *SetPoints) String() string {
 func (*SetPoints) ProtoMessage() {}
 
 func (x *SetPoints) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[41]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5490,7 +5596,7 @@ func (x *SetPoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPoints.ProtoReflect.Descriptor instead.
 func (*SetPoints) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{41}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetPoints) GetBaseEpoch() uint64 {
@@ -5518,7 +5624,7 @@ type Configure struct {
 
 func (x *Configure) Reset() {
 	*x = Configure{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5530,7 +5636,7 @@ func (x *Configure) String() string {
 func (*Configure) ProtoMessage() {}
 
 func (x *Configure) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[42]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5543,7 +5649,7 @@ func (x *Configure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Configure.ProtoReflect.Descriptor instead.
 func (*Configure) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{42}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Configure) GetBaseRevision() uint64 {
@@ -5576,7 +5682,7 @@ type GuardStarted struct {
 
 func (x *GuardStarted) Reset() {
 	*x = GuardStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5588,7 +5694,7 @@ func (x *GuardStarted) String() string {
 func (*GuardStarted) ProtoMessage() {}
 
 func (x *GuardStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[43]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5601,7 +5707,7 @@ func (x *GuardStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuardStarted.ProtoReflect.Descriptor instead.
 func (*GuardStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{43}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GuardStarted) GetNode() string {
@@ -5665,7 +5771,7 @@ type Statement struct {
 
 func (x *Statement) Reset() {
 	*x = Statement{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5677,7 +5783,7 @@ func (x *Statement) String() string {
 func (*Statement) ProtoMessage() {}
 
 func (x *Statement) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[44]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5690,7 +5796,7 @@ func (x *Statement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Statement.ProtoReflect.Descriptor instead.
 func (*Statement) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{44}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Statement) GetVoter() string {
@@ -5784,7 +5890,7 @@ type Evict struct {
 
 func (x *Evict) Reset() {
 	*x = Evict{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5796,7 +5902,7 @@ func (x *Evict) String() string {
 func (*Evict) ProtoMessage() {}
 
 func (x *Evict) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[45]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5809,7 +5915,7 @@ func (x *Evict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evict.ProtoReflect.Descriptor instead.
 func (*Evict) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{45}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Evict) GetBaseEpoch() uint64 {
@@ -5854,7 +5960,7 @@ type Evictee struct {
 
 func (x *Evictee) Reset() {
 	*x = Evictee{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5866,7 +5972,7 @@ func (x *Evictee) String() string {
 func (*Evictee) ProtoMessage() {}
 
 func (x *Evictee) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[46]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5879,7 +5985,7 @@ func (x *Evictee) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Evictee.ProtoReflect.Descriptor instead.
 func (*Evictee) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{46}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Evictee) GetNode() string {
@@ -5914,7 +6020,7 @@ type Stays struct {
 
 func (x *Stays) Reset() {
 	*x = Stays{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5926,7 +6032,7 @@ func (x *Stays) String() string {
 func (*Stays) ProtoMessage() {}
 
 func (x *Stays) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[47]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5939,7 +6045,7 @@ func (x *Stays) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stays.ProtoReflect.Descriptor instead.
 func (*Stays) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{47}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Stays) GetNode() string {
@@ -5970,7 +6076,7 @@ type Leave struct {
 
 func (x *Leave) Reset() {
 	*x = Leave{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5982,7 +6088,7 @@ func (x *Leave) String() string {
 func (*Leave) ProtoMessage() {}
 
 func (x *Leave) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[48]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5995,7 +6101,7 @@ func (x *Leave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Leave.ProtoReflect.Descriptor instead.
 func (*Leave) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{48}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Leave) GetBaseEpoch() uint64 {
@@ -6038,7 +6144,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6050,7 +6156,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[49]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6063,7 +6169,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{49}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Join) GetNode() string {
@@ -6120,7 +6226,7 @@ type Promote struct {
 
 func (x *Promote) Reset() {
 	*x = Promote{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6132,7 +6238,7 @@ func (x *Promote) String() string {
 func (*Promote) ProtoMessage() {}
 
 func (x *Promote) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[50]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6145,7 +6251,7 @@ func (x *Promote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Promote.ProtoReflect.Descriptor instead.
 func (*Promote) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{50}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Promote) GetBaseEpoch() uint64 {
@@ -6181,7 +6287,7 @@ type Proven struct {
 
 func (x *Proven) Reset() {
 	*x = Proven{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6193,7 +6299,7 @@ func (x *Proven) String() string {
 func (*Proven) ProtoMessage() {}
 
 func (x *Proven) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[51]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6206,7 +6312,7 @@ func (x *Proven) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proven.ProtoReflect.Descriptor instead.
 func (*Proven) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{51}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Proven) GetNode() string {
@@ -6242,7 +6348,7 @@ type Report struct {
 
 func (x *Report) Reset() {
 	*x = Report{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6254,7 +6360,7 @@ func (x *Report) String() string {
 func (*Report) ProtoMessage() {}
 
 func (x *Report) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[52]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6267,7 +6373,7 @@ func (x *Report) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Report.ProtoReflect.Descriptor instead.
 func (*Report) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{52}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Report) GetNode() string {
@@ -6305,7 +6411,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6317,7 +6423,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[53]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6330,7 +6436,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{53}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GroupReport) GetGroup() string {
@@ -6385,7 +6491,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6397,7 +6503,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[54]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6410,7 +6516,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{54}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Plan) GetBasePlanRevision() uint64 {
@@ -6530,7 +6636,7 @@ type LoadChange struct {
 
 func (x *LoadChange) Reset() {
 	*x = LoadChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6542,7 +6648,7 @@ func (x *LoadChange) String() string {
 func (*LoadChange) ProtoMessage() {}
 
 func (x *LoadChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[55]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6555,7 +6661,7 @@ func (x *LoadChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LoadChange.ProtoReflect.Descriptor instead.
 func (*LoadChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{55}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LoadChange) GetNode() string {
@@ -6596,7 +6702,7 @@ type Order struct {
 
 func (x *Order) Reset() {
 	*x = Order{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6608,7 +6714,7 @@ func (x *Order) String() string {
 func (*Order) ProtoMessage() {}
 
 func (x *Order) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[56]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6621,7 +6727,7 @@ func (x *Order) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Order.ProtoReflect.Descriptor instead.
 func (*Order) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{56}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Order) GetGroup() string {
@@ -6687,7 +6793,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6699,7 +6805,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[57]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6712,7 +6818,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{57}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Migration) GetPeer() string {
@@ -6777,7 +6883,7 @@ type GroupChange struct {
 
 func (x *GroupChange) Reset() {
 	*x = GroupChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6789,7 +6895,7 @@ func (x *GroupChange) String() string {
 func (*GroupChange) ProtoMessage() {}
 
 func (x *GroupChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[58]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6802,7 +6908,7 @@ func (x *GroupChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupChange.ProtoReflect.Descriptor instead.
 func (*GroupChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{58}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *GroupChange) GetGroup() string {
@@ -6861,7 +6967,7 @@ type PlaceChange struct {
 
 func (x *PlaceChange) Reset() {
 	*x = PlaceChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6873,7 +6979,7 @@ func (x *PlaceChange) String() string {
 func (*PlaceChange) ProtoMessage() {}
 
 func (x *PlaceChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[59]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6886,7 +6992,7 @@ func (x *PlaceChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceChange.ProtoReflect.Descriptor instead.
 func (*PlaceChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{59}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PlaceChange) GetGroup() string {
@@ -6931,7 +7037,7 @@ type GroupFlags struct {
 
 func (x *GroupFlags) Reset() {
 	*x = GroupFlags{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6943,7 +7049,7 @@ func (x *GroupFlags) String() string {
 func (*GroupFlags) ProtoMessage() {}
 
 func (x *GroupFlags) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[60]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6956,7 +7062,7 @@ func (x *GroupFlags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFlags.ProtoReflect.Descriptor instead.
 func (*GroupFlags) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{60}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *GroupFlags) GetGroup() string {
@@ -6992,7 +7098,7 @@ type OperationChange struct {
 
 func (x *OperationChange) Reset() {
 	*x = OperationChange{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7004,7 +7110,7 @@ func (x *OperationChange) String() string {
 func (*OperationChange) ProtoMessage() {}
 
 func (x *OperationChange) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[61]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7017,7 +7123,7 @@ func (x *OperationChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationChange.ProtoReflect.Descriptor instead.
 func (*OperationChange) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{61}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *OperationChange) GetId() uint64 {
@@ -7051,7 +7157,7 @@ type Operate struct {
 
 func (x *Operate) Reset() {
 	*x = Operate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7063,7 +7169,7 @@ func (x *Operate) String() string {
 func (*Operate) ProtoMessage() {}
 
 func (x *Operate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[62]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7076,7 +7182,7 @@ func (x *Operate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operate.ProtoReflect.Descriptor instead.
 func (*Operate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{62}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Operate) GetOperation() *messages.Operation {
@@ -7104,7 +7210,7 @@ type SetFrozen struct {
 
 func (x *SetFrozen) Reset() {
 	*x = SetFrozen{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7116,7 +7222,7 @@ func (x *SetFrozen) String() string {
 func (*SetFrozen) ProtoMessage() {}
 
 func (x *SetFrozen) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[63]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7129,7 +7235,7 @@ func (x *SetFrozen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFrozen.ProtoReflect.Descriptor instead.
 func (*SetFrozen) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{63}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *SetFrozen) GetGroup() string {
@@ -7189,7 +7295,7 @@ type TriggerDone struct {
 
 func (x *TriggerDone) Reset() {
 	*x = TriggerDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7201,7 +7307,7 @@ func (x *TriggerDone) String() string {
 func (*TriggerDone) ProtoMessage() {}
 
 func (x *TriggerDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[64]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7214,7 +7320,7 @@ func (x *TriggerDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TriggerDone.ProtoReflect.Descriptor instead.
 func (*TriggerDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{64}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *TriggerDone) GetNumber() uint64 {
@@ -7263,7 +7369,7 @@ type Notified struct {
 
 func (x *Notified) Reset() {
 	*x = Notified{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7275,7 +7381,7 @@ func (x *Notified) String() string {
 func (*Notified) ProtoMessage() {}
 
 func (x *Notified) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[65]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7288,7 +7394,7 @@ func (x *Notified) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notified.ProtoReflect.Descriptor instead.
 func (*Notified) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{65}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Notified) GetNotifier() string {
@@ -7318,7 +7424,7 @@ type SetSignal struct {
 
 func (x *SetSignal) Reset() {
 	*x = SetSignal{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7330,7 +7436,7 @@ func (x *SetSignal) String() string {
 func (*SetSignal) ProtoMessage() {}
 
 func (x *SetSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[66]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7343,7 +7449,7 @@ func (x *SetSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSignal.ProtoReflect.Descriptor instead.
 func (*SetSignal) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{66}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *SetSignal) GetName() string {
@@ -7382,7 +7488,7 @@ type WriteDiskGroup struct {
 
 func (x *WriteDiskGroup) Reset() {
 	*x = WriteDiskGroup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7394,7 +7500,7 @@ func (x *WriteDiskGroup) String() string {
 func (*WriteDiskGroup) ProtoMessage() {}
 
 func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[67]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7407,7 +7513,7 @@ func (x *WriteDiskGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteDiskGroup.ProtoReflect.Descriptor instead.
 func (*WriteDiskGroup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{67}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *WriteDiskGroup) GetGroup() string {
@@ -7451,7 +7557,7 @@ type SetLoad struct {
 
 func (x *SetLoad) Reset() {
 	*x = SetLoad{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7463,7 +7569,7 @@ func (x *SetLoad) String() string {
 func (*SetLoad) ProtoMessage() {}
 
 func (x *SetLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[68]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7476,7 +7582,7 @@ func (x *SetLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLoad.ProtoReflect.Descriptor instead.
 func (*SetLoad) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{68}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SetLoad) GetNode() string {
@@ -7516,7 +7622,7 @@ type Enable struct {
 
 func (x *Enable) Reset() {
 	*x = Enable{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7528,7 +7634,7 @@ func (x *Enable) String() string {
 func (*Enable) ProtoMessage() {}
 
 func (x *Enable) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[69]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7541,7 +7647,7 @@ func (x *Enable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enable.ProtoReflect.Descriptor instead.
 func (*Enable) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{69}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Enable) GetGroup() string {
@@ -7584,7 +7690,7 @@ type SetSwitching struct {
 
 func (x *SetSwitching) Reset() {
 	*x = SetSwitching{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7596,7 +7702,7 @@ func (x *SetSwitching) String() string {
 func (*SetSwitching) ProtoMessage() {}
 
 func (x *SetSwitching) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[70]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7609,7 +7715,7 @@ func (x *SetSwitching) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetSwitching.ProtoReflect.Descriptor instead.
 func (*SetSwitching) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{70}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *SetSwitching) GetGroup() string {
@@ -7641,7 +7747,7 @@ type ClearAdminWait struct {
 
 func (x *ClearAdminWait) Reset() {
 	*x = ClearAdminWait{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7653,7 +7759,7 @@ func (x *ClearAdminWait) String() string {
 func (*ClearAdminWait) ProtoMessage() {}
 
 func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[71]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7666,7 +7772,7 @@ func (x *ClearAdminWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClearAdminWait.ProtoReflect.Descriptor instead.
 func (*ClearAdminWait) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{71}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ClearAdminWait) GetGroup() string {
@@ -7709,7 +7815,7 @@ type SetMaintenance struct {
 
 func (x *SetMaintenance) Reset() {
 	*x = SetMaintenance{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7721,7 +7827,7 @@ func (x *SetMaintenance) String() string {
 func (*SetMaintenance) ProtoMessage() {}
 
 func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[72]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7734,7 +7840,7 @@ func (x *SetMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetMaintenance.ProtoReflect.Descriptor instead.
 func (*SetMaintenance) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{72}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SetMaintenance) GetGroup() string {
@@ -7765,7 +7871,7 @@ type OperationDone struct {
 
 func (x *OperationDone) Reset() {
 	*x = OperationDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7777,7 +7883,7 @@ func (x *OperationDone) String() string {
 func (*OperationDone) ProtoMessage() {}
 
 func (x *OperationDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[73]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7790,7 +7896,7 @@ func (x *OperationDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperationDone.ProtoReflect.Descriptor instead.
 func (*OperationDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{73}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *OperationDone) GetId() uint64 {
@@ -7842,7 +7948,7 @@ type Clear struct {
 
 func (x *Clear) Reset() {
 	*x = Clear{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7854,7 +7960,7 @@ func (x *Clear) String() string {
 func (*Clear) ProtoMessage() {}
 
 func (x *Clear) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[74]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7867,7 +7973,7 @@ func (x *Clear) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Clear.ProtoReflect.Descriptor instead.
 func (*Clear) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{74}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *Clear) GetGroup() string {
@@ -7907,7 +8013,7 @@ type Flush struct {
 
 func (x *Flush) Reset() {
 	*x = Flush{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7919,7 +8025,7 @@ func (x *Flush) String() string {
 func (*Flush) ProtoMessage() {}
 
 func (x *Flush) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[75]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7932,7 +8038,7 @@ func (x *Flush) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Flush.ProtoReflect.Descriptor instead.
 func (*Flush) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{75}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *Flush) GetGroup() string {
@@ -7975,7 +8081,7 @@ type Probe struct {
 
 func (x *Probe) Reset() {
 	*x = Probe{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7987,7 +8093,7 @@ func (x *Probe) String() string {
 func (*Probe) ProtoMessage() {}
 
 func (x *Probe) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[76]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8000,7 +8106,7 @@ func (x *Probe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probe.ProtoReflect.Descriptor instead.
 func (*Probe) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{76}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Probe) GetGroup() string {
@@ -8036,7 +8142,7 @@ type AnnounceSilence struct {
 
 func (x *AnnounceSilence) Reset() {
 	*x = AnnounceSilence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8048,7 +8154,7 @@ func (x *AnnounceSilence) String() string {
 func (*AnnounceSilence) ProtoMessage() {}
 
 func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[77]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8061,7 +8167,7 @@ func (x *AnnounceSilence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceSilence.ProtoReflect.Descriptor instead.
 func (*AnnounceSilence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{77}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *AnnounceSilence) GetNode() string {
@@ -8096,7 +8202,7 @@ type SilenceOver struct {
 
 func (x *SilenceOver) Reset() {
 	*x = SilenceOver{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8108,7 +8214,7 @@ func (x *SilenceOver) String() string {
 func (*SilenceOver) ProtoMessage() {}
 
 func (x *SilenceOver) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[78]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8121,7 +8227,7 @@ func (x *SilenceOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SilenceOver.ProtoReflect.Descriptor instead.
 func (*SilenceOver) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{78}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *SilenceOver) GetNode() string {
@@ -8149,7 +8255,7 @@ type TimersSettled struct {
 
 func (x *TimersSettled) Reset() {
 	*x = TimersSettled{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8161,7 +8267,7 @@ func (x *TimersSettled) String() string {
 func (*TimersSettled) ProtoMessage() {}
 
 func (x *TimersSettled) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[79]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8174,7 +8280,7 @@ func (x *TimersSettled) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimersSettled.ProtoReflect.Descriptor instead.
 func (*TimersSettled) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{79}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *TimersSettled) GetConfigRevision() uint64 {
@@ -8203,7 +8309,7 @@ type SetPace struct {
 
 func (x *SetPace) Reset() {
 	*x = SetPace{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8215,7 +8321,7 @@ func (x *SetPace) String() string {
 func (*SetPace) ProtoMessage() {}
 
 func (x *SetPace) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[80]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8228,7 +8334,7 @@ func (x *SetPace) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPace.ProtoReflect.Descriptor instead.
 func (*SetPace) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{80}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *SetPace) GetNode() string {
@@ -8263,7 +8369,7 @@ type Shorten struct {
 
 func (x *Shorten) Reset() {
 	*x = Shorten{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8275,7 +8381,7 @@ func (x *Shorten) String() string {
 func (*Shorten) ProtoMessage() {}
 
 func (x *Shorten) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[81]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8288,7 +8394,7 @@ func (x *Shorten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shorten.ProtoReflect.Descriptor instead.
 func (*Shorten) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{81}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Shorten) GetTimersRevision() uint64 {
@@ -8318,7 +8424,7 @@ type ClusterStarted struct {
 
 func (x *ClusterStarted) Reset() {
 	*x = ClusterStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8330,7 +8436,7 @@ func (x *ClusterStarted) String() string {
 func (*ClusterStarted) ProtoMessage() {}
 
 func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[82]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8343,7 +8449,7 @@ func (x *ClusterStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterStarted.ProtoReflect.Descriptor instead.
 func (*ClusterStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{82}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ClusterStarted) GetNode() string {
@@ -8377,7 +8483,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8389,7 +8495,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[83]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8402,7 +8508,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{83}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Note) GetEvents() []*messages.Event {
@@ -8429,7 +8535,7 @@ type Audit struct {
 
 func (x *Audit) Reset() {
 	*x = Audit{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8441,7 +8547,7 @@ func (x *Audit) String() string {
 func (*Audit) ProtoMessage() {}
 
 func (x *Audit) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[84]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8454,7 +8560,7 @@ func (x *Audit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Audit.ProtoReflect.Descriptor instead.
 func (*Audit) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{84}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Audit) GetWho() string {
@@ -8495,7 +8601,7 @@ type Invite struct {
 
 func (x *Invite) Reset() {
 	*x = Invite{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8507,7 +8613,7 @@ func (x *Invite) String() string {
 func (*Invite) ProtoMessage() {}
 
 func (x *Invite) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[85]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8520,7 +8626,7 @@ func (x *Invite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invite.ProtoReflect.Descriptor instead.
 func (*Invite) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{85}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Invite) GetInvitation() *Invitation {
@@ -8542,7 +8648,7 @@ type Enroll struct {
 
 func (x *Enroll) Reset() {
 	*x = Enroll{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8554,7 +8660,7 @@ func (x *Enroll) String() string {
 func (*Enroll) ProtoMessage() {}
 
 func (x *Enroll) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[86]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8567,7 +8673,7 @@ func (x *Enroll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Enroll.ProtoReflect.Descriptor instead.
 func (*Enroll) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{86}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Enroll) GetId() string {
@@ -8594,7 +8700,7 @@ type Withdraw struct {
 
 func (x *Withdraw) Reset() {
 	*x = Withdraw{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8606,7 +8712,7 @@ func (x *Withdraw) String() string {
 func (*Withdraw) ProtoMessage() {}
 
 func (x *Withdraw) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[87]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8619,7 +8725,7 @@ func (x *Withdraw) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Withdraw.ProtoReflect.Descriptor instead.
 func (*Withdraw) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{87}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Withdraw) GetId() string {
@@ -8642,7 +8748,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8654,7 +8760,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[88]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8667,7 +8773,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{88}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RemoveNode) GetNode() string {
@@ -8694,7 +8800,7 @@ type SetUser struct {
 
 func (x *SetUser) Reset() {
 	*x = SetUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8706,7 +8812,7 @@ func (x *SetUser) String() string {
 func (*SetUser) ProtoMessage() {}
 
 func (x *SetUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[89]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8719,7 +8825,7 @@ func (x *SetUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUser.ProtoReflect.Descriptor instead.
 func (*SetUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{89}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SetUser) GetUser() *messages.User {
@@ -8739,7 +8845,7 @@ type DeleteUser struct {
 
 func (x *DeleteUser) Reset() {
 	*x = DeleteUser{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8751,7 +8857,7 @@ func (x *DeleteUser) String() string {
 func (*DeleteUser) ProtoMessage() {}
 
 func (x *DeleteUser) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[90]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8764,7 +8870,7 @@ func (x *DeleteUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUser.ProtoReflect.Descriptor instead.
 func (*DeleteUser) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{90}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DeleteUser) GetName() string {
@@ -8785,7 +8891,7 @@ type Stand struct {
 
 func (x *Stand) Reset() {
 	*x = Stand{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8797,7 +8903,7 @@ func (x *Stand) String() string {
 func (*Stand) ProtoMessage() {}
 
 func (x *Stand) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[91]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8810,7 +8916,7 @@ func (x *Stand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stand.ProtoReflect.Descriptor instead.
 func (*Stand) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{91}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Stand) GetNode() string {
@@ -8841,7 +8947,7 @@ type Rotate struct {
 
 func (x *Rotate) Reset() {
 	*x = Rotate{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8853,7 +8959,7 @@ func (x *Rotate) String() string {
 func (*Rotate) ProtoMessage() {}
 
 func (x *Rotate) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[92]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8866,7 +8972,7 @@ func (x *Rotate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rotate.ProtoReflect.Descriptor instead.
 func (*Rotate) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{92}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Rotate) GetWhat() Rotate_What {
@@ -8900,7 +9006,7 @@ type Destroy struct {
 
 func (x *Destroy) Reset() {
 	*x = Destroy{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8912,7 +9018,7 @@ func (x *Destroy) String() string {
 func (*Destroy) ProtoMessage() {}
 
 func (x *Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[93]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8925,7 +9031,7 @@ func (x *Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destroy.ProtoReflect.Descriptor instead.
 func (*Destroy) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{93}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Destroy) GetName() string {
@@ -8949,7 +9055,7 @@ type FenceStarted struct {
 
 func (x *FenceStarted) Reset() {
 	*x = FenceStarted{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8961,7 +9067,7 @@ func (x *FenceStarted) String() string {
 func (*FenceStarted) ProtoMessage() {}
 
 func (x *FenceStarted) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[94]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8974,7 +9080,7 @@ func (x *FenceStarted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceStarted.ProtoReflect.Descriptor instead.
 func (*FenceStarted) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{94}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *FenceStarted) GetNode() string {
@@ -9021,7 +9127,7 @@ type FenceDone struct {
 
 func (x *FenceDone) Reset() {
 	*x = FenceDone{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9033,7 +9139,7 @@ func (x *FenceDone) String() string {
 func (*FenceDone) ProtoMessage() {}
 
 func (x *FenceDone) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[95]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9046,7 +9152,7 @@ func (x *FenceDone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceDone.ProtoReflect.Descriptor instead.
 func (*FenceDone) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{95}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *FenceDone) GetNumber() uint64 {
@@ -9097,7 +9203,7 @@ type Unfence struct {
 
 func (x *Unfence) Reset() {
 	*x = Unfence{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9109,7 +9215,7 @@ func (x *Unfence) String() string {
 func (*Unfence) ProtoMessage() {}
 
 func (x *Unfence) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[96]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9122,7 +9228,7 @@ func (x *Unfence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unfence.ProtoReflect.Descriptor instead.
 func (*Unfence) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{96}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Unfence) GetNode() string {
@@ -9159,7 +9265,7 @@ type ConfirmDown struct {
 
 func (x *ConfirmDown) Reset() {
 	*x = ConfirmDown{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9171,7 +9277,7 @@ func (x *ConfirmDown) String() string {
 func (*ConfirmDown) ProtoMessage() {}
 
 func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[97]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9184,7 +9290,7 @@ func (x *ConfirmDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmDown.ProtoReflect.Descriptor instead.
 func (*ConfirmDown) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{97}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ConfirmDown) GetNode() string {
@@ -9220,7 +9326,7 @@ type Backup struct {
 
 func (x *Backup) Reset() {
 	*x = Backup{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9232,7 +9338,7 @@ func (x *Backup) String() string {
 func (*Backup) ProtoMessage() {}
 
 func (x *Backup) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[98]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9245,7 +9351,7 @@ func (x *Backup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Backup.ProtoReflect.Descriptor instead.
 func (*Backup) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{98}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Backup) GetState() []byte {
@@ -9276,7 +9382,7 @@ type SealedAuthority struct {
 
 func (x *SealedAuthority) Reset() {
 	*x = SealedAuthority{}
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9288,7 +9394,7 @@ func (x *SealedAuthority) String() string {
 func (*SealedAuthority) ProtoMessage() {}
 
 func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[99]
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9301,7 +9407,7 @@ func (x *SealedAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SealedAuthority.ProtoReflect.Descriptor instead.
 func (*SealedAuthority) Descriptor() ([]byte, []int) {
-	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{99}
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *SealedAuthority) GetSalt() []byte {
@@ -9329,14 +9435,15 @@ var File_internal_cluster_state_statepb_state_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a api/holdfast/v1/lockspaces.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a*internal/cluster/state/statepb/sites.proto\"\x96\"\n" +
+	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a api/holdfast/v1/lockspaces.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a*internal/cluster/state/statepb/sites.proto\"\xdf\"\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.holdfast.v1.ClusterR\acluster\x129\n" +
 	"\x05nodes\x18\x03 \x03(\v2#.holdfast.state.v1.State.NodesEntryR\x05nodes\x129\n" +
 	"\x05types\x18\x04 \x03(\v2#.holdfast.state.v1.State.TypesEntryR\x05types\x12<\n" +
 	"\x06groups\x18\x05 \x03(\v2$.holdfast.state.v1.State.GroupsEntryR\x06groups\x12'\n" +
-	"\x0fconfig_revision\x18\x06 \x01(\x04R\x0econfigRevision\x12+\n" +
+	"\x0fconfig_revision\x18\x06 \x01(\x04R\x0econfigRevision\x12G\n" +
+	"\x0econfig_history\x18x \x03(\v2 .holdfast.state.v1.ConfigVersionR\rconfigHistory\x12+\n" +
 	"\x04view\x18\a \x01(\v2\x17.holdfast.state.v1.ViewR\x04view\x12B\n" +
 	"\blearners\x18\b \x03(\v2&.holdfast.state.v1.State.LearnersEntryR\blearners\x12 \n" +
 	"\fnext_raft_id\x18\t \x01(\x04R\n" +
@@ -9461,7 +9568,17 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10UntilRebootEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"s\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xf0\x01\n" +
+	"\rConfigVersion\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x17\n" +
+	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12(\n" +
+	"\x02by\x18\x03 \x01(\v2\x18.holdfast.state.v1.AuditR\x02by\x12\x1b\n" +
+	"\x06before\x18\x04 \x01(\fB\x03\x80\x01\x01R\x06before\x12\x1f\n" +
+	"\vadded_nodes\x18\x05 \x03(\tR\n" +
+	"addedNodes\x12\x1f\n" +
+	"\vadded_types\x18\x06 \x03(\tR\n" +
+	"addedTypes\x12!\n" +
+	"\fadded_groups\x18\a \x03(\tR\vaddedGroups\"s\n" +
 	"\x10SetNodeAttribute\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -10254,7 +10371,7 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 139)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(RotationPhase)(0),                      // 0: holdfast.state.v1.RotationPhase
 	(NodePhase)(0),                          // 1: holdfast.state.v1.NodePhase
@@ -10265,389 +10382,392 @@ var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(Rotate_What)(0),                        // 6: holdfast.state.v1.Rotate.What
 	(*State)(nil),                           // 7: holdfast.state.v1.State
 	(*NodeAttributes)(nil),                  // 8: holdfast.state.v1.NodeAttributes
-	(*SetNodeAttribute)(nil),                // 9: holdfast.state.v1.SetNodeAttribute
-	(*Clone)(nil),                           // 10: holdfast.state.v1.Clone
-	(*Copy)(nil),                            // 11: holdfast.state.v1.Copy
-	(*CloneNotification)(nil),               // 12: holdfast.state.v1.CloneNotification
-	(*TellClone)(nil),                       // 13: holdfast.state.v1.TellClone
-	(*Password)(nil),                        // 14: holdfast.state.v1.Password
-	(*SetPassword)(nil),                     // 15: holdfast.state.v1.SetPassword
-	(*EndSession)(nil),                      // 16: holdfast.state.v1.EndSession
-	(*DiskGroupRecord)(nil),                 // 17: holdfast.state.v1.DiskGroupRecord
-	(*Signal)(nil),                          // 18: holdfast.state.v1.Signal
-	(*SignalValue)(nil),                     // 19: holdfast.state.v1.SignalValue
-	(*TriggerRun)(nil),                      // 20: holdfast.state.v1.TriggerRun
-	(*Freeze)(nil),                          // 21: holdfast.state.v1.Freeze
-	(*Witness)(nil),                         // 22: holdfast.state.v1.Witness
-	(*FormerPoints)(nil),                    // 23: holdfast.state.v1.FormerPoints
-	(*Points)(nil),                          // 24: holdfast.state.v1.Points
-	(*Invitation)(nil),                      // 25: holdfast.state.v1.Invitation
-	(*Secret)(nil),                          // 26: holdfast.state.v1.Secret
-	(*Rotation)(nil),                        // 27: holdfast.state.v1.Rotation
-	(*Standing)(nil),                        // 28: holdfast.state.v1.Standing
-	(*PointTrouble)(nil),                    // 29: holdfast.state.v1.PointTrouble
-	(*Requests)(nil),                        // 30: holdfast.state.v1.Requests
-	(*View)(nil),                            // 31: holdfast.state.v1.View
-	(*Member)(nil),                          // 32: holdfast.state.v1.Member
-	(*NodeStatus)(nil),                      // 33: holdfast.state.v1.NodeStatus
-	(*Pace)(nil),                            // 34: holdfast.state.v1.Pace
-	(*Fence)(nil),                           // 35: holdfast.state.v1.Fence
-	(*Silence)(nil),                         // 36: holdfast.state.v1.Silence
-	(*GroupStatus)(nil),                     // 37: holdfast.state.v1.GroupStatus
-	(*Instance)(nil),                        // 38: holdfast.state.v1.Instance
-	(*Lead)(nil),                            // 39: holdfast.state.v1.Lead
-	(*CatchUp)(nil),                         // 40: holdfast.state.v1.CatchUp
-	(*GroupOnNode)(nil),                     // 41: holdfast.state.v1.GroupOnNode
-	(*Command)(nil),                         // 42: holdfast.state.v1.Command
-	(*CancelOperation)(nil),                 // 43: holdfast.state.v1.CancelOperation
-	(*Steady)(nil),                          // 44: holdfast.state.v1.Steady
-	(*EndJoin)(nil),                         // 45: holdfast.state.v1.EndJoin
-	(*WantPoints)(nil),                      // 46: holdfast.state.v1.WantPoints
-	(*SetPointPaths)(nil),                   // 47: holdfast.state.v1.SetPointPaths
-	(*SetPoints)(nil),                       // 48: holdfast.state.v1.SetPoints
-	(*Configure)(nil),                       // 49: holdfast.state.v1.Configure
-	(*GuardStarted)(nil),                    // 50: holdfast.state.v1.GuardStarted
-	(*Statement)(nil),                       // 51: holdfast.state.v1.Statement
-	(*Evict)(nil),                           // 52: holdfast.state.v1.Evict
-	(*Evictee)(nil),                         // 53: holdfast.state.v1.Evictee
-	(*Stays)(nil),                           // 54: holdfast.state.v1.Stays
-	(*Leave)(nil),                           // 55: holdfast.state.v1.Leave
-	(*Join)(nil),                            // 56: holdfast.state.v1.Join
-	(*Promote)(nil),                         // 57: holdfast.state.v1.Promote
-	(*Proven)(nil),                          // 58: holdfast.state.v1.Proven
-	(*Report)(nil),                          // 59: holdfast.state.v1.Report
-	(*GroupReport)(nil),                     // 60: holdfast.state.v1.GroupReport
-	(*Plan)(nil),                            // 61: holdfast.state.v1.Plan
-	(*LoadChange)(nil),                      // 62: holdfast.state.v1.LoadChange
-	(*Order)(nil),                           // 63: holdfast.state.v1.Order
-	(*Migration)(nil),                       // 64: holdfast.state.v1.Migration
-	(*GroupChange)(nil),                     // 65: holdfast.state.v1.GroupChange
-	(*PlaceChange)(nil),                     // 66: holdfast.state.v1.PlaceChange
-	(*GroupFlags)(nil),                      // 67: holdfast.state.v1.GroupFlags
-	(*OperationChange)(nil),                 // 68: holdfast.state.v1.OperationChange
-	(*Operate)(nil),                         // 69: holdfast.state.v1.Operate
-	(*SetFrozen)(nil),                       // 70: holdfast.state.v1.SetFrozen
-	(*TriggerDone)(nil),                     // 71: holdfast.state.v1.TriggerDone
-	(*Notified)(nil),                        // 72: holdfast.state.v1.Notified
-	(*SetSignal)(nil),                       // 73: holdfast.state.v1.SetSignal
-	(*WriteDiskGroup)(nil),                  // 74: holdfast.state.v1.WriteDiskGroup
-	(*SetLoad)(nil),                         // 75: holdfast.state.v1.SetLoad
-	(*Enable)(nil),                          // 76: holdfast.state.v1.Enable
-	(*SetSwitching)(nil),                    // 77: holdfast.state.v1.SetSwitching
-	(*ClearAdminWait)(nil),                  // 78: holdfast.state.v1.ClearAdminWait
-	(*SetMaintenance)(nil),                  // 79: holdfast.state.v1.SetMaintenance
-	(*OperationDone)(nil),                   // 80: holdfast.state.v1.OperationDone
-	(*Clear)(nil),                           // 81: holdfast.state.v1.Clear
-	(*Flush)(nil),                           // 82: holdfast.state.v1.Flush
-	(*Probe)(nil),                           // 83: holdfast.state.v1.Probe
-	(*AnnounceSilence)(nil),                 // 84: holdfast.state.v1.AnnounceSilence
-	(*SilenceOver)(nil),                     // 85: holdfast.state.v1.SilenceOver
-	(*TimersSettled)(nil),                   // 86: holdfast.state.v1.TimersSettled
-	(*SetPace)(nil),                         // 87: holdfast.state.v1.SetPace
-	(*Shorten)(nil),                         // 88: holdfast.state.v1.Shorten
-	(*ClusterStarted)(nil),                  // 89: holdfast.state.v1.ClusterStarted
-	(*Note)(nil),                            // 90: holdfast.state.v1.Note
-	(*Audit)(nil),                           // 91: holdfast.state.v1.Audit
-	(*Invite)(nil),                          // 92: holdfast.state.v1.Invite
-	(*Enroll)(nil),                          // 93: holdfast.state.v1.Enroll
-	(*Withdraw)(nil),                        // 94: holdfast.state.v1.Withdraw
-	(*RemoveNode)(nil),                      // 95: holdfast.state.v1.RemoveNode
-	(*SetUser)(nil),                         // 96: holdfast.state.v1.SetUser
-	(*DeleteUser)(nil),                      // 97: holdfast.state.v1.DeleteUser
-	(*Stand)(nil),                           // 98: holdfast.state.v1.Stand
-	(*Rotate)(nil),                          // 99: holdfast.state.v1.Rotate
-	(*Destroy)(nil),                         // 100: holdfast.state.v1.Destroy
-	(*FenceStarted)(nil),                    // 101: holdfast.state.v1.FenceStarted
-	(*FenceDone)(nil),                       // 102: holdfast.state.v1.FenceDone
-	(*Unfence)(nil),                         // 103: holdfast.state.v1.Unfence
-	(*ConfirmDown)(nil),                     // 104: holdfast.state.v1.ConfirmDown
-	(*Backup)(nil),                          // 105: holdfast.state.v1.Backup
-	(*SealedAuthority)(nil),                 // 106: holdfast.state.v1.SealedAuthority
-	nil,                                     // 107: holdfast.state.v1.State.NodesEntry
-	nil,                                     // 108: holdfast.state.v1.State.TypesEntry
-	nil,                                     // 109: holdfast.state.v1.State.GroupsEntry
-	nil,                                     // 110: holdfast.state.v1.State.LearnersEntry
-	nil,                                     // 111: holdfast.state.v1.State.NodeStatusEntry
-	nil,                                     // 112: holdfast.state.v1.State.GroupStatusEntry
-	nil,                                     // 113: holdfast.state.v1.State.RequestsEntry
-	nil,                                     // 114: holdfast.state.v1.State.CertificatesEntry
-	nil,                                     // 115: holdfast.state.v1.State.InvitationsEntry
-	nil,                                     // 116: holdfast.state.v1.State.UsersEntry
-	nil,                                     // 117: holdfast.state.v1.State.StandingsEntry
-	nil,                                     // 118: holdfast.state.v1.State.NotifiedEntry
-	nil,                                     // 119: holdfast.state.v1.State.SignalsEntry
-	nil,                                     // 120: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                                     // 121: holdfast.state.v1.State.PasswordsEntry
-	nil,                                     // 122: holdfast.state.v1.State.EndedSessionsEntry
-	nil,                                     // 123: holdfast.state.v1.State.NodeAttributesEntry
-	nil,                                     // 124: holdfast.state.v1.State.ClonesEntry
-	nil,                                     // 125: holdfast.state.v1.State.MountedEntry
-	nil,                                     // 126: holdfast.state.v1.NodeAttributes.ForeverEntry
-	nil,                                     // 127: holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	nil,                                     // 128: holdfast.state.v1.Clone.CopiesEntry
-	nil,                                     // 129: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                                     // 130: holdfast.state.v1.Signal.NodesEntry
-	nil,                                     // 131: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                                     // 132: holdfast.state.v1.Witness.TroublesEntry
-	nil,                                     // 133: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                                     // 134: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                                     // 135: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                                     // 136: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                                     // 137: holdfast.state.v1.Instance.VetoesEntry
-	nil,                                     // 138: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                                     // 139: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                                     // 140: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                                     // 141: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                                     // 142: holdfast.state.v1.Plan.ResetsEntry
-	nil,                                     // 143: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                                     // 144: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                                     // 145: holdfast.state.v1.SetLoad.LoadEntry
-	(*messages.Cluster)(nil),                // 146: holdfast.v1.Cluster
-	(*messages.Operation)(nil),              // 147: holdfast.v1.Operation
-	(*messages.Event)(nil),                  // 148: holdfast.v1.Event
-	(*messages.Decision)(nil),               // 149: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),             // 150: google.protobuf.Duration
-	(*messages.FenceOperation)(nil),         // 151: holdfast.v1.FenceOperation
-	(*messages.Lockspaces)(nil),             // 152: holdfast.v1.Lockspaces
-	(*Sites)(nil),                           // 153: holdfast.state.v1.Sites
-	(messages.SignalState)(0),               // 154: holdfast.v1.SignalState
-	(*messages.CoordinationPoint)(nil),      // 155: holdfast.v1.CoordinationPoint
-	(*messages.Node)(nil),                   // 156: holdfast.v1.Node
-	(messages.Replication)(0),               // 157: holdfast.v1.Replication
-	(*messages.Follower)(nil),               // 158: holdfast.v1.Follower
-	(messages.Want)(0),                      // 159: holdfast.v1.Want
-	(*messages.ChangeMountedFSRequest)(nil), // 160: holdfast.v1.ChangeMountedFSRequest
-	(*messages.ChangeLockspaceRequest)(nil), // 161: holdfast.v1.ChangeLockspaceRequest
-	(*ChangeSites)(nil),                     // 162: holdfast.state.v1.ChangeSites
-	(*messages.Configuration)(nil),          // 163: holdfast.v1.Configuration
-	(messages.OperationState)(0),            // 164: holdfast.v1.OperationState
-	(*messages.User)(nil),                   // 165: holdfast.v1.User
-	(messages.FenceResult)(0),               // 166: holdfast.v1.FenceResult
-	(*messages.ResourceType)(nil),           // 167: holdfast.v1.ResourceType
-	(*messages.Group)(nil),                  // 168: holdfast.v1.Group
-	(*messages.MountedFS)(nil),              // 169: holdfast.v1.MountedFS
-	(*messages.ResourceStatus)(nil),         // 170: holdfast.v1.ResourceStatus
+	(*ConfigVersion)(nil),                   // 9: holdfast.state.v1.ConfigVersion
+	(*SetNodeAttribute)(nil),                // 10: holdfast.state.v1.SetNodeAttribute
+	(*Clone)(nil),                           // 11: holdfast.state.v1.Clone
+	(*Copy)(nil),                            // 12: holdfast.state.v1.Copy
+	(*CloneNotification)(nil),               // 13: holdfast.state.v1.CloneNotification
+	(*TellClone)(nil),                       // 14: holdfast.state.v1.TellClone
+	(*Password)(nil),                        // 15: holdfast.state.v1.Password
+	(*SetPassword)(nil),                     // 16: holdfast.state.v1.SetPassword
+	(*EndSession)(nil),                      // 17: holdfast.state.v1.EndSession
+	(*DiskGroupRecord)(nil),                 // 18: holdfast.state.v1.DiskGroupRecord
+	(*Signal)(nil),                          // 19: holdfast.state.v1.Signal
+	(*SignalValue)(nil),                     // 20: holdfast.state.v1.SignalValue
+	(*TriggerRun)(nil),                      // 21: holdfast.state.v1.TriggerRun
+	(*Freeze)(nil),                          // 22: holdfast.state.v1.Freeze
+	(*Witness)(nil),                         // 23: holdfast.state.v1.Witness
+	(*FormerPoints)(nil),                    // 24: holdfast.state.v1.FormerPoints
+	(*Points)(nil),                          // 25: holdfast.state.v1.Points
+	(*Invitation)(nil),                      // 26: holdfast.state.v1.Invitation
+	(*Secret)(nil),                          // 27: holdfast.state.v1.Secret
+	(*Rotation)(nil),                        // 28: holdfast.state.v1.Rotation
+	(*Standing)(nil),                        // 29: holdfast.state.v1.Standing
+	(*PointTrouble)(nil),                    // 30: holdfast.state.v1.PointTrouble
+	(*Requests)(nil),                        // 31: holdfast.state.v1.Requests
+	(*View)(nil),                            // 32: holdfast.state.v1.View
+	(*Member)(nil),                          // 33: holdfast.state.v1.Member
+	(*NodeStatus)(nil),                      // 34: holdfast.state.v1.NodeStatus
+	(*Pace)(nil),                            // 35: holdfast.state.v1.Pace
+	(*Fence)(nil),                           // 36: holdfast.state.v1.Fence
+	(*Silence)(nil),                         // 37: holdfast.state.v1.Silence
+	(*GroupStatus)(nil),                     // 38: holdfast.state.v1.GroupStatus
+	(*Instance)(nil),                        // 39: holdfast.state.v1.Instance
+	(*Lead)(nil),                            // 40: holdfast.state.v1.Lead
+	(*CatchUp)(nil),                         // 41: holdfast.state.v1.CatchUp
+	(*GroupOnNode)(nil),                     // 42: holdfast.state.v1.GroupOnNode
+	(*Command)(nil),                         // 43: holdfast.state.v1.Command
+	(*CancelOperation)(nil),                 // 44: holdfast.state.v1.CancelOperation
+	(*Steady)(nil),                          // 45: holdfast.state.v1.Steady
+	(*EndJoin)(nil),                         // 46: holdfast.state.v1.EndJoin
+	(*WantPoints)(nil),                      // 47: holdfast.state.v1.WantPoints
+	(*SetPointPaths)(nil),                   // 48: holdfast.state.v1.SetPointPaths
+	(*SetPoints)(nil),                       // 49: holdfast.state.v1.SetPoints
+	(*Configure)(nil),                       // 50: holdfast.state.v1.Configure
+	(*GuardStarted)(nil),                    // 51: holdfast.state.v1.GuardStarted
+	(*Statement)(nil),                       // 52: holdfast.state.v1.Statement
+	(*Evict)(nil),                           // 53: holdfast.state.v1.Evict
+	(*Evictee)(nil),                         // 54: holdfast.state.v1.Evictee
+	(*Stays)(nil),                           // 55: holdfast.state.v1.Stays
+	(*Leave)(nil),                           // 56: holdfast.state.v1.Leave
+	(*Join)(nil),                            // 57: holdfast.state.v1.Join
+	(*Promote)(nil),                         // 58: holdfast.state.v1.Promote
+	(*Proven)(nil),                          // 59: holdfast.state.v1.Proven
+	(*Report)(nil),                          // 60: holdfast.state.v1.Report
+	(*GroupReport)(nil),                     // 61: holdfast.state.v1.GroupReport
+	(*Plan)(nil),                            // 62: holdfast.state.v1.Plan
+	(*LoadChange)(nil),                      // 63: holdfast.state.v1.LoadChange
+	(*Order)(nil),                           // 64: holdfast.state.v1.Order
+	(*Migration)(nil),                       // 65: holdfast.state.v1.Migration
+	(*GroupChange)(nil),                     // 66: holdfast.state.v1.GroupChange
+	(*PlaceChange)(nil),                     // 67: holdfast.state.v1.PlaceChange
+	(*GroupFlags)(nil),                      // 68: holdfast.state.v1.GroupFlags
+	(*OperationChange)(nil),                 // 69: holdfast.state.v1.OperationChange
+	(*Operate)(nil),                         // 70: holdfast.state.v1.Operate
+	(*SetFrozen)(nil),                       // 71: holdfast.state.v1.SetFrozen
+	(*TriggerDone)(nil),                     // 72: holdfast.state.v1.TriggerDone
+	(*Notified)(nil),                        // 73: holdfast.state.v1.Notified
+	(*SetSignal)(nil),                       // 74: holdfast.state.v1.SetSignal
+	(*WriteDiskGroup)(nil),                  // 75: holdfast.state.v1.WriteDiskGroup
+	(*SetLoad)(nil),                         // 76: holdfast.state.v1.SetLoad
+	(*Enable)(nil),                          // 77: holdfast.state.v1.Enable
+	(*SetSwitching)(nil),                    // 78: holdfast.state.v1.SetSwitching
+	(*ClearAdminWait)(nil),                  // 79: holdfast.state.v1.ClearAdminWait
+	(*SetMaintenance)(nil),                  // 80: holdfast.state.v1.SetMaintenance
+	(*OperationDone)(nil),                   // 81: holdfast.state.v1.OperationDone
+	(*Clear)(nil),                           // 82: holdfast.state.v1.Clear
+	(*Flush)(nil),                           // 83: holdfast.state.v1.Flush
+	(*Probe)(nil),                           // 84: holdfast.state.v1.Probe
+	(*AnnounceSilence)(nil),                 // 85: holdfast.state.v1.AnnounceSilence
+	(*SilenceOver)(nil),                     // 86: holdfast.state.v1.SilenceOver
+	(*TimersSettled)(nil),                   // 87: holdfast.state.v1.TimersSettled
+	(*SetPace)(nil),                         // 88: holdfast.state.v1.SetPace
+	(*Shorten)(nil),                         // 89: holdfast.state.v1.Shorten
+	(*ClusterStarted)(nil),                  // 90: holdfast.state.v1.ClusterStarted
+	(*Note)(nil),                            // 91: holdfast.state.v1.Note
+	(*Audit)(nil),                           // 92: holdfast.state.v1.Audit
+	(*Invite)(nil),                          // 93: holdfast.state.v1.Invite
+	(*Enroll)(nil),                          // 94: holdfast.state.v1.Enroll
+	(*Withdraw)(nil),                        // 95: holdfast.state.v1.Withdraw
+	(*RemoveNode)(nil),                      // 96: holdfast.state.v1.RemoveNode
+	(*SetUser)(nil),                         // 97: holdfast.state.v1.SetUser
+	(*DeleteUser)(nil),                      // 98: holdfast.state.v1.DeleteUser
+	(*Stand)(nil),                           // 99: holdfast.state.v1.Stand
+	(*Rotate)(nil),                          // 100: holdfast.state.v1.Rotate
+	(*Destroy)(nil),                         // 101: holdfast.state.v1.Destroy
+	(*FenceStarted)(nil),                    // 102: holdfast.state.v1.FenceStarted
+	(*FenceDone)(nil),                       // 103: holdfast.state.v1.FenceDone
+	(*Unfence)(nil),                         // 104: holdfast.state.v1.Unfence
+	(*ConfirmDown)(nil),                     // 105: holdfast.state.v1.ConfirmDown
+	(*Backup)(nil),                          // 106: holdfast.state.v1.Backup
+	(*SealedAuthority)(nil),                 // 107: holdfast.state.v1.SealedAuthority
+	nil,                                     // 108: holdfast.state.v1.State.NodesEntry
+	nil,                                     // 109: holdfast.state.v1.State.TypesEntry
+	nil,                                     // 110: holdfast.state.v1.State.GroupsEntry
+	nil,                                     // 111: holdfast.state.v1.State.LearnersEntry
+	nil,                                     // 112: holdfast.state.v1.State.NodeStatusEntry
+	nil,                                     // 113: holdfast.state.v1.State.GroupStatusEntry
+	nil,                                     // 114: holdfast.state.v1.State.RequestsEntry
+	nil,                                     // 115: holdfast.state.v1.State.CertificatesEntry
+	nil,                                     // 116: holdfast.state.v1.State.InvitationsEntry
+	nil,                                     // 117: holdfast.state.v1.State.UsersEntry
+	nil,                                     // 118: holdfast.state.v1.State.StandingsEntry
+	nil,                                     // 119: holdfast.state.v1.State.NotifiedEntry
+	nil,                                     // 120: holdfast.state.v1.State.SignalsEntry
+	nil,                                     // 121: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                                     // 122: holdfast.state.v1.State.PasswordsEntry
+	nil,                                     // 123: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                                     // 124: holdfast.state.v1.State.NodeAttributesEntry
+	nil,                                     // 125: holdfast.state.v1.State.ClonesEntry
+	nil,                                     // 126: holdfast.state.v1.State.MountedEntry
+	nil,                                     // 127: holdfast.state.v1.NodeAttributes.ForeverEntry
+	nil,                                     // 128: holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	nil,                                     // 129: holdfast.state.v1.Clone.CopiesEntry
+	nil,                                     // 130: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                                     // 131: holdfast.state.v1.Signal.NodesEntry
+	nil,                                     // 132: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                                     // 133: holdfast.state.v1.Witness.TroublesEntry
+	nil,                                     // 134: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                                     // 135: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                                     // 136: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                                     // 137: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                                     // 138: holdfast.state.v1.Instance.VetoesEntry
+	nil,                                     // 139: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                                     // 140: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                                     // 141: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                                     // 142: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                                     // 143: holdfast.state.v1.Plan.ResetsEntry
+	nil,                                     // 144: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                                     // 145: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                                     // 146: holdfast.state.v1.SetLoad.LoadEntry
+	(*messages.Cluster)(nil),                // 147: holdfast.v1.Cluster
+	(*messages.Operation)(nil),              // 148: holdfast.v1.Operation
+	(*messages.Event)(nil),                  // 149: holdfast.v1.Event
+	(*messages.Decision)(nil),               // 150: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),             // 151: google.protobuf.Duration
+	(*messages.FenceOperation)(nil),         // 152: holdfast.v1.FenceOperation
+	(*messages.Lockspaces)(nil),             // 153: holdfast.v1.Lockspaces
+	(*Sites)(nil),                           // 154: holdfast.state.v1.Sites
+	(messages.SignalState)(0),               // 155: holdfast.v1.SignalState
+	(*messages.CoordinationPoint)(nil),      // 156: holdfast.v1.CoordinationPoint
+	(*messages.Node)(nil),                   // 157: holdfast.v1.Node
+	(messages.Replication)(0),               // 158: holdfast.v1.Replication
+	(*messages.Follower)(nil),               // 159: holdfast.v1.Follower
+	(messages.Want)(0),                      // 160: holdfast.v1.Want
+	(*messages.ChangeMountedFSRequest)(nil), // 161: holdfast.v1.ChangeMountedFSRequest
+	(*messages.ChangeLockspaceRequest)(nil), // 162: holdfast.v1.ChangeLockspaceRequest
+	(*ChangeSites)(nil),                     // 163: holdfast.state.v1.ChangeSites
+	(*messages.Configuration)(nil),          // 164: holdfast.v1.Configuration
+	(messages.OperationState)(0),            // 165: holdfast.v1.OperationState
+	(*messages.User)(nil),                   // 166: holdfast.v1.User
+	(messages.FenceResult)(0),               // 167: holdfast.v1.FenceResult
+	(*messages.ResourceType)(nil),           // 168: holdfast.v1.ResourceType
+	(*messages.Group)(nil),                  // 169: holdfast.v1.Group
+	(*messages.MountedFS)(nil),              // 170: holdfast.v1.MountedFS
+	(*messages.ResourceStatus)(nil),         // 171: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	146, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
-	107, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
-	108, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
-	109, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
-	31,  // 4: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
-	110, // 5: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
-	111, // 6: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
-	112, // 7: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	147, // 8: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	148, // 9: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	149, // 10: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	150, // 11: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
-	32,  // 12: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
-	113, // 13: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
-	22,  // 14: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
-	114, // 15: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
-	115, // 16: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
-	116, // 17: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
-	27,  // 18: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
-	27,  // 19: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
-	117, // 20: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	151, // 21: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
-	20,  // 22: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
-	118, // 23: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
-	119, // 24: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
-	120, // 25: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
-	121, // 26: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
-	122, // 27: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
-	123, // 28: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
-	124, // 29: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
-	125, // 30: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
-	152, // 31: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
-	153, // 32: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
-	126, // 33: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
-	127, // 34: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	128, // 35: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
-	12,  // 36: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 37: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
-	12,  // 38: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 39: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
-	14,  // 40: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
-	129, // 41: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	130, // 42: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	154, // 43: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	150, // 44: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	131, // 45: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	150, // 46: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	155, // 47: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
-	24,  // 48: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
-	23,  // 49: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	132, // 50: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	155, // 51: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	155, // 52: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	156, // 53: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
-	0,   // 54: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
-	26,  // 55: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
-	26,  // 56: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
-	26,  // 57: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
-	29,  // 58: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
-	5,   // 59: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
-	32,  // 60: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	150, // 61: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
-	1,   // 62: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
-	35,  // 63: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
-	36,  // 64: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	133, // 65: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	21,  // 66: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	34,  // 67: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	150, // 68: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	150, // 69: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
-	2,   // 70: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	150, // 71: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	134, // 72: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	135, // 73: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
-	21,  // 74: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	136, // 75: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	137, // 76: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
-	39,  // 77: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
-	40,  // 78: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
-	157, // 79: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
-	158, // 80: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
-	159, // 81: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	138, // 82: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	139, // 83: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	64,  // 84: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	49,  // 85: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	50,  // 86: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	52,  // 87: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	54,  // 88: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	55,  // 89: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	56,  // 90: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	57,  // 91: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	58,  // 92: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	59,  // 93: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	61,  // 94: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	69,  // 95: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	70,  // 96: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	81,  // 97: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	84,  // 98: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	85,  // 99: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	86,  // 100: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	90,  // 101: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	82,  // 102: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	83,  // 103: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	89,  // 104: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	48,  // 105: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	46,  // 106: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	47,  // 107: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	87,  // 108: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	88,  // 109: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	44,  // 110: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	45,  // 111: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	92,  // 112: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	93,  // 113: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	94,  // 114: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	95,  // 115: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	96,  // 116: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	97,  // 117: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	98,  // 118: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	99,  // 119: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	100, // 120: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	101, // 121: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	102, // 122: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	104, // 123: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	103, // 124: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	71,  // 125: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	72,  // 126: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	73,  // 127: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	75,  // 128: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	76,  // 129: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	77,  // 130: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	78,  // 131: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	79,  // 132: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	80,  // 133: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	74,  // 134: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	15,  // 135: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
-	16,  // 136: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
-	9,   // 137: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
-	13,  // 138: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
-	160, // 139: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
-	161, // 140: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
-	162, // 141: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
-	43,  // 142: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
-	91,  // 143: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	155, // 144: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	140, // 145: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	163, // 146: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	150, // 147: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	150, // 148: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	53,  // 149: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	51,  // 150: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	150, // 151: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	150, // 152: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 153: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	60,  // 154: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	141, // 155: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	63,  // 156: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	65,  // 157: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	149, // 158: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	68,  // 159: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	148, // 160: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	20,  // 161: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	66,  // 162: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	67,  // 163: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	142, // 164: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	81,  // 165: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	62,  // 166: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	159, // 167: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	143, // 168: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	64,  // 169: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 170: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	38,  // 171: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	164, // 172: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	147, // 173: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	21,  // 174: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	19,  // 175: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	144, // 176: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	145, // 177: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	150, // 178: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	34,  // 179: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	150, // 180: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	148, // 181: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	25,  // 182: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	165, // 183: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	28,  // 184: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	6,   // 185: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	26,  // 186: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	166, // 187: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	106, // 188: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	156, // 189: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	167, // 190: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	168, // 191: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	32,  // 192: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	33,  // 193: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	37,  // 194: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	30,  // 195: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	25,  // 196: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	165, // 197: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	28,  // 198: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	18,  // 199: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	17,  // 200: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	14,  // 201: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
-	8,   // 202: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
-	10,  // 203: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
-	169, // 204: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
-	11,  // 205: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
-	19,  // 206: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	5,   // 207: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	41,  // 208: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	38,  // 209: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	170, // 210: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	159, // 211: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	170, // 212: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	159, // 213: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	214, // [214:214] is the sub-list for method output_type
-	214, // [214:214] is the sub-list for method input_type
-	214, // [214:214] is the sub-list for extension type_name
-	214, // [214:214] is the sub-list for extension extendee
-	0,   // [0:214] is the sub-list for field type_name
+	147, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	108, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
+	109, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
+	110, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
+	9,   // 4: holdfast.state.v1.State.config_history:type_name -> holdfast.state.v1.ConfigVersion
+	32,  // 5: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
+	111, // 6: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
+	112, // 7: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
+	113, // 8: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
+	148, // 9: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	149, // 10: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	150, // 11: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	151, // 12: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	33,  // 13: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
+	114, // 14: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
+	23,  // 15: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
+	115, // 16: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
+	116, // 17: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
+	117, // 18: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
+	28,  // 19: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
+	28,  // 20: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
+	118, // 21: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
+	152, // 22: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	21,  // 23: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
+	119, // 24: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
+	120, // 25: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
+	121, // 26: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
+	122, // 27: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
+	123, // 28: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
+	124, // 29: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
+	125, // 30: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
+	126, // 31: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
+	153, // 32: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
+	154, // 33: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
+	127, // 34: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
+	128, // 35: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	92,  // 36: holdfast.state.v1.ConfigVersion.by:type_name -> holdfast.state.v1.Audit
+	129, // 37: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
+	13,  // 38: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 39: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
+	13,  // 40: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 41: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
+	15,  // 42: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
+	130, // 43: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	131, // 44: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	155, // 45: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	151, // 46: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	132, // 47: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	151, // 48: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	156, // 49: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	25,  // 50: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
+	24,  // 51: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
+	133, // 52: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	156, // 53: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	156, // 54: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	157, // 55: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	0,   // 56: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
+	27,  // 57: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
+	27,  // 58: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
+	27,  // 59: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
+	30,  // 60: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
+	5,   // 61: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
+	33,  // 62: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
+	151, // 63: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	1,   // 64: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
+	36,  // 65: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
+	37,  // 66: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
+	134, // 67: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	22,  // 68: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	35,  // 69: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
+	151, // 70: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	151, // 71: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	2,   // 72: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
+	151, // 73: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	135, // 74: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	136, // 75: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	22,  // 76: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	137, // 77: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	138, // 78: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	40,  // 79: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
+	41,  // 80: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
+	158, // 81: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
+	159, // 82: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
+	160, // 83: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	139, // 84: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	140, // 85: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	65,  // 86: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	50,  // 87: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	51,  // 88: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	53,  // 89: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	55,  // 90: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	56,  // 91: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	57,  // 92: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	58,  // 93: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	59,  // 94: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	60,  // 95: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	62,  // 96: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	70,  // 97: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	71,  // 98: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	82,  // 99: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	85,  // 100: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	86,  // 101: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	87,  // 102: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	91,  // 103: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	83,  // 104: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	84,  // 105: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	90,  // 106: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	49,  // 107: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	47,  // 108: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	48,  // 109: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	88,  // 110: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	89,  // 111: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	45,  // 112: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	46,  // 113: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	93,  // 114: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	94,  // 115: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	95,  // 116: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	96,  // 117: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	97,  // 118: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	98,  // 119: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	99,  // 120: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	100, // 121: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	101, // 122: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	102, // 123: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	103, // 124: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	105, // 125: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	104, // 126: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	72,  // 127: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	73,  // 128: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	74,  // 129: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	76,  // 130: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	77,  // 131: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	78,  // 132: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	79,  // 133: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	80,  // 134: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	81,  // 135: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	75,  // 136: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	16,  // 137: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
+	17,  // 138: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
+	10,  // 139: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
+	14,  // 140: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
+	161, // 141: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
+	162, // 142: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
+	163, // 143: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
+	44,  // 144: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
+	92,  // 145: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	156, // 146: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	141, // 147: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	164, // 148: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	151, // 149: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	151, // 150: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	54,  // 151: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	52,  // 152: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	151, // 153: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	151, // 154: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 155: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	61,  // 156: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	142, // 157: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	64,  // 158: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	66,  // 159: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	150, // 160: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	69,  // 161: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	149, // 162: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	21,  // 163: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	67,  // 164: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	68,  // 165: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	143, // 166: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	82,  // 167: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	63,  // 168: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	160, // 169: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	144, // 170: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	65,  // 171: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 172: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	39,  // 173: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	165, // 174: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	148, // 175: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	22,  // 176: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	20,  // 177: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	145, // 178: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	146, // 179: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	151, // 180: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	35,  // 181: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	151, // 182: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	149, // 183: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	26,  // 184: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	166, // 185: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	29,  // 186: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	6,   // 187: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	27,  // 188: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	167, // 189: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	107, // 190: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	157, // 191: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	168, // 192: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	169, // 193: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	33,  // 194: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	34,  // 195: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	38,  // 196: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	31,  // 197: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	26,  // 198: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	166, // 199: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	29,  // 200: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	19,  // 201: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	18,  // 202: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	15,  // 203: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	8,   // 204: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
+	11,  // 205: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
+	170, // 206: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
+	12,  // 207: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
+	20,  // 208: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	5,   // 209: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	42,  // 210: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	39,  // 211: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	171, // 212: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	160, // 213: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	171, // 214: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	160, // 215: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	216, // [216:216] is the sub-list for method output_type
+	216, // [216:216] is the sub-list for method input_type
+	216, // [216:216] is the sub-list for extension type_name
+	216, // [216:216] is the sub-list for extension extendee
+	0,   // [0:216] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -10656,12 +10776,12 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		return
 	}
 	file_internal_cluster_state_statepb_sites_proto_init()
-	file_internal_cluster_state_statepb_state_proto_msgTypes[6].OneofWrappers = []any{
+	file_internal_cluster_state_statepb_state_proto_msgTypes[7].OneofWrappers = []any{
 		(*TellClone_Announce)(nil),
 		(*TellClone_Role)(nil),
 		(*TellClone_Notified)(nil),
 	}
-	file_internal_cluster_state_statepb_state_proto_msgTypes[35].OneofWrappers = []any{
+	file_internal_cluster_state_statepb_state_proto_msgTypes[36].OneofWrappers = []any{
 		(*Command_Configure)(nil),
 		(*Command_GuardStarted)(nil),
 		(*Command_Evict)(nil),
@@ -10727,7 +10847,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   139,
+			NumMessages:   140,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
