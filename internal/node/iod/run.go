@@ -21,6 +21,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
+	"github.com/holdfast-ha/holdfast/internal/linux/footprint"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
@@ -212,6 +214,7 @@ func listen(ctx context.Context, path string, d *daemon) (*http.Server, error) {
 	}
 	mux := http.NewServeMux()
 	mux.Handle(iodpb.NewIodServiceHandler(d))
+	mux.Handle(apiserver.NewFootprintServiceHandler(footprint.Service{}))
 	s := &http.Server{
 		Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx }, ConnContext: withAsker,

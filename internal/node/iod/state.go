@@ -46,6 +46,7 @@ func (d *daemon) Scrub(_ context.Context, q *connect.Request[iodpb.ScrubRequest]
 		if err != nil {
 			return err
 		}
+		v.PaceScrub(q.Msg.Rate)
 		if err := v.Scrub(q.Msg.Stop, q.Msg.From); err != nil {
 			return connect.NewError(connect.CodeFailedPrecondition, err)
 		}

@@ -41,7 +41,7 @@ func TestNewVolumeIsBlank(t *testing.T) {
 			}
 		}
 		old.Close()
-		do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "data/old"})
+		do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "data/old", Purge: true})
 		do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "new", Size: 20 << 20, Rules: rules})
 		c := open("new")
 		for at := int64(0); at < c.Size(); at += part {
@@ -61,7 +61,7 @@ func TestNewVolumeIsBlank(t *testing.T) {
 			t.Errorf("after growing it begins with %q: %v", b[:4], err)
 		}
 		c.Close()
-		do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "data/new"})
+		do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "data/new", Purge: true})
 	}
 	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "data"})
 }

@@ -154,7 +154,7 @@ func TestLargeVolume(t *testing.T) {
 	l.snapshotCommands()
 	l.volumeCommands()
 	l.copyCommands()
-	l.step("delete", func() { do(l.host, l.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "v"}) })
+	l.step("delete", func() { do(l.host, l.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "v", Purge: true}) })
 }
 
 func (l largeHost) volumeCommands() {

@@ -53,7 +53,7 @@ func TestSpaceGoesBack(t *testing.T) {
 			do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", ReadPolicy: new(fmt.Sprint("prefer:", plex))})
 			h.io("v", "read -P 1 0 64k", "read -P 0 64k 4M", "read -P 1 4160k 4032k")
 		}
-		h.frees(half, files, func() { do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "v"}) })
+		h.frees(half, files, func() { do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "v", Purge: true}) })
 	}
 	h.io("kept", "read -P 7 0 16M")
 	do(h, h.volumes.Resize, &v1.ResizeVolumeRequest{Volume: "kept", Size: 8 << 20, Force: true})
@@ -110,5 +110,5 @@ func TestTrimAcrossNodes(t *testing.T) {
 	f.holds(32)
 	f.unmount()
 	do(n2, n2.volumes.Detach, &v1.DetachVolumeRequest{Volume: "g/v", Here: true})
-	f.frees(15, files, func() { do(n2, n2.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "g/v"}) })
+	f.frees(15, files, func() { do(n2, n2.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "g/v", Purge: true}) })
 }

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/linux/footprint"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 )
 
@@ -75,6 +77,7 @@ func (v *vold) newServices(first connect.Interceptor) http.Handler {
 	mux.Handle(apiserver.NewLoadServiceHandler(apiserver.UnimplementedLoadServiceHandler{}, managed))
 	mux.Handle(apiserver.NewRehearsalServiceHandler(apiserver.UnimplementedRehearsalServiceHandler{}, managed))
 	mux.Handle(apiserver.NewTaskServiceHandler(taskService{vold: v}, managed))
+	mux.Handle(apiserver.NewFootprintServiceHandler(footprint.Service{}, connect.WithInterceptors(first)))
 	return mux
 }
 
@@ -117,6 +120,7 @@ func (s taskService) Watch(
 			return err
 		}
 		now := answer.(*v1.ListTasksResponse)
+		now.Tasks = slices.DeleteFunc(now.Tasks, (*v1.TaskInfo).GetScheduled) // nobody waits for those
 		if !proto.Equal(now, last) {
 			if err := out.Send(now); err != nil {
 				return err

@@ -221,8 +221,9 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 		Import: imp[:], Since: o.Cause.GetTime(), Temporary: o.Temporary, Boot: h.Boot[:], Cleared: cleared,
 	}}
 	g := proto.CloneOf(c.Group)
-	g.Epoch, g.Generation, g.Parent, g.Import = p.lock.GetEpoch(), c.GetGeneration()+1, c.Digest[:], imp[:]
+	g.Epoch, g.Generation, g.Parent, g.Import = p.lock.GetEpoch(), c.GetGeneration()+1, asParent(c), imp[:]
 	g.History, g.Cause = remember(c.Group), causeOf(o.Cause, "import", overridden)
+	inheritDeleted(g, c.GetImport(), forced)
 	if o.Rename != "" {
 		if err := CheckName("group", o.Rename); err != nil {
 			return nil, err

@@ -39,6 +39,10 @@ func Parts(v *recordpb.Volume) []*recordpb.Volume { return below(v) }
 // Resize returns the volume with another length, rounded up to what its layout can hold. What it
 // has stays where it is (Y3); a shorter one gives back space at the end of its columns.
 func Resize(g *recordpb.Group, name string, length int64) (*recordpb.Volume, error) {
+	return sparing(g, func(s *space) (*recordpb.Volume, error) { return s.resizeVolume(g, name, length) })
+}
+
+func (s *space) resizeVolume(g *recordpb.Group, name string, length int64) (*recordpb.Volume, error) {
 	v, err := withPlexes(g, name)
 	if err != nil {
 		return nil, err
@@ -59,7 +63,6 @@ func Resize(g *recordpb.Group, name string, length int64) (*recordpb.Volume, err
 			"start the volume if it is stopped", ErrInvalid, name)
 	}
 	old := columnLength(below(v)[0].Plexes[0].Columns[0])
-	s := newSpace(g)
 	s.growSlow(g, v)
 	for _, part := range below(v) {
 		if err := s.resize(g, v, part, p.column-old); err != nil {
@@ -222,6 +225,10 @@ func shorten(c *recordpb.Column, by int64) {
 // AddMirror returns the volume with one more plex, which lacks everything yet (TEMP). Rules that are
 // given replace the volume's: which disks, what stays apart.
 func AddMirror(g *recordpb.Group, name string, disks, apart []string) (*recordpb.Volume, error) {
+	return sparing(g, func(s *space) (*recordpb.Volume, error) { return s.addMirror(g, name, disks, apart) })
+}
+
+func (s *space) addMirror(g *recordpb.Group, name string, disks, apart []string) (*recordpb.Volume, error) {
 	v, err := withPlexes(g, name)
 	if err != nil {
 		return nil, err
@@ -247,7 +254,6 @@ func AddMirror(g *recordpb.Group, name string, disks, apart []string) (*recordpb
 	case Stripe:
 		v.Rules.Layout = MirrorStripe
 	}
-	s := newSpace(g)
 	all, err := s.eligible(g, v.Rules.Disks)
 	if err != nil {
 		return nil, err

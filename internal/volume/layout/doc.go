@@ -17,6 +17,8 @@
 //	Y7  a run of a plex changes its tier by a shift: to free space with the same host, site and domains kept apart,
 //	    on a disk that no other mirror uses. Any other change of the volume's plexes ends its shifts. What a
 //	    plex has lost with a fast disk gets places by the same rules, and all of the plex is then copied anew
+//	Y8  the space of a deleted volume counts as free, and is taken only if nothing else will do. A tier policy never
+//	    takes it
 //
 // [Check] holds Y1 and Y2 against any group. Layouts are those of Veritas
 // Volume Manager: concat, stripe, mirror, mirror-stripe, and

@@ -39,7 +39,19 @@ func (e Evacuation) Plan(g *recordpb.Group, here func(disk []byte) bool) (*recor
 	if err := e.check(g); err != nil {
 		return nil, nil, err
 	}
-	s := newSpace(g)
+	type planned struct {
+		next  *recordpb.Group
+		moves []Move
+	}
+	p, err := sparing(g, func(s *space) (planned, error) {
+		trial := proto.CloneOf(g)
+		next, moves, err := e.plan(s.of(trial), trial, here)
+		return planned{next, moves}, err
+	})
+	return p.next, p.moves, err
+}
+
+func (e Evacuation) plan(s *space, g *recordpb.Group, here func(disk []byte) bool) (*recordpb.Group, []Move, error) {
 	var moves []Move
 	for _, v := range g.Volumes {
 		if len(e.Volumes) > 0 && !slices.Contains(e.Volumes, v.Name) {

@@ -210,6 +210,10 @@ func region(length int64) uint32 {
 
 // Create returns the records of a new volume. newID makes identities.
 func Create(g *recordpb.Group, spec Spec, newID func() []byte) (*recordpb.Volume, error) {
+	return sparing(g, func(s *space) (*recordpb.Volume, error) { return s.create(g, spec, newID) })
+}
+
+func (s *space) create(g *recordpb.Group, spec Spec, newID func() []byte) (*recordpb.Volume, error) {
 	if err := CheckName("volume", spec.Name); err != nil {
 		return nil, err
 	}
@@ -224,7 +228,6 @@ func Create(g *recordpb.Group, spec Spec, newID func() []byte) (*recordpb.Volume
 	if err != nil {
 		return nil, err
 	}
-	s := newSpace(g)
 	disks, err := s.eligible(g, rules.Disks)
 	if err != nil {
 		return nil, err

@@ -80,7 +80,7 @@ func Exchange(
 	}); n++ {
 		old.Name = fmt.Sprintf("%.55s-old%d", name, n)
 	}
-	return next, empty(next, old, with, here)
+	return empty(next, old, with, here)
 }
 
 // Evacuate a disk: what it has is copied to others, by the rules of its volumes. Then it goes.
@@ -90,7 +90,7 @@ func Evacuate(g *recordpb.Group, name string, here func(disk []byte) bool) (*rec
 	if err != nil {
 		return nil, err
 	}
-	return next, empty(next, old, nil, here)
+	return empty(next, old, nil, here)
 }
 
 func find(g *recordpb.Group, name string) (*recordpb.Disk, error) {
@@ -103,9 +103,17 @@ func find(g *recordpb.Group, name string) (*recordpb.Disk, error) {
 }
 
 // empty a disk: each plex there gets a successor, if possible on one certain disk.
-func empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) bool) error {
+func empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) bool) (*recordpb.Group, error) {
+	return sparing(g, func(s *space) (*recordpb.Group, error) {
+		next := proto.CloneOf(g)
+		from, _ := find(next, old.Name)
+		to, _ := find(next, first.GetName()) // nil, if first is
+		return next, s.of(next).empty(next, from, to, here)
+	})
+}
+
+func (s *space) empty(g *recordpb.Group, old, first *recordpb.Disk, here func(disk []byte) bool) error {
 	old.Leaving = true
-	s := newSpace(g)
 	leaves := func(d *recordpb.Disk) bool { return d == old }
 	takes := func(disk []byte) bool { return here(disk) || string(disk) == string(first.GetId()) }
 	for _, v := range g.Volumes {
@@ -202,8 +210,18 @@ func Relieve(
 	if !slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return d.Spare }) {
 		return g, nil, nil
 	}
+	next, moved, unfit = spaceAround(g, g.Deleted).relieve(g, here, due)
+	if len(unfit) > 0 && len(g.Deleted) > 0 {
+		return newSpace(g).relieve(g, here, due)
+	}
+	return next, moved, unfit
+}
+
+func (s *space) relieve(
+	g *recordpb.Group, here func(disk []byte) bool, due func(part *recordpb.Volume, p *recordpb.Plex) bool,
+) (next *recordpb.Group, moved []string, unfit map[PlexKey]error) {
 	next, unfit = proto.CloneOf(g), map[PlexKey]error{}
-	s := newSpace(next)
+	s = s.of(next)
 	for _, v := range next.Volumes {
 		var spares []*disk
 		for _, d := range s.disks {
@@ -269,6 +287,10 @@ func permits(rules []string, d *recordpb.Disk) bool {
 
 // GoHome moves back to a disk what spares have taken over from it.
 func GoHome(g *recordpb.Group, name string) (*recordpb.Group, error) {
+	return sparing(g, func(s *space) (*recordpb.Group, error) { return s.goHome(g, name) })
+}
+
+func (s *space) goHome(g *recordpb.Group, name string) (*recordpb.Group, error) {
 	next := proto.CloneOf(g)
 	home, err := find(next, name)
 	if err != nil {
@@ -278,7 +300,7 @@ func GoHome(g *recordpb.Group, name string) (*recordpb.Group, error) {
 		return nil, fmt.Errorf("%w: disk %s has failed: replace it first (holdfast dg replace-disk %s %s PATH)",
 			ErrInvalid, name, g.Name, name)
 	}
-	s := newSpace(next)
+	s = s.of(next)
 	i := slices.IndexFunc(s.disks, func(d *disk) bool { return d.record == home })
 	found := false
 	for _, v := range next.Volumes {
@@ -304,7 +326,7 @@ func GoHome(g *recordpb.Group, name string) (*recordpb.Group, error) {
 
 // RenameDisk changes the name of a disk of g wherever it is written.
 func RenameDisk(g *recordpb.Group, d *recordpb.Disk, name string) {
-	for _, v := range g.Volumes {
+	for _, v := range withDeleted(g, g.Deleted) {
 		for _, part := range below(v) {
 			rules := rulesFor(v, part).GetDisks()
 			for i, rule := range rules {

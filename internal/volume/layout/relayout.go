@@ -24,6 +24,12 @@ const (
 func Relayout(
 	g *recordpb.Group, v *recordpb.Volume, wish *recordpb.Rules, step int64, newID func() []byte,
 ) (*recordpb.Volume, error) {
+	return sparing(g, func(s *space) (*recordpb.Volume, error) { return s.relayout(g, v, wish, step, newID) })
+}
+
+func (s *space) relayout(
+	g *recordpb.Group, v *recordpb.Volume, wish *recordpb.Rules, step int64, newID func() []byte,
+) (*recordpb.Volume, error) {
 	if err := cmp.Or(Steady(g, v), ownsPlexes(g, v)); err != nil {
 		return nil, err
 	}
@@ -44,7 +50,6 @@ func Relayout(
 	if rules.Columns == 1 {
 		p.column = v.Length // only a stripe can have slack
 	}
-	s := newSpace(g)
 	disks, err := s.eligible(g, rules.Disks)
 	if err != nil {
 		return nil, err

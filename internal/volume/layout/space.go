@@ -50,9 +50,12 @@ type taking struct {
 }
 
 // newSpace of a group: all public regions without what any volume uses.
-func newSpace(g *recordpb.Group) *space {
+func newSpace(g *recordpb.Group) *space { return spaceAround(g, nil) }
+
+// spaceAround is newSpace without the places of some deleted volumes.
+func spaceAround(g *recordpb.Group, spared []*recordpb.DeletedVolume) *space {
 	used := map[string][]run{}
-	for _, v := range g.Volumes {
+	for _, v := range withDeleted(g, spared) {
 		walk(v, func(s *recordpb.Subdisk) {
 			used[string(s.Disk)] = append(used[string(s.Disk)], run{s.Offset, s.Length})
 		})

@@ -66,7 +66,7 @@ func (t Tiering) Plan() TierPlan {
 	others := slices.DeleteFunc(slices.Clone(g.Shiftings), func(s *recordpb.Shifting) bool {
 		return slices.ContainsFunc(t.Volumes, func(v *recordpb.Volume) bool { return string(v.Id) == string(s.Volume) })
 	})
-	s := newSpace(&recordpb.Group{Disks: g.Disks, Volumes: g.Volumes, Shiftings: others})
+	s := spaceAround(&recordpb.Group{Disks: g.Disks, Volumes: g.Volumes, Shiftings: others}, g.Deleted)
 	p := &tierPlanner{Tiering: t, placer: &placer{space: s, usable: t.Usable, frees: true}, moved: map[*Region]bool{}}
 	for _, record := range t.Volumes {
 		v := s.volumeHeat(g, record, t.Heat[record.Name], t.Policy.GetFastLimit())
@@ -384,7 +384,7 @@ func (t Tiering) Next() (*recordpb.Volume, []*recordpb.Shift) {
 
 // batch places the beginning of some moves of one volume to one tier, with their maps and checksums.
 func (t Tiering) batch(moves []TierMove, areasFirst bool) []*recordpb.Shift {
-	p := &placer{space: newSpace(t.Group), usable: t.Usable}
+	p := &placer{space: spaceAround(t.Group, t.Group.Deleted), usable: t.Usable}
 	record := moves[0].Volume.Volume
 	v := p.volumeHeat(t.Group, record, t.Heat[record.Name], t.Policy.FastLimit)
 	if areasFirst {

@@ -95,7 +95,11 @@ func Vacate(g *recordpb.Group, v *recordpb.Volume, usable func(disk []byte) bool
 	if err := Steady(g, v); err != nil {
 		return nil, err
 	}
-	p := &placer{space: newSpace(g), usable: usable}
+	return sparing(g, func(s *space) ([]*recordpb.Shift, error) { return s.nextVacating(v, usable) })
+}
+
+func (s *space) nextVacating(v *recordpb.Volume, usable func(disk []byte) bool) ([]*recordpb.Shift, error) {
+	p := &placer{space: s, usable: usable}
 	why := fmt.Errorf("%w: its copy there is not in service", ErrInvalid)
 	for _, x := range p.lanesOf(v) {
 		if succeeded(x.part, x.record) {

@@ -213,6 +213,9 @@ func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, pla
 			err = fmt.Errorf("the space of volume %s can't be zeroed: %w", name, err)
 		}
 	}()
+	if err := g.makeWay(ctx, places); err != nil {
+		return err
+	}
 	iod, id := g.m.iod, g.scratchVolume()
 	if err := iod.load(ctx, nil, layout.Places(next, id, "."+name, places)); err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -153,6 +154,9 @@ func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 		return rehearsalOf(ctx).end(c)
 	}
 	checkDraft(c)
+	if err := g.expire(ctx, spaceNeeded, displaced(g.Config(), c.next), nil); err != nil { // new tables write maps
+		return err
+	}
 	g.forgetZeroed(c.next)
 	iod := g.m.iod
 	err := iod.prepare(ctx, c.old, c.tables, layout.NewMoments(c.old, c.next)...)
@@ -184,12 +188,17 @@ func (g *group) decide(ctx context.Context, why cause, c *draft) error {
 // commit until it is known whether the change is decided. A caller that has gone ends nothing halfway.
 func (g *group) commit(ctx context.Context, next *recordpb.Group, why cause) error {
 	g.checkCommit(next)
+	next.Deleted = g.stillDeleted(next)
 	g.forgetZeroed(next)
 	ctx, cancel := g.m.WithTimeout(context.WithoutCancel(ctx), holdLimit)
 	defer cancel()
 	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
 		err := g.Commit(ctx, next, g.m.causeRecord(why))
 		g.noticeFailures()
+		if errors.Is(err, ondisk.ErrFull) && len(next.Deleted) > 0 { // their records take room, too
+			next.Deleted = next.Deleted[1:]
+			continue
+		}
 		if !errors.Is(err, diskgroup.ErrUnknown) || !g.m.Sleep(ctx, pause) {
 			return err
 		}

@@ -65,6 +65,7 @@ func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []
 			info := add("scrub", v.Name, max(s.done, t.Checkpoint*int64(len(layout.Parts(v)))), v.Length, s.rate)
 			info.Started = t.Started
 			info.Paused = t.Paused
+			info.Scheduled = t.Scheduled
 		}
 	}
 	return list

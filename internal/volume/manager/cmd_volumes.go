@@ -91,6 +91,10 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		if err == nil {
 			err = cmp.Or(checkReadPolicy(v, spec.ReadPolicy), checkAnnotations(spec.Comment, spec.Tags))
 		}
+		if err == nil {
+			v.ScrubSchedule = s.usualScrubs()
+			err = s.setScrubSchedule(v, q.ScrubEvery)
+		}
 		return v, err
 	}
 	if q.DryRun {
@@ -174,6 +178,9 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 	if err := g.checkNoClusterFS(ctx, v); err != nil {
 		return nil, err
 	}
+	if !q.Purge { // the log of its last snapshot may still have writes, and is about to go
+		g.m.Within(ctx, lookEvery+deleteTimeout, func() bool { return !g.drainsLog(v.Id) })
+	}
 	defer g.reclaimDeleted(ctx, v)
 	_, err = s.change(ctx, q.Volume, "delete", q.Force,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
@@ -181,9 +188,19 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 				return nil, err
 			}
 			endScrub(next, v.Name)
+			if !q.Purge {
+				g.keepForUndelete(next, v, byCaller(ctx, ""))
+			}
 			return nil, nil
 		})
-	return &v1.DeleteVolumeResponse{}, err
+	c := g.Config()
+	return &v1.DeleteVolumeResponse{Kept: deletedInfo(c, deletedByID(c.Deleted, v.Id))}, err
+}
+
+// drainsLog reports whether a volume that is served has a log which no snapshot needs.
+func (g *group) drainsLog(id []byte) bool {
+	v := volumeByID(g.Config(), id)
+	return v.GetTracking() != nil && g.runs(v) && len(layout.Moments(g.Config(), v)) == 0
 }
 
 func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1.StartVolumeResponse, error) {
@@ -409,7 +426,7 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 			if v.DirtyLimit < 0 {
 				return nil, invalid("the dirty limit must be 0 (none) or more")
 			}
-			if err := setLimits(v, q); err != nil {
+			if err := cmp.Or(setLimits(v, q), s.setScrubSchedule(v, q.ScrubEvery)); err != nil {
 				return nil, err
 			}
 			for k, value := range q.Tags {

@@ -93,7 +93,7 @@ func (m *Manager) commands() []command {
 		repeatable(v.Attach), repeatable(v.Detach), repeatable(v.SetUser), repeatable(v.SetPlex),
 		repeatable(v.Resize), repeatable(v.Scrub), repeatable(v.ListSets), repeatable(v.RunSet),
 		once(v.Create), once(v.Delete), once(v.Set), once(v.AddMirror), once(v.RemoveMirror), once(v.Export),
-		once(v.Unexport), once(v.ChangeSet),
+		once(v.Unexport), once(v.ChangeSet), repeatable(v.ListDeleted), once(v.Undelete), once(v.Purge),
 
 		repeatable(t.List), once(t.Set), repeatable(loadService{m}.Collect), repeatable(loadService{m}.Advise),
 		once(moves.Relayout), repeatable(moves.Evacuate), repeatable(moves.ReportDisk),

@@ -135,6 +135,7 @@ func (g *group) knowsCuts(c *recordpb.Group) bool {
 func (g *group) markCut(ctx context.Context, state *iodpb.StateResponse) error {
 	recorded := cuts{}
 	err := g.amend(ctx, cause{"vold", "a disk has shrunk"}, state, func(next *recordpb.Group) {
+		next.Deleted = g.stillDeleted(next)
 		for _, r := range next.Disks {
 			recorded[string(r.Id)] = g.m.cuts[string(r.Id)]
 		}

@@ -52,4 +52,6 @@
 //	     remembers zeroed free space only in memory, and until a change or a discard takes it.
 //	V21  A rehearsal runs the command's own checks, and writes nothing to a disk, to iod or to another machine. It is a
 //	     request of its own type, so an older release refuses it.
+//	V22  A deleted volume leaves the records before anything writes to its space or discards it. It returns only from
+//	     the records, and only if each import since has kept this rule.
 package manager

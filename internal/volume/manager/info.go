@@ -55,7 +55,7 @@ func describe(g *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) *v
 		Group: g.Name, Name: v.Name, Id: hex.EncodeToString(v.Id), Size: v.Length, Role: roleOf(v),
 		Layout:     cmp.Or(v.Rules.GetLayout(), roleOf(v)),
 		ReadPolicy: cmp.Or(v.ReadPolicy, "select"), Comment: v.Comment, Tags: v.Tags, ReadOnly: v.ReadOnly,
-		Users: usersOf(v), Relayout: relayoutInfo(v), DirtyLimit: v.DirtyLimit,
+		Users: usersOf(v), Relayout: relayoutInfo(v), DirtyLimit: v.DirtyLimit, Scrub: scrubInfo(v),
 	}
 	if l := v.Limits; l != nil {
 		burst := durationpb.New(time.Duration(l.Burst) * time.Millisecond)

@@ -38,6 +38,9 @@ func (s groupService) Reclaim(ctx context.Context, q *v1.ReclaimSpaceRequest) (*
 	if err != nil {
 		return nil, err
 	}
+	if err := g.purge(ctx, "dg reclaim", g.Config().Deleted); err != nil {
+		return nil, err
+	}
 	var all []*recordpb.Subdisk
 	for _, d := range g.Config().Disks {
 		all = append(all, &recordpb.Subdisk{Disk: d.Id, Length: d.Size})
@@ -45,9 +48,9 @@ func (s groupService) Reclaim(ctx context.Context, q *v1.ReclaimSpaceRequest) (*
 	return g.reclaim(ctx, all)
 }
 
-// reclaimDeleted gives the space of a volume back to what is below its disks, if it is deleted.
+// reclaimDeleted gives the space of a volume back to what is below its disks, if it is deleted for good.
 func (g *group) reclaimDeleted(ctx context.Context, v *recordpb.Volume) {
-	if volumeByID(g.Config(), v.Id) == nil {
+	if volumeByID(g.Config(), v.Id) == nil && deletedByID(g.Config().Deleted, v.Id) == nil {
 		g.reclaimFreed(ctx, v)
 	}
 }
@@ -56,14 +59,17 @@ func (g *group) reclaimDeleted(ctx context.Context, v *recordpb.Volume) {
 func (g *group) reclaimFreed(ctx context.Context, v *recordpb.Volume) {
 	done := false
 	g.m.Go(func() {
-		r, err := g.reclaim(g.life, layout.Used(v))
+		g.reclaimOrWarn(v.Name, layout.Used(v))
 		done = true
-		if err != nil || len(r.Skipped) > 0 {
-			g.m.Log.Warn("not all space of a deleted volume was given back; holdfast dg reclaim does that",
-				"group", g.Config().Name, "volume", v.Name, "disks", r.Skipped, "error", err)
-		}
 	})
 	g.m.Within(ctx, deleteTimeout, func() bool { return done })
+}
+
+func (g *group) reclaimOrWarn(volume string, places []*recordpb.Subdisk) {
+	if r, err := g.reclaim(g.life, places); err != nil || len(r.Skipped) > 0 {
+		g.m.Log.Warn("not all space of a deleted volume was given back; holdfast dg reclaim does that",
+			"group", g.Config().Name, "volume", volume, "disks", r.Skipped, "error", err)
+	}
 }
 
 // reclaim what is free of these places.
@@ -97,7 +103,7 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 	config := g.Config()
 	iod := g.m.iod
 	id := g.scratchVolume()
-	places := layout.Unused(config, piece)
+	places := layout.Except(layout.Unused(config, piece), layout.DeletedPlaces(config))
 	switch {
 	case config.Transfer != nil:
 		return 0, errInTransfer(config)

@@ -25,6 +25,9 @@ func (r *rehearsal) describe(old, next *recordpb.Group) {
 			r.say("%s would be deleted, and can't be brought back.", title(old, was))
 		}
 	}
+	for _, d := range displaced(old, next) {
+		r.say("The deleted volume %s/%s could not be brought back any more.", old.Name, d.Volume.Name)
+	}
 	for _, warning := range copiesBroughtTogether(old, next, "would have") {
 		r.say("%s", warning)
 	}

@@ -39,6 +39,9 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 		if err != nil || q.DryRun {
 			return v, err
 		}
+		if err := g.yieldScrub(ctx, next, v); err != nil {
+			return nil, err
+		}
 		return v, g.blankPlaces(ctx, next, v.Name, layout.Slack(v.Relayout.To))
 	}
 	if q.DryRun {
@@ -52,6 +55,7 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 	if q.Reverse {
 		action += " --reverse"
 	}
+	defer s.Lock(&g.scrubbing)()
 	info, err := volumeService(s).change(ctx, q.Volume, action, false, plan)
 	g.tendWakeups++
 	return &v1.RelayoutResponse{Volume: info}, err
@@ -66,7 +70,7 @@ func (g *group) planRelayout(
 	switch name := c.Name + "/" + v.Name; {
 	case !g.runs(v):
 		return nil, refused("volume %s is not served: holdfast volume start %s", v.Name, name)
-	case scrubOf(c, v.Name) != nil:
+	case scrubOf(c, v.Name) != nil && !scrubOf(c, v.Name).Scheduled:
 		return nil, refused("volume %s is being scrubbed: wait, or holdfast task abort scrub:%s", v.Name, name)
 	}
 	v, err := layout.Relayout(g.allocatable(c, nil), v, rulesOf(rules), step, g.m.newID)

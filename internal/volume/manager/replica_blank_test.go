@@ -133,7 +133,7 @@ func TestRepairedVolumeShowsNoLeftovers(t *testing.T) {
 	for name, renew := range map[string]func(*rigSite){
 		"on another disk": func(s *rigSite) { s.do(repair("data02")) },
 		"over its old space": func(s *rigSite) {
-			s.do(&v1.DeleteVolumeRequest{Volume: "data/before"}) // the volume would begin earlier
+			s.do(&v1.DeleteVolumeRequest{Volume: "data/before", Purge: true}) // the volume would begin earlier
 			s.do(repair("data01"))
 		},
 		"on a disk that replaces its own": func(s *rigSite) {

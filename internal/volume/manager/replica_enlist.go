@@ -94,6 +94,7 @@ func (o *provisioning) create(kind string, spec layout.Spec) *recordpb.Volume {
 		o.addMismatch(fmt.Sprintf("%s %s of %s: ", kind, spec.Name, layout.Bytes(spec.Length)), err)
 		return nil
 	}
+	v.ScrubSchedule = o.g.m.usualScrubs()
 	o.fresh = append(o.fresh, [2]*recordpb.Volume{nil, v})
 	o.next.Volumes = append(o.next.Volumes, v)
 	o.actions = append(o.actions, describeCreation(o.next, kind, v))

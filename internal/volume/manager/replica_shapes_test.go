@@ -28,7 +28,7 @@ func (c *country) reshape(s *rigSite, fill byte) {
 	case n < 6:
 		q = &v1.RemoveReplicaVolumesRequest{Volumes: []string{name}}
 	case n < 7:
-		q = &v1.DeleteVolumeRequest{Volume: "data/" + name}
+		q = &v1.DeleteVolumeRequest{Volume: "data/" + name, Purge: true}
 	case n < 9:
 		q = &v1.ResizeReplicaRequest{Volume: name, Size: mib, Relative: true}
 	case n < 11:
@@ -36,7 +36,7 @@ func (c *country) reshape(s *rigSite, fill byte) {
 		s.fillGroup(c.rand.Int64N(2) * c.rand.Int64N(16))
 		return
 	default:
-		q = &v1.DeleteVolumeRequest{Volume: "data/filler"}
+		q = &v1.DeleteVolumeRequest{Volume: "data/filler", Purge: true}
 	}
 	_, err := s.try(q)
 	c.t.Logf("%8.3f %s: %T %[3]v: %v", c.now.Seconds(), s.name, q, err)

@@ -27,6 +27,13 @@ func scrubOf(g *recordpb.Group, volume string) *recordpb.Task {
 	return nil
 }
 
+func (m *Manager) addScrub(next *recordpb.Group, v *recordpb.Volume) *recordpb.Task {
+	t := &recordpb.Task{Kind: "scrub", Volume: v.Name, Started: timestamppb.New(m.Date())}
+	next.Tasks = append(next.Tasks, t)
+	slices.SortFunc(next.Tasks, func(a, b *recordpb.Task) int { return strings.Compare(a.Volume, b.Volume) })
+	return t
+}
+
 func endScrub(g *recordpb.Group, volume string) {
 	g.Tasks = slices.DeleteFunc(g.Tasks, func(t *recordpb.Task) bool { return t.Kind == "scrub" && t.Volume == volume })
 }
@@ -98,9 +105,13 @@ func (s volumeService) Scrub(ctx context.Context, q *v1.ScrubVolumeRequest) (*v1
 		}
 		switch t := scrubOf(next, v.Name); {
 		case t == nil:
-			t = &recordpb.Task{Kind: "scrub", Volume: v.Name, Started: timestamppb.New(s.Date())}
-			next.Tasks = append(next.Tasks, t)
-			slices.SortFunc(next.Tasks, func(a, b *recordpb.Task) int { return strings.Compare(a.Volume, b.Volume) })
+			s.addScrub(next, v)
+		case t.Scheduled && !rehearses(ctx): // the person wants all of it checked from now on
+			endScrub(next, v.Name)
+			s.addScrub(next, v)
+			if err := tell(ctx, s.iod, &iodpb.ScrubRequest{Volume: v.Id, Stop: true}); err != nil {
+				return err
+			}
 		case t.Paused:
 			t.Paused = false
 			return nil
@@ -151,7 +162,7 @@ func (g *group) tendScrubs(ctx context.Context) error {
 		case s.running:
 			far[v.Name] = s.behind
 		case !t.Paused:
-			err = tell(ctx, g.m.iod, &iodpb.ScrubRequest{Volume: v.Id, From: t.Checkpoint})
+			err = tell(ctx, g.m.iod, &iodpb.ScrubRequest{Volume: v.Id, From: t.Checkpoint, Rate: scrubRate(t)})
 		}
 		if err != nil {
 			return err
@@ -179,8 +190,16 @@ func (g *group) recordScrub(ctx context.Context, v *recordpb.Volume, s scrubProg
 		action += fmt.Sprintf(", and %d of them still differ", s.undecided)
 		g.m.announce("volume.copies-differ", "volume %s/%s: %s", c.Name, v.Name, s.doubt(c, v))
 	}
+	if s.mismatches > s.undecided {
+		g.m.announce("volume.bad-blocks", "a scrub of volume %s/%s has found %d bad blocks", c.Name, v.Name,
+			s.mismatches-s.undecided)
+	}
 	return g.edit(ctx, cause{"vold", action}, false, func(next *recordpb.Group) error {
 		endScrub(next, v.Name)
+		if v := volumeByID(next, v.Id); v != nil {
+			v.Scrubbed = timestamppb.New(g.m.Date())
+			g.m.putOffScrub(v)
+		}
 		return nil
 	})
 }
@@ -202,6 +221,7 @@ func (m *Manager) setScrub(ctx context.Context, volume string, q *v1.SetTaskRequ
 		case t == nil:
 		case q.Abort:
 			endScrub(next, x.Name)
+			m.putOffScrub(volumeByID(next, x.Id))
 		case q.Paused != nil:
 			t.Paused = *q.Paused
 			if at.running {

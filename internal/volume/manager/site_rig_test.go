@@ -49,6 +49,10 @@ type country struct {
 	// used: their disks have old contents. slow: they zero so many bytes a second; 0: at once.
 	used bool
 	slow int64
+	// thin disks lose what is discarded.
+	thin bool
+	// skew is how far the time of day has jumped.
+	skew time.Duration
 }
 
 type rigSite struct {
@@ -74,7 +78,7 @@ func newCountry(t testing.TB) *country {
 	return &country{t: t, rand: rand.New(rand.NewPCG(1, 2)), diskSize: 64 * mib}
 }
 
-func (c *country) date() time.Time { return time.Unix(1_800_000_000, int64(c.now)) }
+func (c *country) date() time.Time { return time.Unix(1_800_000_000, int64(c.now+c.skew)) }
 
 func (c *country) site(name string, shared bool, disks int) *rigSite {
 	s := &rigSite{c: c, name: name, disks: map[string]*volsim.Disk{}, rig: &rig{
@@ -328,7 +332,14 @@ func (rigDisk) Close(done func())        { done() }
 type rigIod struct{ s *rigSite }
 
 func (d rigIod) Waiting(context.Context) ([]*iodpb.Event, error) { return d.s.path.Waiting(), nil }
-func (d rigIod) Discard(context.Context, string) error           { d.s.discards++; return nil }
+
+func (d rigIod) Discard(ctx context.Context, socket string) error {
+	d.s.discards++
+	if d.s.c.thin {
+		return d.Zero(ctx, socket)
+	}
+	return nil
+}
 
 func (d rigIod) Zero(ctx context.Context, socket string) error {
 	for v, exports := range d.s.exports {
@@ -412,6 +423,7 @@ func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error 
 	case *iodpb.ScrubRequest:
 		v, err := p.Find(q.Volume)
 		if err == nil {
+			v.PaceScrub(q.Rate)
 			err = v.Scrub(q.Stop, q.From)
 		}
 		done(err)

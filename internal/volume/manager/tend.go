@@ -40,7 +40,7 @@ func (g *group) keepTending() {
 
 func (g *group) tend(ctx context.Context) error {
 	return errors.Join(g.recoverDisks(ctx), g.restoreMaps(ctx), g.finishMoves(ctx), g.useSpares(ctx),
-		g.evacuateFailing(ctx), g.tendRelayouts(ctx), g.tendScrubs(ctx),
+		g.evacuateFailing(ctx), g.tendRelayouts(ctx), g.tendScrubs(ctx), g.startDueScrub(ctx), g.tendDeleted(ctx),
 		g.resumeTransfer(cause{"vold", "a transfer of disks was interrupted"}, false))
 }
 

@@ -2,6 +2,7 @@ package target
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -16,6 +17,8 @@ type scrub struct {
 	m       *mirror
 	state   ScrubState
 	stopped bool
+	// rate in bytes a second, unless the mirror has one for copies; 0: none.
+	rate int64
 	// asked is true if another scrub is to begin at next when the piece in work is done.
 	asked bool
 	next  int64
@@ -83,6 +86,13 @@ func (v *Volume) Scrub(stop bool, from int64) error {
 		s.kick(0)
 	}
 	return nil
+}
+
+// PaceScrub limits scrubs to so many bytes of the volume a second; 0: to what the load leaves.
+func (v *Volume) PaceScrub(rate int64) {
+	for _, m := range v.mirrors {
+		m.scrub.rate = rate / int64(len(v.mirrors))
+	}
 }
 
 // begin the one that was asked for.
@@ -472,7 +482,7 @@ func (s *scrub) end() {
 	if m.inFlight > 0 {
 		pause = m.core.Loop.Now() - s.begun // users first
 	}
-	if rate := m.conf.GetCopyRate(); rate > 0 {
+	if rate := cmp.Or(m.conf.GetCopyRate(), s.rate); rate > 0 {
 		allotted := time.Duration(float64(s.to-s.from) / float64(rate) * float64(time.Second))
 		pause = max(pause, s.begun-m.core.Loop.Now()+allotted)
 	}

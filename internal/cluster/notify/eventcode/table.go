@@ -314,6 +314,9 @@ var Table = []Code{
 	{"user.password", one(information), "A user has another password, or none. The user's sessions have ended.", ""},
 	{"user.set", one(information), "A user was added, or has other roles.", ""},
 
+	{"volume.bad-blocks", one(warning),
+		"A scrub has found bad blocks. It has repaired those of which another copy was good.",
+		"`holdfast volume show` says whether any are beyond repair. Check the disks."},
 	{"volume.copies-differ", one(warning),
 		"A scrub has found copies that differ, and no checksum tells which is right. It has changed none of them.",
 		"`holdfast volume show` names the first block. Write the blocks anew, or remove the plex that you distrust."},

@@ -129,6 +129,7 @@ func (d *iod) handle(q proto.Message, answer func(proto.Message, error)) error {
 	case *iodpb.ScrubRequest:
 		v, err := d.path.Find(q.Volume)
 		if err == nil {
+			v.PaceScrub(q.Rate)
 			err = v.Scrub(q.Stop, q.From)
 		}
 		done(err)
