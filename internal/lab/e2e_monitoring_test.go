@@ -33,6 +33,8 @@ func TestMonitoring(t *testing.T) {
 		"from n1: VolumeService/Create group data, name db, size 1048576")
 
 	has(s.cli("n1", "metrics"), `holdfast_up{daemon="iod"} 1`, `holdfast_group_state{group="cvm",state="online"} 1`,
+		`holdfast_daemon_goroutines{daemon="vold"}`, `holdfast_daemon_threads{daemon="iod"}`,
+		`holdfast_daemon_open_files{daemon="clusterd"}`,
 		`holdfast_volume_state{state="healthy",volume="data/db"} 1`, `holdfast_volume_errors_total{volume="data/db"} 0`,
 		`holdfast_disk_up{disk="`+disk+`"} 1`)
 

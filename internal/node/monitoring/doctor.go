@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -108,6 +109,9 @@ func (s *survey) examine(e *examination) {
 	}
 	if len(s.diskGroups) > 0 {
 		e.check("storage", "no disk or copy is missing", s.checkStorage)
+	}
+	if slices.ContainsFunc(s.volumes, func(v *v1.VolumeInfo) bool { return v.GetScrub() != nil }) {
+		e.check("scrub", "all volumes were scrubbed", func(e *examination) { s.checkScrubs(e, time.Now()) })
 	}
 	if len(s.replicas) > 0 {
 		e.check("replicas", "all links replicate as they should", s.checkReplicas)

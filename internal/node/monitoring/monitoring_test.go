@@ -83,6 +83,7 @@ func sample(broken bool, minutes int64) *survey {
 			&v1.ReplicaMember{Site: "up", State: "stale", Verification: &v1.ReplicaVerification{State: "different"}})
 		s.replicas[1].State, s.replicas[1].Members = "failed", nil
 	}
+	s.footprints = map[string]*v1.Footprint{"vold": {Goroutines: 50}}
 	s.tasks = []*v1.TaskInfo{{Done: done}}
 	s.dataPath = &iodpb.StateResponse{Volumes: []*iodpb.VolumeState{{Table: &tablepb.Table{Name: "dg/db"}}},
 		Disks: []*iodpb.DiskState{{Path: `/dev/a "b"`, Counters: &iodpb.Counters{Errors: bad}}}}

@@ -33,6 +33,8 @@ type Machine struct{ Clusterd, Vold, Iod Endpoint }
 type survey struct {
 	// daemons that should answer, each with its error.
 	daemons map[string]error
+	// footprints of those that tell theirs.
+	footprints map[string]*v1.Footprint
 
 	status    *v1.StatusResponse
 	cluster   *v1.ShowClusterResponse
@@ -56,6 +58,8 @@ type survey struct {
 type session struct {
 	ctx context.Context
 	err error
+	// footprint is nil if the daemon is of an older release.
+	footprint *v1.Footprint
 }
 
 func ask[Q, R any](s *session, f func(context.Context, *Q) (*R, error), q *Q) *R {
@@ -72,14 +76,20 @@ func ask[Q, R any](s *session, f func(context.Context, *Q) (*R, error), q *Q) *R
 func (m Machine) survey(ctx context.Context) *survey {
 	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
 	defer cancel()
-	s := &survey{daemons: map[string]error{}}
+	s := &survey{daemons: map[string]error{}, footprints: map[string]*v1.Footprint{}}
 	sessions := map[string]*session{}
 	var wg sync.WaitGroup
 	start := func(daemon string, e Endpoint, f func(*session, *http.Client, string)) {
 		if e.Client != nil {
 			one := &session{ctx: ctx}
 			sessions[daemon] = one
-			wg.Go(func() { f(one, e.Client, e.URL) })
+			wg.Go(func() {
+				f(one, e.Client, e.URL)
+				if one.err == nil {
+					service := apiclient.NewFootprintService(e.Client, e.URL)
+					one.footprint, _ = service.Get(ctx, &v1.GetFootprintRequest{})
+				}
+			})
 		}
 	}
 	start("clusterd", m.Clusterd, s.askClusterd)
@@ -90,6 +100,9 @@ func (m Machine) survey(ctx context.Context) *survey {
 	wg.Wait()
 	// Nodes without volumes and machines without a cluster lack sockets, and only root may ask about volumes.
 	for daemon, one := range sessions {
+		if one.footprint != nil {
+			s.footprints[daemon] = one.footprint
+		}
 		if !errors.Is(one.err, fs.ErrNotExist) && !errors.Is(one.err, fs.ErrPermission) {
 			s.daemons[daemon] = one.err
 		}

@@ -25,6 +25,14 @@ var table = []section{
 		{"info cluster node version", "Always 1; names the cluster, this node and clusterd's version."},
 		{"certificate_expiry_timestamp_seconds certificate", "When the certificate of the node or the authority ends."},
 	}},
+	{"Daemons", "Of clusterd, vold and iod. None of these should grow for days under the same load.", "daemon",
+		[]metric{
+			{"daemon_goroutines", "Goroutines."},
+			{"daemon_threads", "Threads."},
+			{"daemon_open_files", "Open files and sockets."},
+			{"daemon_resident_bytes", "Memory in use, with the pages of the program, which all daemons share."},
+			{"daemon_heap_bytes", "What the last garbage collection has found in use."},
+		}},
 	{"Cluster", "As this node sees it.", "", []metric{
 		{"cluster_quorum", "1 if this node has a lease and knows a leader."},
 		{"cluster_leader", "1 if this node leads."},
