@@ -20,7 +20,7 @@ import (
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGINT, unix.SIGTERM)
 	streams := kit.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Terminal: kit.IsTerminal(os.Stderr),
-		Width: kit.Columns(os.Stdout)}
+		Width: kit.Columns(os.Stdout), Typed: kit.Typed}
 	status := cli.Main(ctx, streams, compat.Arguments(os.Args), commands()...)
 	stop()
 	os.Exit(status)

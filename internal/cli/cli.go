@@ -5,7 +5,8 @@
 //	C1  results go to standard output, everything else to standard error
 //	C2  with -o json or yaml the first key is "schema", whose number is raised when a field changes its meaning or goes
 //	C3  an error says what to do next, if anything can be done
-//	C4  only setup, service and top ask questions: every other command does what its line says, or fails
+//	C4  setup, service and top ask questions. Other commands ask only a person at a terminal, before they destroy
+//	    something: in a script they do what their line says, or fail
 //
 // The daemons and the lab are commands of the same binary; cmd/holdfast adds
 // them, so that this package needs to know none of them.
@@ -79,6 +80,7 @@ func rootCommand(a *kit.App, more ...*cobra.Command) *cobra.Command {
 		more,
 	))
 	sortIntoSections(root)
+	askBeforeDangers(a, root)
 	return root
 }
 

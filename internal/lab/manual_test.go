@@ -35,6 +35,7 @@ var manual = []struct {
 	{"volumes", Options{Nodes: 1, Sample: "volumes"},
 		[]string{"tasks/volumes", "tasks/resize", "tasks/incremental-backup"}},
 	{"snapshots", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/snapshots"}},
+	{"undo", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/undo"}},
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
 	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk", "tasks/disk-size"}},
 	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-disk-group"}},

@@ -18,6 +18,7 @@ func Commands(a *kit.App) []*cobra.Command {
 		applyCommand(a),
 		diffCommand(a),
 		exportCommand(a),
+		configCommand(a),
 		explainCommand(a),
 		simulateCommand(a),
 		importCommand(a),

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/spf13/cobra"
@@ -110,6 +111,11 @@ Frozen groups and nodes stay frozen until you unfreeze them.`,
 			if err := checkReading(ctx, c, docs, prune); err != nil {
 				return err
 			}
+			if prune && !dryRun && a.Asks() {
+				if base, err = confirmPrune(ctx, a, c, docs, base); err != nil {
+					return err
+				}
+			}
 			ctx, cancel := context.WithTimeout(ctx, kit.CallLimit)
 			defer cancel()
 			r, err := c.Config.Apply(ctx, &v1.ApplyRequest{Documents: docs.Configuration(),
@@ -118,25 +124,51 @@ Frozen groups and nodes stay frozen until you unfreeze them.`,
 				return Located(c, err, docs)
 			}
 			Notes(a, docs, r.GetNotes())
-			return a.Show("applied/1", r, func(w io.Writer) {
-				fmt.Fprint(w, config.Render(r.GetChanges()))
-				switch {
-				case len(r.GetChanges()) == 0:
-					fmt.Fprintf(w, "nothing to change: revision %d\n", r.GetConfigRevision())
-				case dryRun:
-					fmt.Fprintf(w, "this can be applied to revision %d; nothing was changed\n",
-						r.GetConfigRevision())
-				default:
-					fmt.Fprintf(w, "applied: revision %d\n", r.GetConfigRevision())
-				}
-			})
+			return showApplied(a, r, dryRun)
 		}),
 	})
 	kit.FileFlag(c, &files)
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "check and show what would change, but change nothing")
 	c.Flags().BoolVar(&prune, "prune", false, "remove the objects that the files do not have")
 	c.Flags().Uint64Var(&base, "base-revision", 0, "refuse if the configuration is not at this revision any more")
-	return c
+	return a.WithYes(c)
+}
+
+// confirmPrune asks about the objects that would go, and returns the revision that the answer is about.
+func confirmPrune(ctx context.Context, a *kit.App, c *kit.Client, docs *config.Documents, base uint64) (uint64, error) {
+	limited, cancel := context.WithTimeout(ctx, kit.CallLimit)
+	defer cancel()
+	q := &v1.ApplyRequest{Documents: docs.Configuration(), BaseRevision: base, DryRun: true, Prune: true}
+	r, err := c.Config.Apply(limited, q)
+	if err != nil {
+		return 0, Located(c, err, docs)
+	}
+	var gone []string
+	for _, change := range r.GetChanges() {
+		whole := !strings.Contains(change.GetPath(), ",")
+		if whole && change.GetKind() == v1.ChangeKind_CHANGE_KIND_REMOVED {
+			gone = append(gone, change.GetPath())
+		}
+	}
+	if len(gone) > 0 {
+		err = a.Confirm(ctx, "This removes "+strings.Join(gone, ", ")+".")
+	}
+	return r.GetConfigRevision(), err
+}
+
+func showApplied(a *kit.App, r *v1.ApplyResponse, dryRun bool) error {
+	return a.Show("applied/1", r, func(w io.Writer) {
+		fmt.Fprint(w, config.Render(r.GetChanges()))
+		switch {
+		case len(r.GetChanges()) == 0:
+			fmt.Fprintf(w, "nothing to change: revision %d\n", r.GetConfigRevision())
+		case dryRun:
+			fmt.Fprintf(w, "this can be applied to revision %d; nothing was changed\n",
+				r.GetConfigRevision())
+		default:
+			fmt.Fprintf(w, "applied: revision %d\n", r.GetConfigRevision())
+		}
+	})
 }
 
 func diffCommand(a *kit.App) *cobra.Command {
@@ -177,6 +209,7 @@ func diffCommand(a *kit.App) *cobra.Command {
 func exportCommand(a *kit.App) *cobra.Command {
 	var output, format string
 	var hide bool
+	var revision uint64
 	var report reportFlags
 	c := &cobra.Command{
 		Use: "export", Short: "Print the configuration as documents that apply takes", Args: kit.Args(0, 0),
@@ -190,9 +223,13 @@ func exportCommand(a *kit.App) *cobra.Command {
 			return report.check(c)
 		},
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
-			m, err := kit.Call(ctx, c, c.Config.Export, &v1.ExportRequest{HideSecrets: hide})
+			m, err := kit.Call(ctx, c, c.Config.Export, &v1.ExportRequest{HideSecrets: hide, Revision: revision})
 			if err != nil {
 				return err
+			}
+			if revision != 0 && m.GetConfiguration().GetRevision() != revision {
+				return &kit.Failure{Code: errcode.Conflict, Next: "finish the upgrade",
+					Message: "clusterd is of an older release, which keeps no earlier revisions"}
 			}
 			if n := m.GetSource().GetNote(); n != "" {
 				fmt.Fprintln(a.Err, n)
@@ -211,6 +248,7 @@ func exportCommand(a *kit.App) *cobra.Command {
 	c.Flags().BoolVar(&hide, "hide-secrets", false, "hide passwords and addresses of webhooks, as for a guest")
 	c.Flags().StringVarP(&output, "output", "o", "yaml", "yaml (documents) or json")
 	c.Flags().StringVar(&format, "format", "holdfast", "holdfast, or vcs for a main.cf with a report of what it lacks")
+	c.Flags().Uint64Var(&revision, "revision", 0, "an earlier one; holdfast config history lists them")
 	report.add(c)
 	return c
 }

@@ -160,7 +160,7 @@ func mayOverwrite(v *v1.VolumeInfo, d *v1.GuestDiskReport) error {
 // undo deletes the volumes that this command has made before it failed.
 func (g *newGuest) undo(ctx context.Context, cause error, made ...string) error {
 	for _, name := range slices.Backward(made) { // the snapshot of a disk would take that of its state along
-		q := &v1.DeleteVolumeRequest{Volume: name}
+		q := &v1.DeleteVolumeRequest{Volume: name, Purge: true}
 		if _, err := kit.Call(context.WithoutCancel(ctx), g.v.Client, g.v.Volumes.Delete, q); err != nil {
 			cause = withNext(cause, "remove what is left: holdfast volume delete "+name)
 		}

@@ -22,6 +22,8 @@ type Streams struct {
 	Terminal bool
 	// Width is how many columns Out has, if it is a terminal; 0: lines may have any length.
 	Width int
+	// Typed reports whether a person has typed the command, and can answer a question. Nil: nobody has.
+	Typed func() bool
 }
 
 // App is one run of the command line.
@@ -34,6 +36,8 @@ type App struct {
 	Site string
 	// Rehearses is the flag of [App.WithRehearsal].
 	Rehearses bool
+	// agreed is the flag of [App.WithYes].
+	agreed bool
 	// Root makes the tree of commands, for a command that runs other ones.
 	Root func(*App) *cobra.Command
 }
@@ -80,6 +84,7 @@ func IsTerminal(f *os.File) bool {
 
 // RunNative runs one of Holdfast's commands against the same daemon.
 func (a *App) RunNative(ctx context.Context, s Streams, command string, flags, operands []string) error {
+	s.Typed = nil // the outer command has its own manners, and no --yes
 	root := a.Root(a.Nested(s))
 	root.SetArgs(slices.Concat(strings.Fields(command), flags,
 		[]string{"--api=" + a.API, "--client-dir=" + a.ClientDir, "--"}, operands))

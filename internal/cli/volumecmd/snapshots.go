@@ -349,7 +349,7 @@ The state before is kept as a snapshot, VOLUME.undo-TIME, until you delete it.`
 	f.BoolVar(&q.Force, "force", false, "cut off users of the volumes, and accept damaged snapshots and fewer copies")
 	f.BoolVar(&q.NoUndo, "no-undo", false, "do not keep the state before")
 	f.BoolVar(&q.DryRun, "dry-run", false, "only show what would happen")
-	sure := f.Bool("yes", false, "with --force: do not ask")
+	sure := f.Bool("yes", false, "with --force or --no-undo: do not ask")
 	wait := f.Bool("wait", false, "wait until all is copied")
 	c.RunE = onNames(a, func(ctx context.Context, v *kit.VolumeClient, group string, names []string) error {
 		q.Group, q.Snapshots = group, names

@@ -39,7 +39,7 @@ func volumeCommand(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{Use: "volume", Short: "Manage mirrored, striped and checksummed volumes"},
 		volumeSnapshot(a), volumeDiff(a),
 		volumeList(a), volumeShow(a), volumeCreate(a), volumeDelete(a), volumeStart(a), volumeStop(a), volumeResize(a),
-		volumeSet(a),
+		volumeSet(a), volumeUndelete(a), volumePurge(a),
 		volumeRelayout(a), volumeMove(a), volumeTiers(a).show(a), volumeTiers(a).set(a),
 		volumeAttach(a), volumeDetach(a), volumeExport(a), volumeUnexport(a), volumeScrub(a), volumeLargest(a),
 		volumeClusterCommand(a))
@@ -120,10 +120,14 @@ func volume(a *kit.App, v *v1.VolumeInfo) error {
 }
 
 func volumeList(a *kit.App) *cobra.Command {
-	return a.WithOutput(&cobra.Command{
+	var deleted bool
+	c := a.WithOutput(&cobra.Command{
 		Use: "list [GROUP]", Short: "List volumes", Args: kit.Args(0, 1),
 		ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
+			if deleted {
+				return listDeleted(ctx, a, v, strings.Join(args, ""))
+			}
 			q := &v1.ListVolumesRequest{Group: strings.Join(args, ""), Used: true}
 			m, err := kit.Call(ctx, v.Client, v.Volumes.List, q)
 			if err != nil {
@@ -132,6 +136,8 @@ func volumeList(a *kit.App) *cobra.Command {
 			return a.Show("volumes/1", m, func(w io.Writer) { writeVolumes(w, m.GetVolumes()) })
 		}),
 	})
+	c.Flags().BoolVar(&deleted, "deleted", false, "list the deleted volumes that can be brought back")
+	return c
 }
 
 func writeVolumes(w io.Writer, list []*v1.VolumeInfo) {
@@ -209,6 +215,7 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 	kit.Pairs(w, [2]string{"Volume", v.GetGroup() + "/" + v.GetName()}, [2]string{"State", kit.Word(v.GetState())},
 		[2]string{"Size", kit.Size(v.GetSize())}, [2]string{"Used", used(v)},
 		[2]string{"Layout", v.GetLayout()}, [2]string{"Checksums", checksums}, [2]string{"Reads", v.GetReadPolicy()},
+		[2]string{"Scrubbed", scrubText(v.GetScrub())},
 		[2]string{"Read-only", kit.Yes(v.GetReadOnly())}, [2]string{"Limits", strings.Join(limits, ", ")},
 		[2]string{"Used by", usedBy(v.GetUsers())}, [2]string{"Comment", v.GetComment()}, [2]string{"Tags",
 			strings.Join(tags, " ")}, [2]string{"Conditions", strings.Join(v.GetConditions(), "\n\t")})
@@ -291,6 +298,7 @@ func volumeCreate(a *kit.App) *cobra.Command {
 	f := c.Flags()
 	f.StringVar(&length, "size", "", "length, such as 10G; max: all that the rules allow")
 	f.BoolVar(&q.NoChecksums, "no-checksums", false, "do not keep checksums: silently damaged blocks are not found")
+	f.Var(intervalValue{&q.ScrubEvery}, "scrub-every", scrubEveryHelp+" (default 30d)")
 	f.BoolVar(&q.NoZero, "no-zero", false, kit.NoZeroHelp)
 	f.StringVar(&q.ReadPolicy, "read-policy", "", "which copy is read: select, round or prefer:PLEX")
 	f.StringVar(&q.Comment, "comment", "", "for people")
@@ -316,15 +324,6 @@ func forced(
 	})
 	c.Flags().BoolVar(&forced, "force", false, force)
 	return c
-}
-
-func volumeDelete(a *kit.App) *cobra.Command {
-	return forced(a, "delete", "Delete a volume and all that is on it", "even if it is in use; its users get errors",
-		"is deleted",
-		func(ctx context.Context, v *kit.VolumeClient, volume string, force bool) error {
-			_, err := kit.Call(ctx, v.Client, v.Volumes.Delete, &v1.DeleteVolumeRequest{Volume: volume, Force: force})
-			return err
-		})
 }
 
 func volumeStart(a *kit.App) *cobra.Command {
@@ -412,6 +411,7 @@ func volumeSet(a *kit.App) *cobra.Command {
 	var rate, bandwidth, dirtyLimit kit.SizeValue
 	var iops int64
 	var burst time.Duration
+	var scrubEvery *durationpb.Duration
 	var tags map[string]string
 	c := a.WithOutput(&cobra.Command{Use: "set VOLUME", Short: "Change a volume's name, comment, tags and policies",
 		Args: kit.Args(1, 1), ValidArgsFunction: a.CompleteVolumes(kit.VolumeNames)})
@@ -425,10 +425,11 @@ func volumeSet(a *kit.App) *cobra.Command {
 	f.Var((*kit.BandwidthValue)(&bandwidth), "bandwidth",
 		"bytes that its users read and write in a second; 0: no limit")
 	f.DurationVar(&burst, "burst", 0, "how long unused allowance accumulates; 0: 100 ms")
+	f.Var(intervalValue{&scrubEvery}, "scrub-every", scrubEveryHelp)
 	f.Var(&dirtyLimit, "dirty-limit", "bytes that fast random writes may leave to recover after a crash; 0: no limit")
 	f.StringToStringVar(&tags, "tag", nil, "NAME=VALUE for programs; NAME= removes it")
 	c.RunE = a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-		q := &v1.SetVolumeRequest{Volume: args[0], Tags: tags}
+		q := &v1.SetVolumeRequest{Volume: args[0], Tags: tags, ScrubEvery: scrubEvery}
 		if f.Changed("name") {
 			q.NewName = &name
 		}
@@ -459,6 +460,10 @@ func volumeSet(a *kit.App) *cobra.Command {
 		m, err := kit.Call(ctx, v.Client, v.Volumes.Set, q)
 		if err != nil {
 			return err
+		}
+		if scrubEvery.AsDuration() > 0 && m.GetVolume().GetScrub() == nil {
+			return &kit.Failure{Code: errcode.Conflict, Next: "finish the upgrade",
+				Message: "the volume's vold is of an older release, which has no schedule of scrubs"}
 		}
 		return volume(a, m.GetVolume())
 	})
