@@ -342,6 +342,8 @@ func TestUnknownNodeOfTheClusterIsAnswered(t *testing.T) {
 
 func TestNewerConnectionReplacesTheOlder(t *testing.T) {
 	a, b := pairOf(t)
+	a.sendAll("n2", "first") // b has taken a's own connection, so that is the older one
+	b.wait("n1: first")
 	old := dialPeer(t, a.o.Identity, b.addrs[0])
 	old.hello(a)
 	a.wait("down n2") // the new one has replaced a's own
