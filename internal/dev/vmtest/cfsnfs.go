@@ -22,7 +22,9 @@ var cfsNFSMachine = machine{
 
 var cfsNFSSteps = []pairStep{
 	{"a cluster forms", formCluster},
-	{"the recipe exports a directory of a cluster file system", shareDirectory},
+	{"both nodes mount a cluster file system", createClusterFS},
+	{"locks, appends and mappings hold on both kernels", raceOnBothKernels},
+	{"the recipe exports a directory of it", shareDirectory},
 	{"a client and a node see each other's writes and locks", workTogether},
 	{"a client's lock binds the nodes through two switches", switchShare},
 	{"it binds them when the daemons are killed", killShareDaemons},
@@ -43,14 +45,38 @@ func testCFSNFS(ctx context.Context, m *machine, first *bootimage.Kernel, work s
 	return m.runOnPair(ctx, cfsNFSSteps, [2]*bootimage.Kernel{first, second}, work, verbose)
 }
 
+func createClusterFS(n1, _ *directed) {
+	// An emulated processor would mirror the usual log of 64 MiB for minutes. Nodes need this size to write behind.
+	n1.run("holdfast volume create data/home --size 96M --mirrors 2; holdfast volume attach data/home")
+	n1.run("mkfs.xfs -q -K --unsupported /dev/holdfast/data/home; holdfast volume detach data/home")
+	n1.run("holdfast fs create data/home --adopt --mount /srv/home --nodes n1") // so the server need not move
+	n1.run("holdfast fs mount data/home --nodes n2")
+}
+
+func raceOnBothKernels(n1, n2 *directed) {
+	for _, load := range []string{"closing", "mapped", "pieces"} {
+		var programs []func() answer
+		for tag, d := range []*directed{n1, n2, n1, n2} {
+			programs = append(programs, d.start(fmt.Sprintf("/test load %s /srv/home/%[1]s %d", load, tag)))
+		}
+		for _, wait := range programs {
+			if a := wait(); a.status != 0 {
+				n1.failf("the load %s: %s", load, a.output)
+			}
+		}
+	}
+	for _, d := range []*directed{n1, n2} {
+		d.run("cat /srv/home/closing", "80")
+		d.run("od -An -tu1 -N1 /srv/home/mapped", " 80")
+		d.run("sort /srv/home/pieces | uniq -c | awk '{print $1, length($2)}'", strings.Repeat("20 4096\n", 4))
+		d.run("/test load overfill /srv/home/full", "msync: no space left")
+	}
+}
+
 func shareDirectory(n1, n2 *directed) {
 	const create = "holdfast service create cfs-nfs files --yes --address 10.9.0.100/24 --set path="
 	n1.run(installNFS)
 	n2.run(installNFS)
-	// An emulated processor would mirror the usual log of 64 MiB for minutes.
-	n1.run("holdfast volume create data/home --size 32M --mirrors 2; holdfast volume attach data/home")
-	n1.run("mkfs.xfs -q -K --unsupported /dev/holdfast/data/home; holdfast volume detach data/home")
-	n1.run("holdfast fs create data/home --adopt --mount /srv/home")
 	n1.run("mkdir -m 777 " + shared)
 	n1.refuses(create+shared+" --set options=rw,async", "leave out async")
 	n1.run(create+shared, "files runs on n1, and n2 can take it over", "mount -t nfs4 10.9.0.100:"+shared+" /mnt")
@@ -68,8 +94,8 @@ func workTogether(n1, n2 *directed) {
 		n2.failf("the client's count: %s", a.output)
 	}
 	n2.run("cat /mnt/count", "20")
-	holder := background(n2, "keep", shared+"/node", "node")
-	n2.awaitLine("node holds")
+	holder := background(n2, "keep", shared+"/node", "insider")
+	n2.awaitLine("insider holds")
 	n2.run("/test load try /mnt/node", taken)
 	n2.run("kill " + holder)
 	n2.await("/test load try /mnt/node", "blocked=false fcntl=true")

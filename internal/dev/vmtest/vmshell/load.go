@@ -22,6 +22,10 @@ import (
 //	count FILE N     adds 1 to the file's number N times, under a lock
 //	append FILE TAG  appends "TAG N" under a lock, and prints "TAG synced N" after each fsync
 //	own FILE TAG     the same under one lock that it keeps
+//	closing FILE     adds 1 to the file's number 20 times, each under a flock that ends by a close
+//	mapped FILE      adds 1 to its first byte 20 times, through a mapping
+//	pieces FILE TAG  appends 20 long lines without a lock
+//	overfill FILE    prints what msync says on a full file system
 func load(args []string) error {
 	if len(args) < 2 {
 		return errors.New("which load, on which file?")
@@ -47,14 +51,27 @@ func load(args []string) error {
 	case "own":
 		asItIs := func(_ *os.File, do func() error) error { return do() }
 		return locked(f, func() error { return appendRecords(f, last, asItIs) })
+	case "closing":
+		return countUntilClose(f.Name())
+	case "mapped":
+		return countMapped(f)
+	case "pieces":
+		return appendPieces(f, last)
+	case "overfill":
+		return overfill(f)
 	}
 	return fmt.Errorf("there is no load %s", args[0])
 }
 
-// lock a whole file. The runtime's signals interrupt a wait.
+// lock a whole file.
 func lock(f *os.File, kind int16) error {
+	return uninterrupted(func() error { return unix.FcntlFlock(f.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: kind}) })
+}
+
+// uninterrupted repeats a wait that a signal of the runtime has ended.
+func uninterrupted(wait func() error) error {
 	for {
-		if err := unix.FcntlFlock(f.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: kind}); !errors.Is(err, unix.EINTR) {
+		if err := wait(); !errors.Is(err, unix.EINTR) {
 			return err
 		}
 	}
@@ -98,16 +115,18 @@ func announceAndStay(tag string) error {
 func count(f *os.File, times string) error {
 	n, err := strconv.Atoi(times)
 	for ; n > 0 && err == nil; n-- {
-		err = locked(f, func() error {
-			text, err := io.ReadAll(io.NewSectionReader(f, 0, 20))
-			if err != nil {
-				return err
-			}
-			number, _ := strconv.Atoi(string(text)) // a new file counts as 0
-			_, err = f.WriteAt([]byte(strconv.Itoa(number+1)), 0)
-			return err
-		})
+		err = locked(f, func() error { return addOne(f) })
 	}
+	return err
+}
+
+func addOne(f *os.File) error {
+	text, err := io.ReadAll(io.NewSectionReader(f, 0, 20))
+	if err != nil {
+		return err
+	}
+	number, _ := strconv.Atoi(string(text)) // a new file counts as 0
+	_, err = f.WriteAt([]byte(strconv.Itoa(number+1)), 0)
 	return err
 }
 
