@@ -237,7 +237,7 @@ func machineSuites() []suite {
 		},
 		{
 			name: "vm-nfs", area: "services", about: "the recipe nfs in QEMU",
-			needs: forSystem, machines: []string{"nfs"},
+			needs: slices.Concat(forSystem, forWholeSystems), machines: []string{"nfs"},
 		},
 		{
 			name: "vm-fs-nfs", area: "fs", about: "the recipe cfs-nfs on Linux 6.1 and 6.12 in QEMU",

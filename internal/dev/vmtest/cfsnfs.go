@@ -148,7 +148,7 @@ func killShareDaemons(n1, n2 *directed) {
 
 func killExporter(n1, n2 *directed) {
 	n1.run("holdfast dg master data --to n1")
-	n1.await("holdfast fs list | grep 'served  *n1 '")
+	n1.await("holdfast fs show data/home | grep '^Server: *n1'")
 	n1.await("holdfast volume list | grep home", "healthy")
 	n2.run("mkdir /mnt/last; for i in $(seq 20); do touch /mnt/last/$i; done; rm /mnt/last/1; chmod 751 /mnt/last/20")
 	n1.powerOff()

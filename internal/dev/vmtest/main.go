@@ -47,7 +47,7 @@ type machine struct {
 	benchmark bool
 	// It needs a kernel that is newer than that of Debian's release.
 	recent bool
-	// The clocks of its pair are slow. At the real pace, emulation can't keep the timers of a cluster file system.
+	// The clocks of its pair are slow. At the real pace, emulation can't keep the timers of its daemons.
 	slow bool
 	// Further arguments of qemu.
 	qemu []string
