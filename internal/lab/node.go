@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
@@ -149,6 +150,9 @@ func (l *Lab) bootSpec(p *nodePlan) *bootSpec {
 		}
 	}
 	s.Env = []string{"PATH=" + cmp.Or(os.Getenv("PATH"), "/usr/sbin:/usr/bin:/sbin:/bin"), "HOME=/", marker(l.Name(), p.Name)}
+	if clock := os.Getenv(identity.ClockVariable); clock != "" {
+		s.Env = append(s.Env, identity.ClockVariable+"="+clock)
+	}
 	return s
 }
 

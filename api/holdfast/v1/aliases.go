@@ -88,6 +88,8 @@ type (
 	YieldGroupRequest             = messages.YieldGroupRequest
 	YieldGroupResponse            = messages.YieldGroupResponse
 	TakeoverGroupResponse         = messages.TakeoverGroupResponse
+	SetClusterRoleRequest         = messages.SetClusterRoleRequest
+	SetClusterRoleResponse        = messages.SetClusterRoleResponse
 	Takeover                      = messages.Takeover
 	Operations                    = messages.Operations
 	AttributeKind                 = messages.AttributeKind
@@ -407,6 +409,8 @@ type (
 	AdviseRequest                 = messages.AdviseRequest
 	AdviseResponse                = messages.AdviseResponse
 	LoadSample                    = messages.LoadSample
+	RotateSiteKeyRequest          = messages.RotateSiteKeyRequest
+	RotateSiteKeyResponse         = messages.RotateSiteKeyResponse
 	Rule                          = messages.Rule
 	Health                        = messages.Health
 	NodePhase                     = messages.NodePhase
@@ -629,6 +633,11 @@ type (
 	NodeSecurity                  = messages.NodeSecurity
 	RotateRequest                 = messages.RotateRequest
 	RotateResponse                = messages.RotateResponse
+	Credential                    = messages.Credential
+	CertifyRequest                = messages.CertifyRequest
+	CertifyResponse               = messages.CertifyResponse
+	ReaddressRequest              = messages.ReaddressRequest
+	ReaddressResponse             = messages.ReaddressResponse
 	DestroyClusterRequest         = messages.DestroyClusterRequest
 	DestroyClusterResponse        = messages.DestroyClusterResponse
 	SeedClusterRequest            = messages.SeedClusterRequest
@@ -1111,6 +1120,7 @@ const (
 	Rotatable_ROTATABLE_HEARTBEAT_KEY                       = messages.Rotatable_ROTATABLE_HEARTBEAT_KEY
 	Rotatable_ROTATABLE_AUTHORITY                           = messages.Rotatable_ROTATABLE_AUTHORITY
 	Rotatable_ROTATABLE_CERTIFICATES                        = messages.Rotatable_ROTATABLE_CERTIFICATES
+	Rotatable_ROTATABLE_SITE_KEY                            = messages.Rotatable_ROTATABLE_SITE_KEY
 	DiskState_DISK_STATE_UNSPECIFIED                        = messages.DiskState_DISK_STATE_UNSPECIFIED
 	DiskState_DISK_STATE_FREE                               = messages.DiskState_DISK_STATE_FREE
 	DiskState_DISK_STATE_ONLINE                             = messages.DiskState_DISK_STATE_ONLINE

@@ -64,6 +64,8 @@ const (
 	GlobalServiceSteerPlanProcedure = "/holdfast.v1.GlobalService/SteerPlan"
 	// GlobalServiceListPlansProcedure is the fully-qualified name of the GlobalService's ListPlans RPC.
 	GlobalServiceListPlansProcedure = "/holdfast.v1.GlobalService/ListPlans"
+	// GlobalServiceSetRoleProcedure is the fully-qualified name of the GlobalService's SetRole RPC.
+	GlobalServiceSetRoleProcedure = "/holdfast.v1.GlobalService/SetRole"
 )
 
 // GlobalServiceClient is a client for the holdfast.v1.GlobalService service.
@@ -91,6 +93,8 @@ type GlobalServiceClient interface {
 	// SteerPlan is a person's decision about a run's present step.
 	SteerPlan(context.Context, *connect.Request[SteerPlanRequest]) (*connect.Response[SteerPlanResponse], error)
 	ListPlans(context.Context, *connect.Request[ListPlansRequest]) (*connect.Response[ListPlansResponse], error)
+	// SetRole limits what the callers of another site may do here.
+	SetRole(context.Context, *connect.Request[SetClusterRoleRequest]) (*connect.Response[SetClusterRoleResponse], error)
 }
 
 // NewGlobalServiceClient constructs a client for the holdfast.v1.GlobalService service. By default,
@@ -191,6 +195,12 @@ func NewGlobalServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		setRole: connect.NewClient[SetClusterRoleRequest, SetClusterRoleResponse](
+			httpClient,
+			baseURL+GlobalServiceSetRoleProcedure,
+			connect.WithSchema(globalServiceMethods.ByName("SetRole")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -210,6 +220,7 @@ type globalServiceClient struct {
 	runPlan      *connect.Client[RunPlanRequest, RunPlanResponse]
 	steerPlan    *connect.Client[SteerPlanRequest, SteerPlanResponse]
 	listPlans    *connect.Client[ListPlansRequest, ListPlansResponse]
+	setRole      *connect.Client[SetClusterRoleRequest, SetClusterRoleResponse]
 }
 
 // List calls holdfast.v1.GlobalService.List.
@@ -282,6 +293,11 @@ func (c *globalServiceClient) ListPlans(ctx context.Context, req *connect.Reques
 	return c.listPlans.CallUnary(ctx, req)
 }
 
+// SetRole calls holdfast.v1.GlobalService.SetRole.
+func (c *globalServiceClient) SetRole(ctx context.Context, req *connect.Request[SetClusterRoleRequest]) (*connect.Response[SetClusterRoleResponse], error) {
+	return c.setRole.CallUnary(ctx, req)
+}
+
 // GlobalServiceHandler is an implementation of the holdfast.v1.GlobalService service.
 type GlobalServiceHandler interface {
 	List(context.Context, *connect.Request[ListGlobalRequest]) (*connect.Response[ListGlobalResponse], error)
@@ -307,6 +323,8 @@ type GlobalServiceHandler interface {
 	// SteerPlan is a person's decision about a run's present step.
 	SteerPlan(context.Context, *connect.Request[SteerPlanRequest]) (*connect.Response[SteerPlanResponse], error)
 	ListPlans(context.Context, *connect.Request[ListPlansRequest]) (*connect.Response[ListPlansResponse], error)
+	// SetRole limits what the callers of another site may do here.
+	SetRole(context.Context, *connect.Request[SetClusterRoleRequest]) (*connect.Response[SetClusterRoleResponse], error)
 }
 
 // NewGlobalServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -403,6 +421,12 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	globalServiceSetRoleHandler := connect.NewUnaryHandler(
+		GlobalServiceSetRoleProcedure,
+		svc.SetRole,
+		connect.WithSchema(globalServiceMethods.ByName("SetRole")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.GlobalService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case GlobalServiceListProcedure:
@@ -433,6 +457,8 @@ func NewGlobalServiceHandler(svc GlobalServiceHandler, opts ...connect.HandlerOp
 			globalServiceSteerPlanHandler.ServeHTTP(w, r)
 		case GlobalServiceListPlansProcedure:
 			globalServiceListPlansHandler.ServeHTTP(w, r)
+		case GlobalServiceSetRoleProcedure:
+			globalServiceSetRoleHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -496,4 +522,8 @@ func (UnimplementedGlobalServiceHandler) SteerPlan(context.Context, *connect.Req
 
 func (UnimplementedGlobalServiceHandler) ListPlans(context.Context, *connect.Request[ListPlansRequest]) (*connect.Response[ListPlansResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.ListPlans is not implemented"))
+}
+
+func (UnimplementedGlobalServiceHandler) SetRole(context.Context, *connect.Request[SetClusterRoleRequest]) (*connect.Response[SetClusterRoleResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.GlobalService.SetRole is not implemented"))
 }

@@ -49,6 +49,8 @@ const (
 	SiteServiceUnpairProcedure = "/holdfast.v1.SiteService/Unpair"
 	// SiteServiceSetProcedure is the fully-qualified name of the SiteService's Set RPC.
 	SiteServiceSetProcedure = "/holdfast.v1.SiteService/Set"
+	// SiteServiceRotateKeyProcedure is the fully-qualified name of the SiteService's RotateKey RPC.
+	SiteServiceRotateKeyProcedure = "/holdfast.v1.SiteService/RotateKey"
 	// ReplicaServiceListProcedure is the fully-qualified name of the ReplicaService's List RPC.
 	ReplicaServiceListProcedure = "/holdfast.v1.ReplicaService/List"
 	// ReplicaServiceShowProcedure is the fully-qualified name of the ReplicaService's Show RPC.
@@ -131,6 +133,8 @@ type SiteServiceClient interface {
 	Unpair(context.Context, *connect.Request[UnpairSiteRequest]) (*connect.Response[UnpairSiteResponse], error)
 	// Set the addresses of this site, or those at which it looks for another.
 	Set(context.Context, *connect.Request[SetSiteRequest]) (*connect.Response[SetSiteResponse], error)
+	// RotateKey replaces the key of this site, and tells all others.
+	RotateKey(context.Context, *connect.Request[RotateSiteKeyRequest]) (*connect.Response[RotateSiteKeyResponse], error)
 }
 
 // NewSiteServiceClient constructs a client for the holdfast.v1.SiteService service. By default, it
@@ -175,16 +179,23 @@ func NewSiteServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(siteServiceMethods.ByName("Set")),
 			connect.WithClientOptions(opts...),
 		),
+		rotateKey: connect.NewClient[RotateSiteKeyRequest, RotateSiteKeyResponse](
+			httpClient,
+			baseURL+SiteServiceRotateKeyProcedure,
+			connect.WithSchema(siteServiceMethods.ByName("RotateKey")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // siteServiceClient implements SiteServiceClient.
 type siteServiceClient struct {
-	list   *connect.Client[ListSitesRequest, ListSitesResponse]
-	invite *connect.Client[InviteSiteRequest, InviteSiteResponse]
-	pair   *connect.Client[PairSiteRequest, PairSiteResponse]
-	unpair *connect.Client[UnpairSiteRequest, UnpairSiteResponse]
-	set    *connect.Client[SetSiteRequest, SetSiteResponse]
+	list      *connect.Client[ListSitesRequest, ListSitesResponse]
+	invite    *connect.Client[InviteSiteRequest, InviteSiteResponse]
+	pair      *connect.Client[PairSiteRequest, PairSiteResponse]
+	unpair    *connect.Client[UnpairSiteRequest, UnpairSiteResponse]
+	set       *connect.Client[SetSiteRequest, SetSiteResponse]
+	rotateKey *connect.Client[RotateSiteKeyRequest, RotateSiteKeyResponse]
 }
 
 // List calls holdfast.v1.SiteService.List.
@@ -212,6 +223,11 @@ func (c *siteServiceClient) Set(ctx context.Context, req *connect.Request[SetSit
 	return c.set.CallUnary(ctx, req)
 }
 
+// RotateKey calls holdfast.v1.SiteService.RotateKey.
+func (c *siteServiceClient) RotateKey(ctx context.Context, req *connect.Request[RotateSiteKeyRequest]) (*connect.Response[RotateSiteKeyResponse], error) {
+	return c.rotateKey.CallUnary(ctx, req)
+}
+
 // SiteServiceHandler is an implementation of the holdfast.v1.SiteService service.
 type SiteServiceHandler interface {
 	List(context.Context, *connect.Request[ListSitesRequest]) (*connect.Response[ListSitesResponse], error)
@@ -223,6 +239,8 @@ type SiteServiceHandler interface {
 	Unpair(context.Context, *connect.Request[UnpairSiteRequest]) (*connect.Response[UnpairSiteResponse], error)
 	// Set the addresses of this site, or those at which it looks for another.
 	Set(context.Context, *connect.Request[SetSiteRequest]) (*connect.Response[SetSiteResponse], error)
+	// RotateKey replaces the key of this site, and tells all others.
+	RotateKey(context.Context, *connect.Request[RotateSiteKeyRequest]) (*connect.Response[RotateSiteKeyResponse], error)
 }
 
 // NewSiteServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -263,6 +281,12 @@ func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(siteServiceMethods.ByName("Set")),
 		connect.WithHandlerOptions(opts...),
 	)
+	siteServiceRotateKeyHandler := connect.NewUnaryHandler(
+		SiteServiceRotateKeyProcedure,
+		svc.RotateKey,
+		connect.WithSchema(siteServiceMethods.ByName("RotateKey")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.SiteService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case SiteServiceListProcedure:
@@ -275,6 +299,8 @@ func NewSiteServiceHandler(svc SiteServiceHandler, opts ...connect.HandlerOption
 			siteServiceUnpairHandler.ServeHTTP(w, r)
 		case SiteServiceSetProcedure:
 			siteServiceSetHandler.ServeHTTP(w, r)
+		case SiteServiceRotateKeyProcedure:
+			siteServiceRotateKeyHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -302,6 +328,10 @@ func (UnimplementedSiteServiceHandler) Unpair(context.Context, *connect.Request[
 
 func (UnimplementedSiteServiceHandler) Set(context.Context, *connect.Request[SetSiteRequest]) (*connect.Response[SetSiteResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.SiteService.Set is not implemented"))
+}
+
+func (UnimplementedSiteServiceHandler) RotateKey(context.Context, *connect.Request[RotateSiteKeyRequest]) (*connect.Response[RotateSiteKeyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.SiteService.RotateKey is not implemented"))
 }
 
 // ReplicaServiceClient is a client for the holdfast.v1.ReplicaService service.

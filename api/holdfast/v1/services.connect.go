@@ -83,6 +83,11 @@ const (
 	ClusterServiceBackupProcedure = "/holdfast.v1.ClusterService/Backup"
 	// ClusterServiceSnapshotProcedure is the fully-qualified name of the ClusterService's Snapshot RPC.
 	ClusterServiceSnapshotProcedure = "/holdfast.v1.ClusterService/Snapshot"
+	// ClusterServiceCertifyProcedure is the fully-qualified name of the ClusterService's Certify RPC.
+	ClusterServiceCertifyProcedure = "/holdfast.v1.ClusterService/Certify"
+	// ClusterServiceReaddressProcedure is the fully-qualified name of the ClusterService's Readdress
+	// RPC.
+	ClusterServiceReaddressProcedure = "/holdfast.v1.ClusterService/Readdress"
 	// UserServiceListProcedure is the fully-qualified name of the UserService's List RPC.
 	UserServiceListProcedure = "/holdfast.v1.UserService/List"
 	// UserServiceSetProcedure is the fully-qualified name of the UserService's Set RPC.
@@ -258,6 +263,10 @@ type ClusterServiceClient interface {
 	Backup(context.Context, *connect.Request[BackupRequest]) (*connect.Response[BackupResponse], error)
 	// Snapshot returns what a simulation needs, as text that people can read and change. No keys, users or invitations.
 	Snapshot(context.Context, *connect.Request[SnapshotRequest]) (*connect.Response[SnapshotResponse], error)
+	// Certify hands in a node's certificate that an offline authority has signed.
+	Certify(context.Context, *connect.Request[CertifyRequest]) (*connect.Response[CertifyResponse], error)
+	// Readdress tells the asked node where all nodes are now. It needs no quorum.
+	Readdress(context.Context, *connect.Request[ReaddressRequest]) (*connect.Response[ReaddressResponse], error)
 }
 
 // NewClusterServiceClient constructs a client for the holdfast.v1.ClusterService service. By
@@ -330,20 +339,34 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
+		certify: connect.NewClient[CertifyRequest, CertifyResponse](
+			httpClient,
+			baseURL+ClusterServiceCertifyProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Certify")),
+			connect.WithClientOptions(opts...),
+		),
+		readdress: connect.NewClient[ReaddressRequest, ReaddressResponse](
+			httpClient,
+			baseURL+ClusterServiceReaddressProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Readdress")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
-	status   *connect.Client[StatusRequest, StatusResponse]
-	show     *connect.Client[ShowClusterRequest, ShowClusterResponse]
-	set      *connect.Client[SetClusterRequest, SetClusterResponse]
-	security *connect.Client[SecurityRequest, SecurityResponse]
-	rotate   *connect.Client[RotateRequest, RotateResponse]
-	seed     *connect.Client[SeedClusterRequest, SeedClusterResponse]
-	destroy  *connect.Client[DestroyClusterRequest, DestroyClusterResponse]
-	backup   *connect.Client[BackupRequest, BackupResponse]
-	snapshot *connect.Client[SnapshotRequest, SnapshotResponse]
+	status    *connect.Client[StatusRequest, StatusResponse]
+	show      *connect.Client[ShowClusterRequest, ShowClusterResponse]
+	set       *connect.Client[SetClusterRequest, SetClusterResponse]
+	security  *connect.Client[SecurityRequest, SecurityResponse]
+	rotate    *connect.Client[RotateRequest, RotateResponse]
+	seed      *connect.Client[SeedClusterRequest, SeedClusterResponse]
+	destroy   *connect.Client[DestroyClusterRequest, DestroyClusterResponse]
+	backup    *connect.Client[BackupRequest, BackupResponse]
+	snapshot  *connect.Client[SnapshotRequest, SnapshotResponse]
+	certify   *connect.Client[CertifyRequest, CertifyResponse]
+	readdress *connect.Client[ReaddressRequest, ReaddressResponse]
 }
 
 // Status calls holdfast.v1.ClusterService.Status.
@@ -391,6 +414,16 @@ func (c *clusterServiceClient) Snapshot(ctx context.Context, req *connect.Reques
 	return c.snapshot.CallUnary(ctx, req)
 }
 
+// Certify calls holdfast.v1.ClusterService.Certify.
+func (c *clusterServiceClient) Certify(ctx context.Context, req *connect.Request[CertifyRequest]) (*connect.Response[CertifyResponse], error) {
+	return c.certify.CallUnary(ctx, req)
+}
+
+// Readdress calls holdfast.v1.ClusterService.Readdress.
+func (c *clusterServiceClient) Readdress(ctx context.Context, req *connect.Request[ReaddressRequest]) (*connect.Response[ReaddressResponse], error) {
+	return c.readdress.CallUnary(ctx, req)
+}
+
 // ClusterServiceHandler is an implementation of the holdfast.v1.ClusterService service.
 type ClusterServiceHandler interface {
 	// Status says in one answer how the cluster and all that it runs are.
@@ -410,6 +443,10 @@ type ClusterServiceHandler interface {
 	Backup(context.Context, *connect.Request[BackupRequest]) (*connect.Response[BackupResponse], error)
 	// Snapshot returns what a simulation needs, as text that people can read and change. No keys, users or invitations.
 	Snapshot(context.Context, *connect.Request[SnapshotRequest]) (*connect.Response[SnapshotResponse], error)
+	// Certify hands in a node's certificate that an offline authority has signed.
+	Certify(context.Context, *connect.Request[CertifyRequest]) (*connect.Response[CertifyResponse], error)
+	// Readdress tells the asked node where all nodes are now. It needs no quorum.
+	Readdress(context.Context, *connect.Request[ReaddressRequest]) (*connect.Response[ReaddressResponse], error)
 }
 
 // NewClusterServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -478,6 +515,18 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceCertifyHandler := connect.NewUnaryHandler(
+		ClusterServiceCertifyProcedure,
+		svc.Certify,
+		connect.WithSchema(clusterServiceMethods.ByName("Certify")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceReaddressHandler := connect.NewUnaryHandler(
+		ClusterServiceReaddressProcedure,
+		svc.Readdress,
+		connect.WithSchema(clusterServiceMethods.ByName("Readdress")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.ClusterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ClusterServiceStatusProcedure:
@@ -498,6 +547,10 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceBackupHandler.ServeHTTP(w, r)
 		case ClusterServiceSnapshotProcedure:
 			clusterServiceSnapshotHandler.ServeHTTP(w, r)
+		case ClusterServiceCertifyProcedure:
+			clusterServiceCertifyHandler.ServeHTTP(w, r)
+		case ClusterServiceReaddressProcedure:
+			clusterServiceReaddressHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -541,6 +594,14 @@ func (UnimplementedClusterServiceHandler) Backup(context.Context, *connect.Reque
 
 func (UnimplementedClusterServiceHandler) Snapshot(context.Context, *connect.Request[SnapshotRequest]) (*connect.Response[SnapshotResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.Snapshot is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) Certify(context.Context, *connect.Request[CertifyRequest]) (*connect.Response[CertifyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.Certify is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) Readdress(context.Context, *connect.Request[ReaddressRequest]) (*connect.Response[ReaddressResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.Readdress is not implemented"))
 }
 
 // UserServiceClient is a client for the holdfast.v1.UserService service.

@@ -209,6 +209,7 @@ type GlobalService interface {
 	RunPlan(ctx context.Context, q *v1.RunPlanRequest) (*v1.RunPlanResponse, error)
 	SteerPlan(ctx context.Context, q *v1.SteerPlanRequest) (*v1.SteerPlanResponse, error)
 	ListPlans(ctx context.Context, q *v1.ListPlansRequest) (*v1.ListPlansResponse, error)
+	SetRole(ctx context.Context, q *v1.SetClusterRoleRequest) (*v1.SetClusterRoleResponse, error)
 }
 
 // NewGlobalService takes the arguments of [NewConn].
@@ -272,6 +273,10 @@ func (s *globalService) SteerPlan(ctx context.Context, q *v1.SteerPlanRequest) (
 
 func (s *globalService) ListPlans(ctx context.Context, q *v1.ListPlansRequest) (*v1.ListPlansResponse, error) {
 	return call(ctx, s.conn, "/holdfast.v1.GlobalService/ListPlans", q, new(v1.ListPlansResponse))
+}
+
+func (s *globalService) SetRole(ctx context.Context, q *v1.SetClusterRoleRequest) (*v1.SetClusterRoleResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.GlobalService/SetRole", q, new(v1.SetClusterRoleResponse))
 }
 
 // LockspaceService is a client of holdfast.v1.LockspaceService.
@@ -612,6 +617,7 @@ type SiteService interface {
 	Pair(ctx context.Context, q *v1.PairSiteRequest) (*v1.PairSiteResponse, error)
 	Unpair(ctx context.Context, q *v1.UnpairSiteRequest) (*v1.UnpairSiteResponse, error)
 	Set(ctx context.Context, q *v1.SetSiteRequest) (*v1.SetSiteResponse, error)
+	RotateKey(ctx context.Context, q *v1.RotateSiteKeyRequest) (*v1.RotateSiteKeyResponse, error)
 }
 
 // NewSiteService takes the arguments of [NewConn].
@@ -639,6 +645,10 @@ func (s *siteService) Unpair(ctx context.Context, q *v1.UnpairSiteRequest) (*v1.
 
 func (s *siteService) Set(ctx context.Context, q *v1.SetSiteRequest) (*v1.SetSiteResponse, error) {
 	return call(ctx, s.conn, "/holdfast.v1.SiteService/Set", q, new(v1.SetSiteResponse))
+}
+
+func (s *siteService) RotateKey(ctx context.Context, q *v1.RotateSiteKeyRequest) (*v1.RotateSiteKeyResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.SiteService/RotateKey", q, new(v1.RotateSiteKeyResponse))
 }
 
 // ReplicaService is a client of holdfast.v1.ReplicaService.
@@ -840,6 +850,8 @@ type ClusterService interface {
 	Destroy(ctx context.Context, q *v1.DestroyClusterRequest) (*v1.DestroyClusterResponse, error)
 	Backup(ctx context.Context, q *v1.BackupRequest) (*v1.BackupResponse, error)
 	Snapshot(ctx context.Context, q *v1.SnapshotRequest) (*v1.SnapshotResponse, error)
+	Certify(ctx context.Context, q *v1.CertifyRequest) (*v1.CertifyResponse, error)
+	Readdress(ctx context.Context, q *v1.ReaddressRequest) (*v1.ReaddressResponse, error)
 }
 
 // NewClusterService takes the arguments of [NewConn].
@@ -883,6 +895,14 @@ func (s *clusterService) Backup(ctx context.Context, q *v1.BackupRequest) (*v1.B
 
 func (s *clusterService) Snapshot(ctx context.Context, q *v1.SnapshotRequest) (*v1.SnapshotResponse, error) {
 	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Snapshot", q, new(v1.SnapshotResponse))
+}
+
+func (s *clusterService) Certify(ctx context.Context, q *v1.CertifyRequest) (*v1.CertifyResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Certify", q, new(v1.CertifyResponse))
+}
+
+func (s *clusterService) Readdress(ctx context.Context, q *v1.ReaddressRequest) (*v1.ReaddressResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Readdress", q, new(v1.ReaddressResponse))
 }
 
 // UserService is a client of holdfast.v1.UserService.

@@ -324,6 +324,7 @@ const (
 	GlobalServiceRunPlanProcedure      = "/holdfast.v1.GlobalService/RunPlan"
 	GlobalServiceSteerPlanProcedure    = "/holdfast.v1.GlobalService/SteerPlan"
 	GlobalServiceListPlansProcedure    = "/holdfast.v1.GlobalService/ListPlans"
+	GlobalServiceSetRoleProcedure      = "/holdfast.v1.GlobalService/SetRole"
 )
 
 // GlobalServiceHandler answers the calls of holdfast.v1.GlobalService.
@@ -342,6 +343,7 @@ type GlobalServiceHandler interface {
 	RunPlan(context.Context, *connect.Request[v1.RunPlanRequest]) (*connect.Response[v1.RunPlanResponse], error)
 	SteerPlan(context.Context, *connect.Request[v1.SteerPlanRequest]) (*connect.Response[v1.SteerPlanResponse], error)
 	ListPlans(context.Context, *connect.Request[v1.ListPlansRequest]) (*connect.Response[v1.ListPlansResponse], error)
+	SetRole(context.Context, *connect.Request[v1.SetClusterRoleRequest]) (*connect.Response[v1.SetClusterRoleResponse], error)
 }
 
 // NewGlobalServiceHandler returns the path of the service, and what serves it.
@@ -375,6 +377,8 @@ func NewGlobalServiceHandler(h GlobalServiceHandler, options ...connect.HandlerO
 		GlobalServiceSteerPlanProcedure, h.SteerPlan, s.optionsOf("SteerPlan", connect.IdempotencyUnknown))
 	s.handlers[GlobalServiceListPlansProcedure] = connect.NewUnaryHandler(
 		GlobalServiceListPlansProcedure, h.ListPlans, s.optionsOf("ListPlans", connect.IdempotencyNoSideEffects))
+	s.handlers[GlobalServiceSetRoleProcedure] = connect.NewUnaryHandler(
+		GlobalServiceSetRoleProcedure, h.SetRole, s.optionsOf("SetRole", connect.IdempotencyUnknown))
 	return "/" + GlobalServiceName + "/", s
 }
 
@@ -435,6 +439,10 @@ func (UnimplementedGlobalServiceHandler) SteerPlan(context.Context, *connect.Req
 
 func (UnimplementedGlobalServiceHandler) ListPlans(context.Context, *connect.Request[v1.ListPlansRequest]) (*connect.Response[v1.ListPlansResponse], error) {
 	return nil, unimplemented("holdfast.v1.GlobalService.ListPlans")
+}
+
+func (UnimplementedGlobalServiceHandler) SetRole(context.Context, *connect.Request[v1.SetClusterRoleRequest]) (*connect.Response[v1.SetClusterRoleResponse], error) {
+	return nil, unimplemented("holdfast.v1.GlobalService.SetRole")
 }
 
 // The names of holdfast.v1.LockspaceService and its procedures.
@@ -973,12 +981,13 @@ func (UnimplementedRehearsalServiceHandler) Rehearse(context.Context, *connect.R
 
 // The names of holdfast.v1.SiteService and its procedures.
 const (
-	SiteServiceName            = "holdfast.v1.SiteService"
-	SiteServiceListProcedure   = "/holdfast.v1.SiteService/List"
-	SiteServiceInviteProcedure = "/holdfast.v1.SiteService/Invite"
-	SiteServicePairProcedure   = "/holdfast.v1.SiteService/Pair"
-	SiteServiceUnpairProcedure = "/holdfast.v1.SiteService/Unpair"
-	SiteServiceSetProcedure    = "/holdfast.v1.SiteService/Set"
+	SiteServiceName               = "holdfast.v1.SiteService"
+	SiteServiceListProcedure      = "/holdfast.v1.SiteService/List"
+	SiteServiceInviteProcedure    = "/holdfast.v1.SiteService/Invite"
+	SiteServicePairProcedure      = "/holdfast.v1.SiteService/Pair"
+	SiteServiceUnpairProcedure    = "/holdfast.v1.SiteService/Unpair"
+	SiteServiceSetProcedure       = "/holdfast.v1.SiteService/Set"
+	SiteServiceRotateKeyProcedure = "/holdfast.v1.SiteService/RotateKey"
 )
 
 // SiteServiceHandler answers the calls of holdfast.v1.SiteService.
@@ -988,6 +997,7 @@ type SiteServiceHandler interface {
 	Pair(context.Context, *connect.Request[v1.PairSiteRequest]) (*connect.Response[v1.PairSiteResponse], error)
 	Unpair(context.Context, *connect.Request[v1.UnpairSiteRequest]) (*connect.Response[v1.UnpairSiteResponse], error)
 	Set(context.Context, *connect.Request[v1.SetSiteRequest]) (*connect.Response[v1.SetSiteResponse], error)
+	RotateKey(context.Context, *connect.Request[v1.RotateSiteKeyRequest]) (*connect.Response[v1.RotateSiteKeyResponse], error)
 }
 
 // NewSiteServiceHandler returns the path of the service, and what serves it.
@@ -1003,6 +1013,8 @@ func NewSiteServiceHandler(h SiteServiceHandler, options ...connect.HandlerOptio
 		SiteServiceUnpairProcedure, h.Unpair, s.optionsOf("Unpair", connect.IdempotencyUnknown))
 	s.handlers[SiteServiceSetProcedure] = connect.NewUnaryHandler(
 		SiteServiceSetProcedure, h.Set, s.optionsOf("Set", connect.IdempotencyUnknown))
+	s.handlers[SiteServiceRotateKeyProcedure] = connect.NewUnaryHandler(
+		SiteServiceRotateKeyProcedure, h.RotateKey, s.optionsOf("RotateKey", connect.IdempotencyUnknown))
 	return "/" + SiteServiceName + "/", s
 }
 
@@ -1027,6 +1039,10 @@ func (UnimplementedSiteServiceHandler) Unpair(context.Context, *connect.Request[
 
 func (UnimplementedSiteServiceHandler) Set(context.Context, *connect.Request[v1.SetSiteRequest]) (*connect.Response[v1.SetSiteResponse], error) {
 	return nil, unimplemented("holdfast.v1.SiteService.Set")
+}
+
+func (UnimplementedSiteServiceHandler) RotateKey(context.Context, *connect.Request[v1.RotateSiteKeyRequest]) (*connect.Response[v1.RotateSiteKeyResponse], error) {
+	return nil, unimplemented("holdfast.v1.SiteService.RotateKey")
 }
 
 // The names of holdfast.v1.ReplicaService and its procedures.
@@ -1333,16 +1349,18 @@ func (UnimplementedLoadServiceHandler) Advise(context.Context, *connect.Request[
 
 // The names of holdfast.v1.ClusterService and its procedures.
 const (
-	ClusterServiceName              = "holdfast.v1.ClusterService"
-	ClusterServiceStatusProcedure   = "/holdfast.v1.ClusterService/Status"
-	ClusterServiceShowProcedure     = "/holdfast.v1.ClusterService/Show"
-	ClusterServiceSetProcedure      = "/holdfast.v1.ClusterService/Set"
-	ClusterServiceSecurityProcedure = "/holdfast.v1.ClusterService/Security"
-	ClusterServiceRotateProcedure   = "/holdfast.v1.ClusterService/Rotate"
-	ClusterServiceSeedProcedure     = "/holdfast.v1.ClusterService/Seed"
-	ClusterServiceDestroyProcedure  = "/holdfast.v1.ClusterService/Destroy"
-	ClusterServiceBackupProcedure   = "/holdfast.v1.ClusterService/Backup"
-	ClusterServiceSnapshotProcedure = "/holdfast.v1.ClusterService/Snapshot"
+	ClusterServiceName               = "holdfast.v1.ClusterService"
+	ClusterServiceStatusProcedure    = "/holdfast.v1.ClusterService/Status"
+	ClusterServiceShowProcedure      = "/holdfast.v1.ClusterService/Show"
+	ClusterServiceSetProcedure       = "/holdfast.v1.ClusterService/Set"
+	ClusterServiceSecurityProcedure  = "/holdfast.v1.ClusterService/Security"
+	ClusterServiceRotateProcedure    = "/holdfast.v1.ClusterService/Rotate"
+	ClusterServiceSeedProcedure      = "/holdfast.v1.ClusterService/Seed"
+	ClusterServiceDestroyProcedure   = "/holdfast.v1.ClusterService/Destroy"
+	ClusterServiceBackupProcedure    = "/holdfast.v1.ClusterService/Backup"
+	ClusterServiceSnapshotProcedure  = "/holdfast.v1.ClusterService/Snapshot"
+	ClusterServiceCertifyProcedure   = "/holdfast.v1.ClusterService/Certify"
+	ClusterServiceReaddressProcedure = "/holdfast.v1.ClusterService/Readdress"
 )
 
 // ClusterServiceHandler answers the calls of holdfast.v1.ClusterService.
@@ -1356,6 +1374,8 @@ type ClusterServiceHandler interface {
 	Destroy(context.Context, *connect.Request[v1.DestroyClusterRequest]) (*connect.Response[v1.DestroyClusterResponse], error)
 	Backup(context.Context, *connect.Request[v1.BackupRequest]) (*connect.Response[v1.BackupResponse], error)
 	Snapshot(context.Context, *connect.Request[v1.SnapshotRequest]) (*connect.Response[v1.SnapshotResponse], error)
+	Certify(context.Context, *connect.Request[v1.CertifyRequest]) (*connect.Response[v1.CertifyResponse], error)
+	Readdress(context.Context, *connect.Request[v1.ReaddressRequest]) (*connect.Response[v1.ReaddressResponse], error)
 }
 
 // NewClusterServiceHandler returns the path of the service, and what serves it.
@@ -1379,6 +1399,10 @@ func NewClusterServiceHandler(h ClusterServiceHandler, options ...connect.Handle
 		ClusterServiceBackupProcedure, h.Backup, s.optionsOf("Backup", connect.IdempotencyNoSideEffects))
 	s.handlers[ClusterServiceSnapshotProcedure] = connect.NewUnaryHandler(
 		ClusterServiceSnapshotProcedure, h.Snapshot, s.optionsOf("Snapshot", connect.IdempotencyNoSideEffects))
+	s.handlers[ClusterServiceCertifyProcedure] = connect.NewUnaryHandler(
+		ClusterServiceCertifyProcedure, h.Certify, s.optionsOf("Certify", connect.IdempotencyUnknown))
+	s.handlers[ClusterServiceReaddressProcedure] = connect.NewUnaryHandler(
+		ClusterServiceReaddressProcedure, h.Readdress, s.optionsOf("Readdress", connect.IdempotencyUnknown))
 	return "/" + ClusterServiceName + "/", s
 }
 
@@ -1419,6 +1443,14 @@ func (UnimplementedClusterServiceHandler) Backup(context.Context, *connect.Reque
 
 func (UnimplementedClusterServiceHandler) Snapshot(context.Context, *connect.Request[v1.SnapshotRequest]) (*connect.Response[v1.SnapshotResponse], error) {
 	return nil, unimplemented("holdfast.v1.ClusterService.Snapshot")
+}
+
+func (UnimplementedClusterServiceHandler) Certify(context.Context, *connect.Request[v1.CertifyRequest]) (*connect.Response[v1.CertifyResponse], error) {
+	return nil, unimplemented("holdfast.v1.ClusterService.Certify")
+}
+
+func (UnimplementedClusterServiceHandler) Readdress(context.Context, *connect.Request[v1.ReaddressRequest]) (*connect.Response[v1.ReaddressResponse], error) {
+	return nil, unimplemented("holdfast.v1.ClusterService.Readdress")
 }
 
 // The names of holdfast.v1.UserService and its procedures.

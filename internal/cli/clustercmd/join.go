@@ -274,8 +274,7 @@ func nodeRemoveCommand(a *kit.App) *cobra.Command {
 		Long: `Remove a stopped or dead node from the configuration, and revoke its certificate. A
 machine needs a new token to join under that name.
 
-If somebody else may have its disk, also run
-holdfast cluster rotate-key and holdfast cluster rotate-authority.`,
+If somebody else may have its disk, also run holdfast cluster rotate-all.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			return removeNode(ctx, a, c, args[0], fromGroups)
 		}),

@@ -3,7 +3,6 @@ package clustercmd
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 	"time"
 
@@ -22,145 +21,10 @@ import (
 func lifeCommands(a *kit.App) []*cobra.Command {
 	return []*cobra.Command{
 		securityCommand(a),
-		rotateCommand(a, "rotate-key", "Replace the heartbeat key on all nodes, without a gap",
-			v1.Rotatable_ROTATABLE_HEARTBEAT_KEY,
-			`Replace the key that heartbeats are encrypted with. All members get the next one
-from each other over TLS and accept it; then they send with it; then the one
-before is refused. No heartbeat is lost meanwhile. A node that is down gets it when it comes back.`),
-		rotateCommand(a, "rotate-certs", "Renew the certificates of all nodes", v1.Rotatable_ROTATABLE_CERTIFICATES,
-			`Renew the certificate and the key of each node, while it runs.`),
-		rotateCommand(a, "rotate-authority", "Replace the authority that signs certificates",
-			v1.Rotatable_ROTATABLE_AUTHORITY,
-			`Replace the authority that signs certificates. All nodes trust the next one first;
-then their certificates are issued anew; then the one before is dropped. It waits
-for every node that has ever joined: remove those that will not come back.
-
-Certificates of users end with the authority that has signed them: issue new ones.`),
+		rotateKeyCommand(a), rotateCertsCommand(a), rotateAuthorityCommand(a), rotateAllCommand(a), readdressCommand(a),
 		seedCommand(a), destroyCommand(a), backupCommand(a), groupcmd.SnapshotCommand(a), restoreCommand(a),
 		reseedCommand(a),
 	}
-}
-
-func securityCommand(a *kit.App) *cobra.Command {
-	return a.WithOutput(&cobra.Command{
-		Use: "security", Short: "Show certificates, keys, rotations under way and the protocol version",
-		Args: kit.Args(0, 0),
-		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
-			m, err := kit.Call(ctx, c, c.Cluster.Security, &v1.SecurityRequest{})
-			if err != nil {
-				return err
-			}
-			return a.Show("security/1", m, func(w io.Writer) { writeSecurity(w, m) })
-		}),
-	})
-}
-
-func writeSecurity(w io.Writer, m *v1.SecurityResponse) {
-	kit.Heading(w, m.GetSource())
-	how := func(r *v1.RotationInfo) string {
-		text := fmt.Sprintf("generation %d", r.GetGeneration())
-		if r.GetProgress() != "" {
-			text += "; " + r.GetProgress()
-		}
-		return text
-	}
-	lineage := m.GetLineage()
-	if lineage == "" {
-		lineage = "first"
-	}
-	kit.Pairs(w, [2]string{"Protocol", fmt.Sprintf("version %d", m.GetProtocol())}, [2]string{"Lineage", lineage},
-		[2]string{"Heartbeat key", how(m.GetHeartbeatKey())}, [2]string{"Authority", how(m.GetAuthority())},
-		[2]string{"Fingerprint", m.GetAuthorityFingerprint()}, [2]string{"Authority ends", day(m.GetAuthorityEndsMs())})
-	rows := [][]string{{"NODE", "VERSION", "PROTOCOL", "KEY", "AUTHORITY", "CERTIFICATE ENDS"}}
-	for _, n := range m.GetNodes() {
-		if n.GetProtocolMax() == 0 {
-			rows = append(rows, []string{n.GetNode(), "never seen", "", "", "", ""})
-			continue
-		}
-		rows = append(rows,
-			[]string{n.GetNode(), n.GetVersion(), fmt.Sprintf("%d to %d", n.GetProtocolMin(), n.GetProtocolMax()),
-				fmt.Sprint(n.GetHeartbeatKey()), fmt.Sprint(n.GetAuthority()), day(n.GetCertificateEndsMs())})
-	}
-	kit.Section(w, "Nodes", rows...)
-}
-
-func day(ms int64) string {
-	if ms == 0 {
-		return ""
-	}
-	return time.UnixMilli(ms).UTC().Format(time.DateOnly)
-}
-
-func rotateCommand(a *kit.App, use, short string, what v1.Rotatable, long string) *cobra.Command {
-	var no bool
-	var timeout time.Duration
-	c := a.WithOutput(&cobra.Command{
-		Use: use, Short: short, Long: long, Args: kit.Args(0, 0),
-		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
-			before, err := kit.Call(ctx, c, c.Cluster.Security, &v1.SecurityRequest{})
-			if err != nil {
-				return err
-			}
-			if _, err := kit.Call(ctx, c, c.Cluster.Rotate, &v1.RotateRequest{What: what}); err != nil {
-				return err
-			}
-			if no {
-				return a.Did(use, "begun; holdfast cluster security shows its progress")
-			}
-			return awaitRotation(ctx, a, c, what, before, timeout)
-		}),
-	})
-	c.Flags().BoolVar(&no, "no-wait", false, "only begin")
-	c.Flags().DurationVar(&timeout, "timeout", time.Minute, "stop waiting after this time; the operation continues")
-	return c
-}
-
-func awaitRotation(
-	ctx context.Context, a *kit.App, c *kit.Client, what v1.Rotatable, before *v1.SecurityResponse,
-	timeout time.Duration,
-) error {
-	end := time.Now().Add(timeout)
-	err := a.Wait(ctx, func(p *kit.Progress) (bool, error) {
-		m, err := kit.Call(ctx, c, c.Cluster.Security, &v1.SecurityRequest{})
-		if err != nil {
-			return false, err
-		}
-		open := rotationOpen(what, before, m)
-		p.Show(open)
-		if open != "" && time.Now().After(end) {
-			return false, &kit.Failure{Code: errcode.WaitedTooLong, Message: "not done yet: " + open,
-				Next: "the rotation continues; holdfast cluster security shows its progress"}
-		}
-		return open == "", nil
-	})
-	if err != nil {
-		return err
-	}
-	return a.Did("cluster", "done on all nodes")
-}
-
-// rotationOpen says what is still waited for, empty: nothing.
-func rotationOpen(what v1.Rotatable, before, now *v1.SecurityResponse) string {
-	switch what {
-	case v1.Rotatable_ROTATABLE_HEARTBEAT_KEY:
-		return now.GetHeartbeatKey().GetProgress()
-	case v1.Rotatable_ROTATABLE_AUTHORITY:
-		return now.GetAuthority().GetProgress()
-	}
-	was := map[string]int64{}
-	for _, n := range before.GetNodes() {
-		was[n.GetNode()] = n.GetCertificateEndsMs()
-	}
-	var waits []string
-	for _, n := range now.GetNodes() {
-		if n.GetProtocolMax() != 0 && n.GetCertificateEndsMs() == was[n.GetNode()] {
-			waits = append(waits, n.GetNode())
-		}
-	}
-	if len(waits) == 0 {
-		return ""
-	}
-	return "waiting for " + strings.Join(waits, ", ")
 }
 
 func seedCommand(a *kit.App) *cobra.Command {

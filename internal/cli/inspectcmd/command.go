@@ -137,7 +137,7 @@ func inspect(ctx context.Context, w io.Writer, path string, asJSON bool) error {
 	if config != nil {
 		shown := proto.CloneOf(config.Group)
 		if shown.Site != nil { // a report is passed on
-			shown.Site.Key, shown.Site.Invitations = nil, nil
+			shown.Site.Key, shown.Site.LaterKeys, shown.Site.Invitations = nil, nil, nil
 		}
 		r.Configuration = raw(shown)
 		r.Group = config.GetName()

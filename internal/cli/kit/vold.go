@@ -166,3 +166,20 @@ func ParseSize(text string) (int64, error) {
 }
 
 func Size(n int64) string { return human.Size(n) }
+
+// HasVolumes says whether a volume manager has run on this machine since it booted.
+func (a *App) HasVolumes() bool {
+	lock, _ := a.Beside("vold.lock")
+	_, err := os.Stat(lock)
+	return err == nil
+}
+
+// RotateSiteKey replaces the key of a disk group. It fails while another site may still accept the old one.
+func (v *VolumeClient) RotateSiteKey(ctx context.Context, group string) error {
+	m, err := Call(ctx, v.Client, v.Sites.RotateKey, &v1.RotateSiteKeyRequest{Group: group})
+	if untold := m.GetUntold(); len(untold) > 0 {
+		return &Failure{Code: errcode.WaitedTooLong, Next: "the group tells them every minute",
+			Message: "the key is replaced, but some may still accept the old one: " + strings.Join(untold, "; ")}
+	}
+	return err
+}

@@ -33,7 +33,7 @@ REPLICA is GROUP/NAME, or GROUP if that has only one. Change a replica at its Pr
 	}
 	add("Status", replicaStatus(a), replicaList(a), replicaShow(a), replicaStats(a), ReplicaExplain(a, "explain"),
 		replicaWait(a), replicaAdvise(a))
-	add("Site", replicaPair(a), replicaUnpair(a), replicaSites(a), replicaSetSite(a))
+	add("Site", replicaPair(a), replicaUnpair(a), replicaSites(a), replicaSetSite(a), replicaRotateKey(a))
 	add("Change", replicaCreate(a), replicaAdd(a), replicaRemove(a), replicaSet(a), replicaGrow(a),
 		replicaPause(a), replicaResume(a), replicaStop(a), replicaDelete(a))
 	add("Role", replicaMigrate(a), replicaTakeover(a), replicaElect(a))

@@ -156,3 +156,18 @@ func replicaSetSite(a *kit.App) *cobra.Command {
 	c.Flags().Var(textValue{"string", func(at string) error { q.Listen = &at; return nil }}, "listen", listenHelp)
 	return thenComplete(a, c, siteNames)
 }
+
+func replicaRotateKey(a *kit.App) *cobra.Command {
+	return a.WithOutput(&cobra.Command{
+		Use: "rotate-key GROUP", Short: "Replace the key of this site, and tell the others", Args: kit.Args(1, 1),
+		ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
+		Long: `Replace the key with which a disk group proves itself to other sites. Do this when one of
+its disks or machines is in other hands. The links of its replicas connect again.`,
+		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
+			if err := v.RotateSiteKey(ctx, args[0]); err != nil {
+				return err
+			}
+			return a.Did(args[0], "the key is replaced, and all other sites refuse the old one")
+		}),
+	})
+}

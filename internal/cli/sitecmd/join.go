@@ -135,16 +135,25 @@ func (j *joining) pair(ctx context.Context, q *v1.PairSiteRequest) error {
 
 func setCommand(a *kit.App) *cobra.Command {
 	q := &v1.SetClusterAddressesRequest{}
+	var role string
 	c := a.WithOutput(&cobra.Command{
-		Use: "set [SITE] --address HOST,...", Short: "Change the addresses of a site", Args: kit.Args(0, 1),
+		Use: "set [SITE] [--address HOST,...] [--role ROLE]", Short: "Change the addresses or the role of a site",
+		Args:              kit.Args(0, 1),
 		ValidArgsFunction: completeSite(a),
 		Long: `Change the addresses of this site, which tells the others. With --address "" it goes back
-to those of its links. Name another site if that can no longer be reached at its old ones.`,
+to those of its links. Name another site if that can no longer be reached at its old ones.
+
+With --role, nobody at the named site may do more here than that role allows, not even root.
+Votes, replication and automatic takeovers need no role.`,
 	})
 	c.Flags().StringSliceVar(&q.Addresses, "address", nil, addressHelp)
+	c.Flags().StringVar(&role, "role", "", "guest, operator or administrator")
 	c.RunE = a.WithClient(func(ctx context.Context, client *kit.Client, args []string) error {
-		if !c.Flags().Changed("address") {
-			return kit.Usage("nothing to change: give --address").Hint(c)
+		if c.Flags().Changed("address") == c.Flags().Changed("role") {
+			return kit.Usage("give --address or --role, one at a time").Hint(c)
+		}
+		if c.Flags().Changed("role") {
+			return setRole(ctx, a, client, kit.ArgAt(args, 0), role)
 		}
 		q.Name = kit.ArgAt(args, 0)
 		if _, err := kit.Call(ctx, client, client.Global.SetAddresses, q); err != nil {
@@ -153,6 +162,17 @@ to those of its links. Name another site if that can no longer be reached at its
 		return a.Did(q.Name, "the addresses are changed")
 	})
 	return c
+}
+
+func setRole(ctx context.Context, a *kit.App, c *kit.Client, site, name string) error {
+	role := v1.Role(v1.Role_value["ROLE_"+strings.ToUpper(name)])
+	if site == "" || role == v1.Role_ROLE_UNSPECIFIED {
+		return kit.Usage("name another site, and one of the roles guest, operator and administrator")
+	}
+	if _, err := kit.Call(ctx, c, c.Global.SetRole, &v1.SetClusterRoleRequest{Name: site, Role: role}); err != nil {
+		return err
+	}
+	return a.Did(site, "callers from site "+site+" are at most "+kit.Word(role)+"s here")
 }
 
 func removeCommand(a *kit.App) *cobra.Command {

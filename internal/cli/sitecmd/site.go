@@ -70,9 +70,16 @@ func writeSites(w io.Writer, sites ...*v1.GlobalSite) {
 	rows := [][]string{{"SITE", "STATE", "KEY", "ADDRESSES", "NOTE"}}
 	for _, s := range sites {
 		rows = append(rows, []string{s.GetName(), siteState(s), s.GetFingerprint(), kit.Few(s.GetAddresses(), 4),
-			s.GetFault()})
+			siteNote(s)})
 	}
 	kit.Table(w, rows...)
+}
+
+func siteNote(s *v1.GlobalSite) string {
+	if s.GetFault() == "" && s.GetRole() != v1.Role_ROLE_UNSPECIFIED {
+		return "its role here: " + kit.Word(s.GetRole())
+	}
+	return s.GetFault()
 }
 
 func siteState(s *v1.GlobalSite) string {

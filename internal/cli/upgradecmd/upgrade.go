@@ -263,9 +263,15 @@ func (u *upgradeRun) checkWayBack(ctx context.Context) error {
 			Next: fmt.Sprintf("run holdfast cluster security on another node; if it shows protocol %d, add --force",
 				u.record.Protocol)}
 	}
+	local := u.checkMachineGoesBack(ctx)
 	if err := u.record.MayGoBack(protocol); err != nil {
-		return &kit.Failure{Code: errcode.Conflict, Message: "there is no way back: " + err.Error()}
+		return &kit.Failure{Code: errcode.Conflict, Message: "there is no way back: " + errors.Join(err, local).Error()}
 	}
+	return local
+}
+
+// checkMachineGoesBack finds what this machine has that the previous program could not go on with.
+func (u *upgradeRun) checkMachineGoesBack(ctx context.Context) error {
 	if err := checkDevicesGoBack(ctx); err != nil {
 		return err
 	}

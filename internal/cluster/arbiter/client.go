@@ -165,6 +165,18 @@ func (c *Client) SetAuthorities(ctx context.Context, authorities []byte) error {
 	return c.expect(answer, answer.GetAuthoritiesSet() != nil)
 }
 
+// Revoke tells the arbiter which certificates count no more. One of an older release answers with ErrProtocol.
+func (c *Client) Revoke(ctx context.Context, r *arbiterpb.Revocations) error {
+	if c.wrong != nil {
+		return c.wrong
+	}
+	answer, err := c.ask(ctx, &arbiterpb.ToArbiter{Body: &arbiterpb.ToArbiter_Revocations{Revocations: r}}, true)
+	if err != nil {
+		return err
+	}
+	return c.expect(answer, answer.GetAuthoritiesSet() != nil)
+}
+
 // Close ends the connection. Requests under way fail.
 func (c *Client) Close() error {
 	c.mu.Lock()

@@ -21,12 +21,14 @@ var fullHeartbeat = Heartbeat{
 	EngineTick: 99, EngineDown: 2 * time.Second,
 	Goodbye: Goodbye{Sequence: 4000, RaftID: 11, Stays: 2},
 	Leader:  "n2", Seeded: true, Stopped: true, HoldsLease: true,
-	Every: 30 * time.Millisecond,
+	Every: 30 * time.Millisecond, Boot: 0xb007,
 }
 
 // The bytes of version 1 never change, but for fields that are appended.
 const (
-	goldenHeartbeat = "0107800002000000" + goldenFirst + "80c3c90100000000" + "6e32"
+	goldenHeartbeat = "0107880002000000" + goldenFirst + "80c3c90100000000" + "07b0000000000000" + "6e32"
+	// As the second and third release sent it.
+	goldenWithoutBoot = "0107800002000000" + goldenFirst + "80c3c90100000000" + "6e32"
 	// As the first release sent it.
 	goldenShort = "0107780002000000" + goldenFirst + "6e32"
 	goldenFirst = "0700000000000000" + "0300000000000000" + "e903000000000000" + "60e3160000000000" +
@@ -46,6 +48,11 @@ func TestHeartbeatGoldenBytes(t *testing.T) {
 	var h Heartbeat
 	if err := DecodeHeartbeat(b, &h); err != nil || h != want {
 		t.Errorf("decoded %+v, %v", h, err)
+	}
+	older, _ := hex.DecodeString(goldenWithoutBoot)
+	want.Boot = 0
+	if err := DecodeHeartbeat(older, &h); err != nil || h != want {
+		t.Errorf("of the third release: %+v, %v", h, err)
 	}
 	short, _ := hex.DecodeString(goldenShort)
 	want.Every = 0
@@ -76,7 +83,7 @@ func TestHeartbeatRefusals(t *testing.T) {
 		"version":           func(b []byte) []byte { b[0] = 2; return b },
 		"name cut":          func(b []byte) []byte { return b[:len(b)-1] },
 		"bytes left over":   func(b []byte) []byte { return append(b, 0) },
-		"fixed part short":  func(b []byte) []byte { b[2] -= 9; b[4] += 9; return b },
+		"fixed part short":  func(b []byte) []byte { b[2] -= 17; b[4] += 17; return b },
 		"negative duration": func(b []byte) []byte { b[39] = 0x80; return b },
 	} {
 		if err := DecodeHeartbeat(f(bytes.Clone(good)), new(Heartbeat)); !errors.Is(err, ErrHeartbeat) {
@@ -133,7 +140,12 @@ func opener(t testing.TB, node string) *Opener {
 
 // The sealed bytes of version 1 never change: key derivation, nonce, associated data.
 const (
-	goldenPacket = "48620101020000012cbf31e99210000000000000010203000000000000000000000000006192a28f7d9bb1a45015630320fc4124cd33ce663c95caa73fdd52ff1f3b0cb41caaaff7d0085c786ddf41a7251b7186bd352d56b3a0c8ec94576d29191c1a19caee4d55b1356930c32336a049175aef40dda806dcd8553c6067144dd0a0a2e7526d1408df98328d0d15314257d918406a6ad0e625a50b10b1ed7a56c8d325d97f140290294bd8deeda1825dfb5d019f535181"
+	goldenPacket = "48620101020000012cbf31e99210000000000000010203000000000000000000000000006192a2877d9bb1a450156303" +
+		"20fc4124cd33ce663c95caa73fdd52ff1f3b0cb41caaaff7d0085c786ddf41a7251b7186bd352d56b3a0c8ec94576d29" +
+		"191c1a19caee4d55b1356930c32336a049175aef40dda806dcd8553c6067144dd0a0a2e7526d1408df98328d0d153142" +
+		"57d918406a6ad0e625a50b10b1ed7a56c8d325d97f7d8068b719d4f04f569b884fdb06bbc09c2c04c811addf6d9c76"
+	// As the second and third release sent it.
+	goldenOlderPacket = "48620101020000012cbf31e99210000000000000010203000000000000000000000000006192a28f7d9bb1a45015630320fc4124cd33ce663c95caa73fdd52ff1f3b0cb41caaaff7d0085c786ddf41a7251b7186bd352d56b3a0c8ec94576d29191c1a19caee4d55b1356930c32336a049175aef40dda806dcd8553c6067144dd0a0a2e7526d1408df98328d0d15314257d918406a6ad0e625a50b10b1ed7a56c8d325d97f140290294bd8deeda1825dfb5d019f535181"
 	// As the first release sent it.
 	goldenShortPacket = "48620101020000012cbf31e99210000000000000010203000000000000000000000000006192a2777d9bb1a45015630320fc4124cd33ce663c95caa73fdd52ff1f3b0cb41caaaff7d0085c786ddf41a7251b7186bd352d56b3a0c8ec94576d29191c1a19caee4d55b1356930c32336a049175aef40dda806dcd8553c6067144dd0a0a2e7526d1408df98328d0d15314257d918406a6ad0e625a50b10b1038bb1d143d5d0e4ec352d275a874bd870d0"
 )
@@ -142,6 +154,10 @@ func TestPacketGoldenBytes(t *testing.T) {
 	p := sealer(t, testCluster, "a", testSalt).Seal(nil, 1, 2, "c", &fullHeartbeat)
 	if got := hex.EncodeToString(p); got != goldenPacket {
 		t.Errorf("packet changed:\n got %s\nwant %s", got, goldenPacket)
+	}
+	older, _ := hex.DecodeString(goldenOlderPacket)
+	if _, h, err := opener(t, "c").Open(1, older); err != nil || h.Leader != "n2" || h.Boot != 0 {
+		t.Errorf("of the third release: %+v, %v", h, err)
 	}
 	short, _ := hex.DecodeString(goldenShortPacket)
 	if from, h, err := opener(t, "c").Open(1, short); err != nil || from != "a" || h.Leader != "n2" || h.Every != 0 {

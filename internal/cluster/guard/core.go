@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -41,6 +42,8 @@ type Config struct {
 	LeaseUntil time.Duration
 	// Rebooted: no guard ran before this one since the machine started.
 	Rebooted bool
+	// Boot is a random number. It names this boot of the machine, unless Saved has one.
+	Boot uint64
 	// Record of guards before this one, nil if there is none. It may be of another boot.
 	Record *Record
 }
@@ -177,6 +180,7 @@ func New(now time.Duration, cfg Config) *Core {
 	c.pace.restore(now, cfg.Record)
 	c.judgePace()
 	c.cfg.Saved, c.cfg.Record = nil, nil
+	c.cfg.Boot = cmp.Or(cfg.Saved.GetBoot(), cfg.Boot)
 	c.rebooted = cfg.Rebooted || cfg.Saved.GetLeft()
 	if s := cfg.Saved; s != nil && !c.rebooted {
 		c.restore(s)
@@ -426,7 +430,7 @@ func (c *Core) round() {
 func (c *Core) heartbeatTo(p *peer, link int, down time.Duration) Heartbeat {
 	l := &p.links[link]
 	h := Heartbeat{
-		Incarnation: c.cfg.Incarnation, Sequence: c.seq,
+		Boot: c.cfg.Boot, Incarnation: c.cfg.Incarnation, Sequence: c.seq,
 		EchoIncarnation: l.last.incarnation, EchoSequence: l.last.sequence,
 		RaftID: c.raftID, Epoch: c.epoch, Appended: c.appended,
 		EngineTick: c.engineTick, EngineDown: down, Leader: c.leader,
@@ -454,7 +458,7 @@ func (c *Core) toEngine(f *guardpb.FromGuard) {
 // saved is what the next guard of this boot needs to know.
 func (c *Core) saved() *Saved {
 	s := &Saved{
-		Incarnation: c.cfg.Incarnation, Seeded: c.seeded, Cold: c.cold,
+		Boot: c.cfg.Boot, Incarnation: c.cfg.Incarnation, Seeded: c.seeded, Cold: c.cold,
 		Left:     c.stop.leaving && c.bye.said && !c.bye.remains,
 		Rebooted: c.rebooted,
 		Appended: c.appended, Identity: c.identity, ExtendNumber: c.lease.extendNumber, ExtendedUntil: durationpb.New(c.lease.extended),

@@ -26,6 +26,7 @@ func (c *Core) EngineConn(now time.Duration, up bool) {
 			GuardIncarnation: c.cfg.Incarnation,
 			Conditions:       c.conditions,
 			Rebooted:         c.rebooted,
+			Boot:             c.cfg.Boot,
 		}
 		for _, p := range c.protected {
 			w.Protected = append(w.Protected, proto.CloneOf(p))

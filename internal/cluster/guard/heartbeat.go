@@ -37,6 +37,8 @@ type Heartbeat struct {
 	ToMember bool
 	// Every is how often the sender counts on the heartbeats of others. 0: it does not say.
 	Every time.Duration
+	// Boot of the sender's machine. 0: it does not say.
+	Boot uint64
 }
 
 // Goodbye says that nothing runs at the sender, and that it will never use a
@@ -53,7 +55,7 @@ const MaxName = 255
 const (
 	heartbeatVersion = 1
 	// heartbeatFixed is the length of the part before the leader's name, heartbeatLeast that of the first release.
-	heartbeatFixed, heartbeatLeast = 128, 120
+	heartbeatFixed, heartbeatLeast = 136, 120
 
 	flagSeeded  = 1
 	flagStopped = 2
@@ -100,7 +102,7 @@ func AppendHeartbeat(dst []byte, h *Heartbeat) []byte {
 		h.AckIncarnation, h.Ack, h.RaftID, h.Epoch, h.Appended,
 		h.EngineTick, uint64(h.EngineDown),
 		h.Goodbye.Sequence, h.Goodbye.RaftID, h.Goodbye.Stays,
-		uint64(h.Every),
+		uint64(h.Every), h.Boot,
 	} {
 		dst = le.AppendUint64(dst, v)
 	}
@@ -137,6 +139,7 @@ func DecodeHeartbeat(b []byte, h *Heartbeat) error {
 	h.Goodbye = Goodbye{Sequence: next(), RaftID: next(), Stays: next()}
 	h.Seeded, h.Stopped, h.HoldsLease = flags&flagSeeded != 0, flags&flagStopped != 0, flags&flagLease != 0
 	h.Remains, h.ToMember, h.Every = flags&flagRemains != 0, flags&flagMember != 0, time.Duration(next())
+	h.Boot = next()
 	if h.EchoDelay < 0 || h.EngineDown < 0 || h.Every < 0 {
 		return fmt.Errorf("%w: negative duration", ErrHeartbeat)
 	}

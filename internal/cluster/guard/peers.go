@@ -49,6 +49,7 @@ type peer struct {
 	acked  uint64 // newest number that counts
 	newAck ack    // newest that arrived, whether it counts or not
 
+	boots     boots
 	suspicion suspicion
 	// Its newest goodbye, and when it was first heard. A change of the view is no news of it.
 	bye   stamp
@@ -148,6 +149,8 @@ func (c *Core) Receive(now time.Duration, linkIndex int, from string, hb Heartbe
 	l := &p.links[linkIndex]
 	st := stamp{hb.Incarnation, hb.Sequence}
 	switch {
+	case !c.speaks(p, hb.Boot):
+		return
 	case st.incarnation == 0 || st.sequence == 0 || hb.AckIncarnation == c.cfg.Incarnation && hb.Ack > c.seq:
 		l.malformed++
 		return
@@ -165,7 +168,9 @@ func (c *Core) Receive(now time.Duration, linkIndex int, from string, hb Heartbe
 		p.newest = st
 	}
 	sent, ok := c.sentTime(hb.EchoSequence)
-	if hb.EchoIncarnation != c.cfg.Incarnation || !ok || c.now-sent > c.echoLimit() {
+	hearsUs := hb.EchoIncarnation == c.cfg.Incarnation && ok && c.now-sent <= c.echoLimit()
+	c.spoke(p, hb.Boot, hearsUs)
+	if !hearsUs {
 		return // H1
 	}
 	l.roundTrip.add(c.now - sent - hb.EchoDelay)
@@ -300,6 +305,7 @@ func (c *Core) watchPeer(p *peer) {
 	p.down = c.now-p.heardAt >= c.inact
 	c.sumUp(p)
 	c.watchSilence(p)
+	c.watchBoots(p)
 }
 
 // sumUp the links of p.
@@ -397,6 +403,7 @@ func (c *Core) peerTable() *guardpb.Peers {
 			Node: p.node, State: p.state, Suspected: p.suspicion.raised,
 			RaftId: p.info.RaftID, GuardIncarnation: p.info.Incarnation, Epoch: p.info.Epoch,
 			Leader: p.info.Leader, EngineDown: p.info.EngineDown > 0, HoldsLease: p.info.HoldsLease,
+			Boot: p.boots.speaker, Duplicate: p.boots.duplicate,
 		}
 		for i := range p.links {
 			l := &p.links[i]

@@ -59,6 +59,8 @@ type node struct {
 	answers     map[uint64]string
 	call        uint64
 	exited      bool
+	// boot of its machine; 0: it names none, like an older release.
+	boot uint64
 }
 
 type event struct {
@@ -143,7 +145,7 @@ func (n *node) start(reboot bool) {
 	n.up, n.paused, n.waiting, n.exited = true, false, nil, false
 	n.table, n.lease, n.answers = nil, nil, map[uint64]string{}
 	n.core = New(n.w.now, Config{Node: n.name, Incarnation: n.incarnation, Saved: n.saved, LeaseUntil: n.leaseUntil,
-		Rebooted: reboot, Record: n.record})
+		Rebooted: reboot, Record: n.record, Boot: n.boot})
 	n.carryOut()
 	if n.engine {
 		n.connect()

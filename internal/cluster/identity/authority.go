@@ -30,8 +30,8 @@ const (
 	FileClientCertificate = "client.pem"
 	FileClientKey         = "client.key"
 
-	authorityLife   = 10 * 365 * 24 * time.Hour
-	certificateLife = 5 * 365 * 24 * time.Hour
+	authorityLife   = 10 * year
+	certificateLife = 5 * year
 	// Certificates begin in the past: clocks of other machines are never quite the same.
 	backdate = time.Hour
 )
@@ -49,6 +49,11 @@ type Authority struct {
 
 // pair is a certificate with its key, PEM-encoded.
 type pair struct{ cert, key []byte }
+
+// NewAuthority makes one to take the place of a cluster's present authority.
+func NewAuthority(clusterUUID string, generation uint64) (*Authority, error) {
+	return newAuthority(clusterUUID, generation, Now)
+}
 
 func newAuthority(uuid string, generation uint64, now func() time.Time) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -95,6 +100,10 @@ func (a *Authority) issue(p Principal) (pair, error) {
 // Sign the public key of p and return its certificate, PEM. Its owner must have
 // shown that it has the private one.
 func (a *Authority) Sign(p Principal, public crypto.PublicKey) ([]byte, error) {
+	return a.sign(p, public, time.Time{})
+}
+
+func (a *Authority) sign(p Principal, public crypto.PublicKey, outlast time.Time) ([]byte, error) {
 	if err := checkName(p.Name); err != nil {
 		return nil, err
 	}
@@ -111,6 +120,10 @@ func (a *Authority) Sign(p Principal, public crypto.PublicKey) ([]byte, error) {
 	t, err := template(a.now(), certificateLife)
 	if err != nil {
 		return nil, err
+	}
+	t.NotBefore = a.cert.NotBefore // the clock may be ahead now, and be set back later
+	if least := outlast.Add(time.Second); t.NotAfter.Before(least) {
+		t.NotAfter = least
 	}
 	if t.NotAfter.After(a.cert.NotAfter) {
 		t.NotAfter = a.cert.NotAfter
@@ -154,23 +167,29 @@ func (a *Authority) Write(dir string) error {
 }
 
 // LoadAuthority reads the directory that Write has made.
-func LoadAuthority(dir string) (*Authority, error) { return loadAuthorityAt(dir, time.Now) }
+func LoadAuthority(dir string) (*Authority, error) { return loadAuthorityAt(dir, Now) }
 
 func loadAuthorityAt(dir string, now func() time.Time) (*Authority, error) {
 	c, err := loadPair(dir, FileAuthority, FileAuthorityKey)
 	if err != nil {
 		return nil, err
 	}
-	return authorityOf(c, dir, now)
+	return signingAuthority(c, dir, now)
+}
+
+// signingAuthority outlasts what it signs, however long its files have lain.
+func signingAuthority(c tls.Certificate, from string, now func() time.Time) (*Authority, error) {
+	a, err := authorityOf(c, from, now)
+	if err != nil {
+		return nil, err
+	}
+	return a.extended()
 }
 
 func authorityOf(c tls.Certificate, from string, now func() time.Time) (*Authority, error) {
 	key, ok := c.PrivateKey.(*ecdsa.PrivateKey)
 	if !ok || !c.Leaf.IsCA || len(c.Leaf.URIs) != 1 {
 		return nil, fmt.Errorf("%w: %s is not the authority of a Holdfast cluster", ErrForeign, from)
-	}
-	if now().After(c.Leaf.NotAfter) {
-		return nil, fmt.Errorf("%w: %s: the authority was valid until %s", ErrExpired, from, c.Leaf.NotAfter.Format(time.RFC3339))
 	}
 	generation, err := generationOf(c.Leaf.URIs[0], 1)
 	return &Authority{c.Leaf.URIs[0].Host, generation, c.Leaf, key, now}, err
@@ -193,26 +212,11 @@ func (a *Authority) WriteClient(name, dir string) error {
 // directory, in the place of the old ones. Its name must not have been given to
 // another machine since (generation 0).
 func (a *Authority) RenewNode(node, stateDir string) error {
-	return a.renewNode(Principal{Kind: KindNode, Name: node}, stateDir)
-}
-
-// renewNode puts both into one file, so that they can't come apart (I4).
-func (a *Authority) renewNode(p Principal, stateDir string) error {
-	if err := checkName(p.Name); err != nil {
-		return err
-	}
-	made, err := a.issue(p)
+	made, err := a.issue(Principal{Kind: KindNode, Name: node})
 	if err != nil {
 		return err
 	}
-	both := append(made.cert, made.key...)
-	if err := atomicfile.Write(filepath.Join(stateDir, FileCertificate), both, 0o600); err != nil {
-		return err
-	}
-	if err := os.Remove(filepath.Join(stateDir, FileKey)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return writeOwn(stateDir, made)
 }
 
 // LoadClient returns the TLS configuration of a client whose directory
@@ -226,7 +230,7 @@ func LoadClient(dir string) (*tls.Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileClientCertificate), err)
 	}
-	t, err := loadTrust(dir, p.ClusterUUID, time.Now)
+	t, err := loadTrust(dir, p.ClusterUUID, Now)
 	if err != nil {
 		return nil, err
 	}

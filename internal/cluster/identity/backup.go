@@ -10,7 +10,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -101,5 +100,5 @@ func OpenAuthority(sealed *statepb.SealedAuthority, clusterUUID, passphrase stri
 	if c.Leaf, err = x509.ParseCertificate(c.Certificate[0]); err != nil {
 		return nil, err
 	}
-	return authorityOf(c, "the backup", time.Now)
+	return signingAuthority(c, "the backup", Now)
 }

@@ -19,17 +19,24 @@ import (
 // that ask for one of its names get it.
 const FileConsole = "console.pem"
 
-// SharedKey is the same on all nodes, and another one for each purpose and after each change of the authority.
+// SharedKey is the same on all nodes, with or without the authority's key. It is another one for each purpose, and
+// after each change of the authority or of the heartbeat key.
 func (id *Identity) SharedKey(purpose string) ([]byte, error) {
-	a, err := id.Authority()
+	key, err := loadKey(id.Dir, FileSecret)
 	if err != nil {
 		return nil, err
 	}
-	private, err := a.key.Bytes()
+	return hkdf.Key(sha256.New, key.Secret, Fingerprint(id.AuthorityCertificate()), "holdfast "+purpose, sha256.Size)
+}
+
+// ConsoleEndsMs is the end of [FileConsole] in Unix milliseconds; 0: this node has none that it could show.
+func (id *Identity) ConsoleEndsMs() int64 {
+	path := filepath.Join(id.Dir, FileConsole)
+	c, err := tls.LoadX509KeyPair(path, path)
 	if err != nil {
-		return nil, err
+		return 0
 	}
-	return hkdf.Key(sha256.New, private, nil, "holdfast "+purpose, sha256.Size)
+	return c.Leaf.NotAfter.UnixMilli()
 }
 
 // BrowserTLS returns a function that makes the configuration for one client of the API that may be a browser. Such a

@@ -58,9 +58,7 @@ func (a *Applicant) TLS(clusterUUID string, authority []byte) *tls.Config {
 				if string(Fingerprint(ca)) != string(authority) {
 					continue
 				}
-				pool := x509.NewCertPool()
-				pool.AddCert(ca)
-				t := trust{uuid: clusterUUID, now: time.Now, live: &live{roots: pool}}
+				t := trust{uuid: clusterUUID, now: Now, live: &live{authorities: []*x509.Certificate{ca}}}
 				_, err := t.PeerName(cs)
 				return err
 			}
@@ -98,6 +96,9 @@ func (a *Applicant) Write(dir string, e Enrolled) error {
 		FileIdentity: append(id, '\n'), FileNodes: e.Nodes, FileSecret: e.Key.encode(),
 		FileAuthority: firstPEM(e.Authority), FileAuthorityKey: e.AuthorityKey, FileCertificate: e.Certificate, FileKey: key,
 		fileIncarnation: []byte(strconv.FormatUint(e.GuardIncarnation, 10) + "\n"),
+	}
+	if len(e.AuthorityKey) == 0 {
+		delete(files, FileAuthorityKey)
 	}
 	if more := e.Authority[len(firstPEM(e.Authority)):]; len(more) > 0 {
 		files[fileOldAuthority] = more // trusted, while they are being replaced
@@ -141,6 +142,7 @@ func Wipe(dir string) error {
 	for _, name := range []string{
 		FileIdentity, FileSecret, fileNextSecret, fileOldSecret, FileAuthorityKey, fileNextAuthority, fileOldAuthority, FileAuthority,
 		FileKey, FileCertificate, FileLog, FileNodes, fileIncarnation, FileRecord,
+		FileRevocations, FileMachine, FileMoves,
 	} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			all = errors.Join(all, err)

@@ -11,6 +11,7 @@
 //	    alone: the authority's signature, the cluster's uuid and the name in it
 //	I3  files that hold secrets are readable by their owner only, or refused
 //	I4  what replaces certificates and keys is in place as a whole or not at all, after a crash too
+//	I5  no clock locks a node out: its newest certificate counts until it is replaced or revoked
 //
 // The directory is described in docs/formats/statedir.md.
 package identity
@@ -46,6 +47,10 @@ const (
 	FileKey         = "node.key"
 	FileSecret      = "cluster.key"
 	FileLog         = "raft.db"
+	// FileMachine names the machine that has last run this node.
+	FileMachine = "machine"
+	// FileMoves has new addresses of nodes until the configuration has them.
+	FileMoves = "moves.json"
 	// DirEvents holds the events that the node has kept.
 	DirEvents = "events"
 	// DirDecisions holds the decisions that the node has kept.
@@ -101,34 +106,20 @@ type file struct {
 	Lineage     string `json:"lineage,omitempty"`
 }
 
-// Load reads a node's identity and checks that everything fits together and
-// that the certificate is valid now.
-func Load(dir string) (*Identity, error) { return LoadAt(dir, time.Now) }
+// Load reads a node's identity and checks that everything fits together. Its certificate may have ended (I5).
+func Load(dir string) (*Identity, error) { return LoadAt(dir, Now) }
 
 // LoadAt is Load with another clock, which also judges the peers' certificates.
 func LoadAt(dir string, now func() time.Time) (*Identity, error) { return read(dir, now, true) }
 
 // Papers are a node's name and certificate, for its daemons that connect to other nodes and leave the rest to clusterd. They are as of
 // now: a daemon that runs for long reads them again for each connection.
-func Papers(dir string) (*Identity, error) { return read(dir, time.Now, false) }
+func Papers(dir string) (*Identity, error) { return read(dir, Now, false) }
 
 func read(dir string, now func() time.Time, whole bool) (*Identity, error) {
-	raw, err := os.ReadFile(filepath.Join(dir, FileIdentity))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s does not exist; run holdfast cluster init, or put here the directory that it made for this node", ErrNoIdentity, filepath.Join(dir, FileIdentity))
-	}
+	f, err := loadFile(dir)
 	if err != nil {
-		return nil, fmt.Errorf("identity: %w", err)
-	}
-	var f file
-	if err := strictJSON(raw, &f); err != nil {
-		return nil, incomplete(dir, FileIdentity, err.Error())
-	}
-	switch {
-	case f.Format > format:
-		return nil, incomplete(dir, FileIdentity, fmt.Sprintf("it has format %d, this version knows up to %d: run the version of holdfast that wrote it, or a later one", f.Format, format))
-	case f.Format < 1 || f.Node == "" || f.ClusterUUID == "":
-		return nil, incomplete(dir, FileIdentity, "format, node and cluster_uuid must be set")
+		return nil, err
 	}
 	id := &Identity{Dir: dir, Node: f.Node, ClusterName: f.ClusterName, ClusterUUID: f.ClusterUUID, Lineage: f.Lineage}
 	if whole {
@@ -139,12 +130,16 @@ func read(dir string, now func() time.Time, whole bool) (*Identity, error) {
 	if id.trust, err = loadTrust(dir, f.ClusterUUID, now); err != nil {
 		return nil, err
 	}
+	// clusterd must start even so: it has the log, and repairs the file.
+	if id.revocations, err = loadRevocations(dir); err != nil && !whole {
+		return nil, err
+	}
 	certificate, err := loadPair(dir, FileCertificate, FileKey)
 	if err != nil {
 		return nil, err
 	}
 	id.certificate = certificate
-	p, err := id.check(certificate.Leaf)
+	p, err := id.Judge().holder(certificate.Leaf)
 	if err == nil && (p.Kind != KindNode || p.Name != f.Node) {
 		err = fmt.Errorf("%w: it is of %s, not of node %q", ErrForeign, p, f.Node)
 	}
@@ -152,6 +147,28 @@ func read(dir string, now func() time.Time, whole bool) (*Identity, error) {
 		return nil, fmt.Errorf("%s: %w; put back the certificate and key that the cluster's authority issued for this node", filepath.Join(dir, FileCertificate), err)
 	}
 	return id, nil
+}
+
+func loadFile(dir string) (f file, _ error) {
+	raw, err := os.ReadFile(filepath.Join(dir, FileIdentity))
+	if errors.Is(err, fs.ErrNotExist) {
+		return f, fmt.Errorf("%w: %s does not exist; run holdfast cluster init, "+
+			"or put here the directory that it made for this node", ErrNoIdentity, filepath.Join(dir, FileIdentity))
+	}
+	if err != nil {
+		return f, fmt.Errorf("identity: %w", err)
+	}
+	if err := strictJSON(raw, &f); err != nil {
+		return f, incomplete(dir, FileIdentity, err.Error())
+	}
+	switch {
+	case f.Format > format:
+		return f, incomplete(dir, FileIdentity, fmt.Sprintf("it has format %d, this version knows up to %d: "+
+			"run the version of holdfast that wrote it, or a later one", f.Format, format))
+	case f.Format < 1 || f.Node == "" || f.ClusterUUID == "":
+		return f, incomplete(dir, FileIdentity, "format, node and cluster_uuid must be set")
+	}
+	return f, nil
 }
 
 // loadRest is what clusterd alone has to do with.
@@ -277,6 +294,9 @@ func loadPair(dir, certName, keyName string) (tls.Certificate, error) {
 		keyName = certName
 	}
 	keyPEM, err := secretFile(dir, keyName)
+	if again, _ := os.ReadFile(filepath.Join(dir, certName)); !bytes.Equal(again, certPEM) {
+		return loadPair(dir, certName, keyName) // clusterd has renewed it just now
+	}
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -299,6 +319,15 @@ func loadCertificates(dir, name string) ([]*x509.Certificate, error) {
 	if err != nil {
 		return nil, incomplete(dir, name, err.Error())
 	}
+	all, err := parseCertificates(raw)
+	if err != nil {
+		return nil, incomplete(dir, name, err.Error())
+	}
+	return all, nil
+}
+
+// parseCertificates in PEM, at least one.
+func parseCertificates(raw []byte) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
 	for block, rest := pem.Decode(raw); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
@@ -306,12 +335,21 @@ func loadCertificates(dir, name string) ([]*x509.Certificate, error) {
 		}
 		c, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, incomplete(dir, name, err.Error())
+			return nil, err
 		}
 		all = append(all, c)
 	}
 	if len(all) == 0 {
-		return nil, incomplete(dir, name, "it holds no certificate")
+		return nil, errors.New("it holds no certificate")
 	}
 	return all, nil
+}
+
+// EndOf the first certificate in PEM.
+func EndOf(certificates []byte) (time.Time, error) {
+	all, err := parseCertificates(certificates)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return all[0].NotAfter, nil
 }

@@ -205,41 +205,6 @@ func TestLoadRefusesWhatDoesNotFit(t *testing.T) {
 	}
 }
 
-func TestCertificatesHaveTheirTime(t *testing.T) {
-	start := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	at := func(d time.Duration) func() time.Time { return func() time.Time { return start.Add(d) } }
-	p, out := made(t, at(0), "n1")
-	dir := filepath.Join(out, "n1")
-	if _, err := LoadAt(dir, at(-30*time.Minute)); err != nil {
-		t.Errorf("a clock that is a little behind: %v", err)
-	}
-	if _, err := LoadAt(dir, at(-2*time.Hour)); !errors.Is(err, ErrExpired) || !strings.Contains(err.Error(), "valid from 2029-12-31T23:00:00Z") {
-		t.Errorf("before its time: %v", err)
-	}
-	if _, err := LoadAt(dir, at(certificateLife+time.Second)); !errors.Is(err, ErrExpired) || !strings.Contains(err.Error(), "valid until 2034") {
-		t.Errorf("after its time: %v", err)
-	}
-	// Renewed by the authority.
-	caDir := filepath.Join(t.TempDir(), "ca")
-	if err := p.Authority.Write(caDir); err != nil {
-		t.Fatal(err)
-	}
-	later := at(certificateLife + time.Hour)
-	a, err := loadAuthorityAt(caDir, later)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := a.RenewNode("n1", dir); err != nil {
-		t.Fatal(err)
-	}
-	if id, err := LoadAt(dir, later); err != nil || id.Expires().After(start.Add(authorityLife)) {
-		t.Errorf("renewed: %v", err)
-	}
-	if _, err := loadAuthorityAt(caDir, at(authorityLife+time.Hour)); !errors.Is(err, ErrExpired) {
-		t.Errorf("authority after its time: %v", err)
-	}
-}
-
 // handshake returns what each side's handshake (and first read) says.
 func handshake(t *testing.T, server, client *tls.Config) (state tls.ConnectionState, serverErr, clientErr error) {
 	t.Helper()

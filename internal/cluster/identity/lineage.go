@@ -97,6 +97,9 @@ func Reseed(dir string, now time.Time) (*Reseeded, error) {
 	if err := id.ForgetKeys(); err != nil {
 		return nil, err
 	}
+	if err := remove(dir, FileRevocations); err != nil { // the new log alone says what is revoked
+		return nil, err
+	}
 	old := id.LogPath() + beforeReseed
 	if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err

@@ -80,7 +80,7 @@ func TestReseed(t *testing.T) {
 		t.Error("the log names another key")
 	}
 	// The others' certificates are refused, as clusterd will do it.
-	n1.Refuse(s.GetCertificates())
+	n1.Revoke(RevocationsOf(s))
 	if err := connects(t, n1, load(t, filepath.Join(out, "n2"))); !errors.Is(err, ErrRevoked) {
 		t.Errorf("a node of the old lineage: %v", err)
 	}
@@ -191,7 +191,7 @@ func TestRestoreWithAuthority(t *testing.T) {
 		!bytes.Equal(r.GetHeartbeatKey().GetCurrent().GetFingerprint(), keys.Current.Fingerprint()) {
 		t.Errorf("%+v, key %d, %v", restored, keys.Current.Generation, err)
 	}
-	restored.Refuse(r.GetCertificates()) // as clusterd does it
+	restored.Revoke(RevocationsOf(r)) // as clusterd does it
 	for _, old := range []string{"n1", "n2"} {
 		if err := connects(t, restored, load(t, filepath.Join(out, old))); !errors.Is(err, ErrRevoked) {
 			t.Errorf("%s of before: %v", old, err)

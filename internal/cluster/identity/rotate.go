@@ -21,7 +21,7 @@ import (
 const (
 	fileNextSecret    = "cluster.key.next"
 	fileOldSecret     = "cluster.key.old"
-	fileNextAuthority = "ca-next.pem" // certificate and key
+	fileNextAuthority = "ca-next.pem" // certificate, and key unless this node gets none
 	fileOldAuthority  = "ca-old.pem"
 )
 
@@ -135,6 +135,9 @@ func (id *Identity) ForgetKeys() error {
 
 // Authority of this node. Fails if this node has no key of it.
 func (id *Identity) Authority() (*Authority, error) {
+	if id.Keyless() {
+		return nil, fmt.Errorf("this node can't sign certificates: it has no %s", FileAuthorityKey)
+	}
 	key, err := secretFile(id.Dir, FileAuthorityKey)
 	if err != nil {
 		return nil, fmt.Errorf("this node can't sign certificates: %w", err)
@@ -149,7 +152,7 @@ func (id *Identity) Authority() (*Authority, error) {
 			if c.Leaf, err = x509.ParseCertificate(c.Certificate[0]); err != nil {
 				return nil, err
 			}
-			return authorityOf(c, id.Dir, id.now)
+			return signingAuthority(c, id.Dir, id.now)
 		}
 	}
 	return nil, incomplete(id.Dir, FileAuthorityKey, "it is not the key of the authority beside it")
@@ -247,15 +250,51 @@ func (id *Identity) KeepAuthority(a *Authority) error {
 	return id.reload()
 }
 
-// UseAuthority makes the next one the one that signs, and renews this node's
-// certificate by it. The one before is still trusted.
+// TrustAuthority is KeepAuthority for a node that gets no key. It takes a certificate, DER.
+func (id *Identity) TrustAuthority(certificate []byte) error {
+	if _, _, err := InspectAuthority(id.ClusterUUID, certificate); err != nil {
+		return err
+	}
+	if err := atomicfile.Write(filepath.Join(id.Dir, fileNextAuthority), certPEM(certificate), 0o600); err != nil {
+		return err
+	}
+	return id.reload()
+}
+
+// InspectAuthority reads the certificate (DER) of one of a cluster's authorities.
+func InspectAuthority(clusterUUID string, certificate []byte) (generation uint64, fingerprint []byte, _ error) {
+	c, err := x509.ParseCertificate(certificate)
+	if err != nil {
+		return 0, nil, err
+	}
+	if !isAuthorityOf(clusterUUID, c) {
+		return 0, nil, fmt.Errorf("%w: it is no authority of cluster %s", ErrForeign, clusterUUID)
+	}
+	generation, err = generationOf(c.URIs[0], 1)
+	return generation, Fingerprint(c), err
+}
+
+// KeepsAsNext says whether the next authority here has this certificate, DER.
+func (id *Identity) KeepsAsNext(certificate []byte) bool {
+	next, err := loadCertificates(id.Dir, fileNextAuthority)
+	return err == nil && bytes.Equal(next[0].Raw, certificate)
+}
+
+// AuthorityGeneration is that of [Identity.AuthorityCertificate].
+func (id *Identity) AuthorityGeneration() uint64 {
+	generation, _ := generationOf(id.AuthorityCertificate().URIs[0], 1)
+	return generation
+}
+
+// UseAuthority makes the next one the one that signs. If this node has its key, it renews its certificate. The
+// authority before is still trusted.
 func (id *Identity) UseAuthority() error {
 	if _, err := os.Lstat(filepath.Join(id.Dir, fileNextAuthority)); err == nil {
 		if err := id.promoteAuthority(); err != nil {
 			return err
 		}
 	}
-	if err := id.reload(); err != nil {
+	if err := id.reload(); err != nil || id.Keyless() {
 		return err
 	}
 	return id.Renew()
@@ -263,27 +302,30 @@ func (id *Identity) UseAuthority() error {
 
 // promoteAuthority: whatever step a crash follows, the key fits one of the certificates, and all are trusted.
 func (id *Identity) promoteAuthority() error {
-	next, err := id.NextAuthorityKept()
+	both, err := secretFile(id.Dir, fileNextAuthority)
 	if err != nil {
 		return err
 	}
-	key, err := keyPEM(next.key)
-	if err != nil {
-		return err
-	}
+	certificate := firstPEM(both)
+	key := both[len(certificate):]
 	old, err := os.ReadFile(filepath.Join(id.Dir, FileAuthority))
 	if err != nil {
 		return err
 	}
-	if !bytes.Equal(old, certPEM(next.cert.Raw)) {
+	if !bytes.Equal(old, certificate) {
 		if err := atomicfile.Write(filepath.Join(id.Dir, fileOldAuthority), old, 0o600); err != nil {
 			return err
 		}
 	}
-	if err := atomicfile.Write(filepath.Join(id.Dir, FileAuthorityKey), key, 0o600); err != nil {
+	if len(key) == 0 {
+		err = remove(id.Dir, FileAuthorityKey)
+	} else {
+		err = atomicfile.Write(filepath.Join(id.Dir, FileAuthorityKey), key, 0o600)
+	}
+	if err != nil {
 		return err
 	}
-	if err := atomicfile.Write(filepath.Join(id.Dir, FileAuthority), certPEM(next.cert.Raw), 0o600); err != nil {
+	if err := atomicfile.Write(filepath.Join(id.Dir, FileAuthority), certificate, 0o600); err != nil {
 		return err
 	}
 	return remove(id.Dir, fileNextAuthority)
@@ -292,22 +334,6 @@ func (id *Identity) promoteAuthority() error {
 // ForgetAuthorities but the one that signs.
 func (id *Identity) ForgetAuthorities() error {
 	if err := errors.Join(remove(id.Dir, fileOldAuthority), remove(id.Dir, fileNextAuthority)); err != nil {
-		return err
-	}
-	return id.reload()
-}
-
-// Renew this node's certificate and key. Connections that are made from now on use it.
-func (id *Identity) Renew() error {
-	a, err := id.Authority()
-	if err != nil {
-		return err
-	}
-	p, err := principal(id.own().Leaf)
-	if err != nil {
-		return err
-	}
-	if err := a.renewNode(p, id.Dir); err != nil {
 		return err
 	}
 	return id.reload()

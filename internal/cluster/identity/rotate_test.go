@@ -188,7 +188,7 @@ func TestRevokedAndRenewed(t *testing.T) {
 	if err := connects(t, n1, load(t, n2.Dir)); err != nil {
 		t.Fatal(err)
 	}
-	n1.Refuse(map[string]uint64{"node/n2": 1})
+	n1.Revoke(Revocations{Generations: map[string]uint64{"node/n2": 1}})
 	if err := connects(t, n1, n2); !errors.Is(err, ErrRevoked) || !strings.Contains(err.Error(), "revoked") {
 		t.Errorf("revoked: %v", err)
 	}
@@ -197,9 +197,9 @@ func TestRevokedAndRenewed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := a.renewNode(Principal{Kind: KindNode, Name: "n2", Generation: 1}, n2.Dir); err != nil {
-		t.Fatal(err)
-	}
+	second, err := a.issue(Principal{Kind: KindNode, Name: "n2", Generation: 1})
+	check(t, err)
+	check(t, writeOwn(n2.Dir, second))
 	if err := connects(t, n1, load(t, n2.Dir)); err != nil {
 		t.Errorf("the second generation: %v", err)
 	}

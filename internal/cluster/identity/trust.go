@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -92,8 +91,8 @@ type live struct {
 	mu          sync.RWMutex
 	authorities []*x509.Certificate // the one that signs first
 	roots       *x509.CertPool
-	refused     map[string]uint64 // lowest generation that is accepted, by "kind/name"
-	certificate tls.Certificate   // of this node
+	revocations Revocations
+	certificate tls.Certificate // of this node
 }
 
 func (l *live) trustIn(authorities []*x509.Certificate) {
@@ -118,18 +117,11 @@ func (l *live) own() tls.Certificate {
 	return l.certificate
 }
 
-func (l *live) lowest(p Principal) uint64 {
-	l.mu.RLock()
-	defer l.mu.RUnlock()
-	return l.refused[string(p.Kind)+"/"+p.Name]
-}
-
-// Refuse certificates whose generation is below the one that is given for
-// their holder, by "node/NAME" or "client/NAME".
-func (t *trust) Refuse(below map[string]uint64) {
-	t.live.mu.Lock()
-	defer t.live.mu.Unlock()
-	t.refused = maps.Clone(below)
+// Judge as of now.
+func (t *trust) Judge() Judge {
+	t.live.mu.RLock()
+	defer t.live.mu.RUnlock()
+	return Judge{ClusterUUID: t.uuid, Authorities: t.authorities, Revocations: t.revocations}
 }
 
 func loadTrust(dir, uuid string, now func() time.Time) (trust, error) {
@@ -144,7 +136,8 @@ func loadTrust(dir, uuid string, now func() time.Time) (trust, error) {
 // loadAuthorities that are trusted, the one that signs first.
 func loadAuthorities(dir, uuid string) ([]*x509.Certificate, error) {
 	var all []*x509.Certificate
-	for _, name := range []string{FileAuthority, fileNextAuthority, fileOldAuthority} {
+	// FileAuthority comes twice: clusterd may move the next one there while another daemon reads.
+	for _, name := range []string{FileAuthority, fileNextAuthority, fileOldAuthority, FileAuthority} {
 		cas, err := loadCertificates(dir, name)
 		if errors.Is(err, fs.ErrNotExist) && name != FileAuthority {
 			continue
@@ -153,7 +146,7 @@ func loadAuthorities(dir, uuid string) ([]*x509.Certificate, error) {
 			return nil, err
 		}
 		for _, ca := range cas {
-			if !ca.IsCA || len(ca.URIs) != 1 || ca.URIs[0].Host != uuid {
+			if !isAuthorityOf(uuid, ca) {
 				return nil, fmt.Errorf("%s/%s: %w: it is not the certificate of the authority of cluster %s", dir, name, ErrForeign, uuid)
 			}
 			if !slices.ContainsFunc(all, ca.Equal) {
@@ -164,35 +157,11 @@ func loadAuthorities(dir, uuid string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// check a certificate: of this cluster, signed by its authority, valid now.
-func (t *trust) check(c *x509.Certificate) (Principal, error) {
-	p, err := principal(c)
-	if err != nil {
-		return p, err
-	}
-	if p.ClusterUUID != t.uuid {
-		return p, fmt.Errorf("%w: it is of %s, this is cluster %s", ErrForeign, p, t.uuid)
-	}
-	now := t.now()
-	_, err = c.Verify(x509.VerifyOptions{Roots: t.pool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
-	var invalid x509.CertificateInvalidError
-	switch {
-	case err == nil && p.Generation < t.lowest(p):
-		return p, fmt.Errorf("%w: certificate of %s: it was revoked (generation %d, accepted are %d and later)",
-			ErrRevoked, p, p.Generation, t.lowest(p))
-	case err == nil:
-		return p, nil
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		when := fmt.Sprintf("it was valid until %s", c.NotAfter.Format(time.RFC3339))
-		if now.Before(c.NotBefore) {
-			when = fmt.Sprintf("it is valid from %s on", c.NotBefore.Format(time.RFC3339))
-		} else if !now.After(c.NotAfter) {
-			when = "the certificate of the cluster's authority has expired"
-		}
-		return p, fmt.Errorf("%w: certificate of %s: %s, and the clock here says %s", ErrExpired, p, when, now.UTC().Format(time.RFC3339))
-	}
-	return p, fmt.Errorf("%w: certificate of %s: %w", ErrForeign, p, err)
+func isAuthorityOf(uuid string, c *x509.Certificate) bool {
+	return c.IsCA && len(c.URIs) == 1 && c.URIs[0].Host == uuid
 }
+
+func (t *trust) check(c *x509.Certificate) (Principal, error) { return t.Judge().Admit(c, t.now()) }
 
 // Verify says who is at the other end, or why that is not to be believed. Only
 // the result counts for connections made with PeerTLS.
@@ -266,8 +235,15 @@ func (id *Identity) EnrollTLS() *tls.Config {
 // ServerTLS refuses everybody but nodes and clients of this cluster.
 func (id *Identity) ServerTLS() *tls.Config { return id.strict(id.PeerTLS()) }
 
-// ClientTLS refuses every server but nodes and clients of this cluster.
-func (id *Identity) ClientTLS() *tls.Config { return id.strict(id.PeerTLS()) }
+// ClientTLS refuses every server but nodes of this cluster.
+func (id *Identity) ClientTLS() *tls.Config {
+	cfg := id.PeerTLS()
+	cfg.VerifyConnection = func(cs tls.ConnectionState) error {
+		_, err := id.PeerName(cs)
+		return err
+	}
+	return cfg
+}
 
 // SetClock replaces the clock that judges certificates.
 func (t *trust) SetClock(now func() time.Time) { t.now = now }

@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 )
 
 // apiServer serves HTTP on connections whose certificates, if any, have been checked.
@@ -50,11 +52,14 @@ func (a *apiServer) connState(c net.Conn, s http.ConnState) {
 	}
 }
 
-func newAPIServer(h http.Handler) *apiServer {
+func newAPIServer(h http.Handler, gate *identity.Gate) *apiServer {
 	a := &apiServer{conns: make(chan net.Conn), done: make(chan struct{}), browsers: map[net.Conn]netip.Addr{}}
 	a.srv = &http.Server{
-		ConnState: a.connState,
-		Handler:   h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
+		ConnState: func(c net.Conn, s http.ConnState) {
+			gate.ConnState(c, s)
+			a.connState(c, s)
+		},
+		Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
 		ErrorLog: log.New(io.Discard, "", 0),
 	}
 	return a

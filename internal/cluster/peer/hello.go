@@ -36,7 +36,7 @@ func (t *Transport) hello() *peerpb.Message {
 	id := t.o.Identity
 	return &peerpb.Message{Body: &peerpb.Message_Hello{Hello: &peerpb.Hello{
 		ProtocolMin: t.o.ProtocolMin, ProtocolMax: t.o.ProtocolMax,
-		ClusterUuid: id.ClusterUUID, Node: id.Node, Addresses: t.Addresses(), Lineage: id.Lineage,
+		ClusterUuid: id.ClusterUUID, Node: id.Node, Addresses: t.Addresses(), Lineage: id.Lineage, Boot: t.ownBoot(),
 	}}}
 }
 
@@ -90,6 +90,9 @@ func (t *Transport) refuse(c *tls.Conn, why error) {
 	_ = c.SetDeadline(time.Now().Add(refuseLimit))
 	m := t.hello()
 	m.GetHello().Refused = why.Error()
+	if used, ok := errors.AsType[nameInUse](why); ok {
+		m.GetHello().NameInUse, m.GetHello().Duplicate = true, used.duplicate
+	}
 	if wire.WriteFrame(c, m) == nil && c.CloseWrite() == nil {
 		_, _ = io.Copy(io.Discard, io.LimitReader(c, 1<<20))
 	}
@@ -115,6 +118,9 @@ func (t *Transport) meet(c *tls.Conn, r *bufio.Reader, want string) (*peerpb.Hel
 		_ = c.Close()
 		return nil, &refusal{why: err.Error() + theirs}
 	}
+	if t.o.Boots != nil && t.ownBoot() == 0 {
+		return nil, errNoBoot
+	}
 	if want != "" {
 		if err := wire.WriteFrame(c, t.hello()); err != nil {
 			return nil, err
@@ -124,11 +130,19 @@ func (t *Transport) meet(c *tls.Conn, r *bufio.Reader, want string) (*peerpb.Hel
 	if err != nil {
 		return nil, err
 	}
+	if h.GetNameInUse() && t.o.Boots != nil {
+		t.o.Boots.NameInUse(name, h.GetDuplicate())
+		return nil, errors.New(h.GetRefused())
+	}
 	if err := t.checkHello(name, h); err != nil {
 		var ref *refusal
 		if errors.As(err, &ref) && !ref.byPeer {
 			t.refuse(c, errors.New(ref.why))
 		}
+		return nil, err
+	}
+	if err := t.checkBoot(h); err != nil {
+		t.refuse(c, err)
 		return nil, err
 	}
 	if want == "" {

@@ -16,8 +16,9 @@ import (
 
 // incoming is the connection over which a peer sends its messages.
 type incoming struct {
-	conn net.Conn
-	done chan struct{}
+	conn  net.Conn
+	hello *peerpb.Hello
+	done  chan struct{}
 }
 
 func (t *Transport) accept(l net.Listener) {
@@ -106,7 +107,7 @@ func (t *Transport) greet(raw net.Conn, from netip.AddrPort) func() {
 			return fail(err)
 		}
 		_ = c.SetDeadline(time.Time{})
-		return func() { t.o.Stream(node, c) }
+		return func() { t.o.Stream(node, t.gate.Guard(c)) }
 	}
 	if c.ConnectionState().NegotiatedProtocol != Protocol {
 		who, err := t.o.Identity.Verify(c.ConnectionState())
@@ -136,7 +137,7 @@ func (t *Transport) greet(raw net.Conn, from netip.AddrPort) func() {
 // the same peer replaces this one, and begins once this one has ended (P1).
 func (t *Transport) receive(c net.Conn, r *bufio.Reader, h *peerpb.Hello, from netip.AddrPort) {
 	node := h.GetNode()
-	in := &incoming{c, make(chan struct{})}
+	in := &incoming{c, h, make(chan struct{})}
 	defer close(in.done)
 	defer c.Close()
 	t.mu.Lock()

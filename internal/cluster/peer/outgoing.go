@@ -33,6 +33,7 @@ type outgoing struct {
 	q         queue
 	connected bool
 	conn      net.Conn
+	hello     *peerpb.Hello // of the other side of conn
 	link      int
 	closing   error // why this node closes conn
 	abortDial context.CancelFunc
@@ -250,6 +251,7 @@ func (p *outgoing) connection(link int, address string, limit time.Duration) (co
 		return false, errMoved
 	}
 	p.conn, p.link, p.connected, p.closing = c, link, true, nil
+	p.hello = h
 	p.c.Connections++
 	p.mu.Unlock()
 	p.t.log.Info("peer: connected", "node", p.node, "address", address, "protocol", min(h.GetProtocolMax(), p.t.o.ProtocolMax))

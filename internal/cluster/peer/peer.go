@@ -100,6 +100,8 @@ type Options struct {
 	Enroll func(ctx context.Context, own *x509.Certificate, r *peerpb.EnrollRequest) *peerpb.EnrollReply
 	// Stream gets, and closes, each connection of another node's [Transport.OpenStream]. Nil: they are refused.
 	Stream func(node string, c net.Conn)
+	// Boots keeps copies of machines out. Nil: any boot may speak for a node.
+	Boots Boots
 	// Log takes one line per change. Nil: silent.
 	Log *slog.Logger
 	// Versions to speak; 0: ProtocolMin and ProtocolMax.
@@ -115,6 +117,7 @@ type Transport struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	api    *apiServer
+	gate   *identity.Gate
 
 	mu        sync.Mutex
 	own       []string // listening addresses in link order
@@ -149,7 +152,7 @@ func New(o Options) *Transport {
 		o.ProtocolMax = ProtocolMax
 	}
 	t := &Transport{
-		o: o, log: o.Log, tls: o.Identity.PeerTLS(),
+		o: o, log: o.Log, tls: o.Identity.PeerTLS(), gate: identity.NewGate(o.Identity.Dir),
 		listeners: map[string]net.Listener{}, out: map[string]*outgoing{}, in: map[string]*incoming{},
 		known: map[netip.Addr]bool{}, admitted: map[netip.Addr]int{},
 	}
@@ -173,7 +176,7 @@ func New(o Options) *Transport {
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	if o.API != nil {
-		t.api = newAPIServer(o.API)
+		t.api = newAPIServer(o.API, t.gate)
 		t.wg.Go(t.api.serve)
 	}
 	return t
@@ -301,14 +304,14 @@ func (t *Transport) LinkState(node string, link int, up bool) {
 // not are refused from then on.
 func (t *Transport) Speak(version uint32) { t.spoken.Store(version) }
 
-// Recheck ends the connections of nodes whose certificates are refused by now.
+// Recheck ends the connections of nodes whose certificates or boots are refused by now.
 func (t *Transport) Recheck() {
 	t.mu.Lock()
 	outs, ins := slices.Collect(maps.Values(t.out)), slices.Collect(maps.Values(t.in))
 	t.mu.Unlock()
 	for _, in := range ins {
 		if c, ok := in.conn.(*tls.Conn); ok {
-			if _, err := t.o.Identity.PeerName(c.ConnectionState()); err != nil {
+			if t.stillWelcome(c, in.hello) != nil {
 				_ = c.NetConn().Close()
 			}
 		}
@@ -316,13 +319,20 @@ func (t *Transport) Recheck() {
 	for _, p := range outs {
 		p.mu.Lock()
 		if c, ok := p.conn.(*tls.Conn); ok {
-			if _, err := t.o.Identity.PeerName(c.ConnectionState()); err != nil {
-				p.closing = &refusal{why: err.Error()}
+			if err := t.stillWelcome(c, p.hello); err != nil {
+				p.closing = err
 				_ = c.NetConn().Close()
 			}
 		}
 		p.mu.Unlock()
 	}
+}
+
+func (t *Transport) stillWelcome(c *tls.Conn, h *peerpb.Hello) error {
+	if _, err := t.o.Identity.Judge().Keep(c.ConnectionState().PeerCertificates[0]); err != nil {
+		return &refusal{why: err.Error()}
+	}
+	return t.checkBoot(h)
 }
 
 // Kick says that a peer is there again: it is dialled at once.

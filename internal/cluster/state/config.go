@@ -44,6 +44,11 @@ func (a *applier) configure(c *pb.Configure) *Refused {
 	chosen(s, cluster.GetTimers(), before)
 	a.keepAttributes(types, groups)
 	corrected := a.corrected(types, groups)
+	for _, name := range SortedKeys(s.Nodes) {
+		if nodes[name] == nil && s.GetProtocol() >= CredentialsProtocol {
+			a.revokeNode(name)
+		}
+	}
 	s.Cluster, s.Nodes, s.Types, s.Groups = cluster, nodes, types, groups
 	for name := range s.NodeStatus {
 		if nodes[name] == nil {

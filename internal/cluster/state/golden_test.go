@@ -98,6 +98,8 @@ func TestGoldenBytes(t *testing.T) {
 						State: pb.TicketValue_STATE_PINNED, Setup: &pb.TicketSetup{Voters: []string{"west/01"}}},
 					Grant: &pb.TicketGrant{Serial: 7, Basis: pb.TicketGrant_BASIS_PIN}}}}}}}}},
 		{Change: &pb.Command_CancelOperation{CancelOperation: &pb.CancelOperation{Id: 1}}},
+		{Change: &pb.Command_Certify{Certify: &pb.Certify{Node: "n1", Request: []byte{1}, Certificates: []byte{2}}}},
+		{Change: &pb.Command_NoteUserCertificate{NoteUserCertificate: &pb.NoteUserCertificate{User: "u", EndsMs: 3}}},
 	}
 	// Fields that came later: commands without them are stored as before.
 	more := []*pb.Command{

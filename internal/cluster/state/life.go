@@ -48,6 +48,10 @@ func (a *applier) life() *Refused {
 		return a.stand(c.Stand)
 	case *pb.Command_Rotate:
 		return a.rotate(c.Rotate)
+	case *pb.Command_Certify:
+		return a.certify(c.Certify)
+	case *pb.Command_NoteUserCertificate:
+		return a.noteUserCertificate(c.NoteUserCertificate)
 	case *pb.Command_Destroy:
 		return a.destroy(c.Destroy)
 	}
@@ -208,15 +212,9 @@ func (a *applier) removeNode(c *pb.RemoveNode) *Refused {
 	}
 	delete(a.s.Nodes, name)
 	delete(a.s.NodeStatus, name)
-	delete(a.s.Standings, name)
 	a.fitSignals()
 	a.fitNodeAttributes()
-	for _, id := range SortedKeys(a.s.GetInvitations()) {
-		if a.s.Invitations[id].GetNode().GetName() == name {
-			delete(a.s.Invitations, id)
-		}
-	}
-	a.refuseBefore(CertificateOf(name), a.s.GetCertificates()[CertificateOf(name)]+1)
+	a.revokeNode(name)
 	a.configChanged()
 	a.out.ViewChanged = true
 	a.nodeEvent(v1.Severity_SEVERITY_WARNING, "node.removed", name, "%s was removed from the cluster; its certificate is refused from now on", name)
@@ -279,6 +277,7 @@ func (a *applier) deleteUser(c *pb.DeleteUser) *Refused {
 	}
 	delete(a.s.Users, c.GetName())
 	delete(a.s.Passwords, c.GetName())
+	delete(a.s.UserCertificates, c.GetName())
 	whose := ClientCertificateOf(c.GetName())
 	a.refuseBefore(whose, a.s.GetCertificates()[whose]+1)
 	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "user.deleted", Message: "user " + c.GetName() + " was deleted; certificates of that name are refused from now on"})

@@ -82,6 +82,7 @@ func (a *applier) stand(c *pb.Stand) *Refused {
 	if a.s.Standings == nil {
 		a.s.Standings = map[string]*pb.Standing{}
 	}
+	a.certificatesStand(c.GetNode(), c.GetStanding())
 	a.s.Standings[c.GetNode()] = proto.CloneOf(c.GetStanding())
 	return nil
 }
@@ -114,6 +115,9 @@ func (a *applier) advanceRotation(what pb.Rotate_What) {
 			Message: fmt.Sprintf("all nodes have generation %d of %s and begin to use it", r.GetNext().GetGeneration(), rotated(what))})
 	case pb.RotationPhase_ROTATION_PHASE_SWITCHING:
 		*p = &pb.Rotation{Current: r.GetCurrent(), Node: r.GetNode(), StartedMs: r.GetStartedMs()}
+		if what == pb.Rotate_WHAT_AUTHORITY {
+			a.s.UserCertificates = nil // they have ended with their authority
+		}
 		a.event(&v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "rotation.done",
 			Message: fmt.Sprintf("all nodes use generation %d of %s; the one before is refused from now on", r.GetCurrent().GetGeneration(), rotated(what))})
 	}

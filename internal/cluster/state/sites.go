@@ -52,6 +52,10 @@ func (a *applier) changeSites(c *pb.ChangeSites) *Refused {
 	switch what := c.GetWhat().(type) {
 	case *pb.ChangeSites_Seed:
 		refused = a.makeSiteKey(what.Seed)
+	case *pb.ChangeSites_LaterSeed:
+		refused = a.replaceSiteKey(what.LaterSeed)
+	case *pb.ChangeSites_SetRole:
+		refused = a.setSiteRole(what.SetRole)
 	case *pb.ChangeSites_Invite:
 		refused = a.inviteSite(what.Invite)
 	case *pb.ChangeSites_Join:
@@ -146,7 +150,10 @@ func (a *applier) joinSite(c *pb.JoinSite) *Refused {
 		if sites.Peers == nil {
 			sites.Peers = map[string]*pb.Site{}
 		}
-		sites.Peers[name] = &pb.Site{Key: c.GetKey(), Voter: Voter(name, c.GetKey()), ChangedMs: a.c.GetTimeMs()}
+		sites.Peers[name] = &pb.Site{
+			Key: c.GetKey(), Voter: Voter(name, c.GetKey()), ChangedMs: a.c.GetTimeMs(),
+			Role: sites.Peers[name].GetRole(),
+		}
 		a.siteEvent(v1.Severity_SEVERITY_INFORMATION, "site.joined", "", "site %s has joined", name)
 	}
 	sites.Peers[name].Addresses = c.GetAddresses()
@@ -254,6 +261,7 @@ func (a *applier) updateSite(name string, now *pb.Site) {
 		return
 	}
 	a.s.Sites.Peers[name], now.ChangedMs = now, before.GetChangedMs()
+	a.tellOfNewSiteKey(name, before, now)
 	if now.GetConnected() == before.GetConnected() {
 		return
 	}

@@ -86,7 +86,7 @@ func upgradeFrom(t *testing.T, commit string) {
 	s.n2.allRun("/usr/bin/holdfast", 5)
 	s.n3.allRun("/usr/bin/holdfast", 1)
 	goesOn()
-	if commit == firstRelease {
+	if commit == firstRelease || commit == thirdRelease {
 		s.n1.refuses("holdfast upgrade --back", "…there is no way back: the cluster uses protocol…")
 	}
 

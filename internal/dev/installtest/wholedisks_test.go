@@ -163,7 +163,7 @@ func (m *machine) losesItsLUNToMultipathd() {
 
 func (m *machine) keepsAGuestFromTheOldRelease() {
 	m.step("there is no way back to a release that would ignore a guest's state")
-	m.run("holdfast upgrade --back --in-place --check", "this machine can change to …")
+	m.refuses("holdfast upgrade --back --in-place --check", "…there is no way back: the cluster uses protocol…")
 	m.run(`holdfast apply -f - <<<'{kind: Group, name: win, systemList: [n1], resources: [{name: win-vm,
   type: VirtualMachine, attributes: {Memory: 64M, Volumes: data/win, Firmware: uefi, StateVolume: data/win.nvram}}]}'`)
 	m.refuses("holdfast upgrade --back --in-place --force", "…ignores StateVolume, and would start win-vm…")

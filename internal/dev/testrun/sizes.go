@@ -189,6 +189,7 @@ var longLabs = map[string]string{
 	"TestImportedGuest":              "the tests of internal/guest/p2v",
 	"TestMigrationIsRefused":         "the tests of internal/group/agents/guest",
 	"TestSitesDemo":                  "the rows takeover and elect of TestManual, and the tests of internal/node/sitedrill",
+	"TestTwelveYears":                "TestOfflineAuthority, and the tests of internal/cluster/identity",
 	"TestSynchronousPair":            "TestLeaderGroup, and the tests of internal/group/agents/postgres",
 }
 

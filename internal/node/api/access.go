@@ -36,12 +36,19 @@ type Caller struct {
 	Session bool
 	// Node: the caller is another node of the cluster.
 	Node bool
+	// AtMost limits the role of a caller from another site, even of its root. Unset: there is no limit.
+	AtMost v1.Role
 
 	// What door has found out: the caller is a user of the cluster, and an administrator of all of it.
 	known, administrator bool
 	// again asks the listener anew, since a certificate may be revoked during a call. Nil for the trusted
 	// without a session.
 	again func() Caller
+}
+
+// below says whether the limit of the caller's site withholds a role.
+func (c Caller) below(role v1.Role) bool {
+	return c.AtMost != v1.Role_ROLE_UNSPECIFIED && c.AtMost < role
 }
 
 // Root is a caller on this machine that may do everything.
@@ -85,6 +92,9 @@ var permissions = map[string]permission{
 	"ClusterService/Destroy":  {administrator, cluster},
 	"ClusterService/Backup":   {administrator, cluster},
 	"ClusterService/Snapshot": {guest, cluster},
+
+	"ClusterService/Certify":   {administrator, cluster},
+	"ClusterService/Readdress": {administrator, cluster},
 
 	"UserService/List":        {administrator, cluster},
 	"UserService/Set":         {administrator, cluster},
@@ -149,6 +159,7 @@ var permissions = map[string]permission{
 	"GlobalService/Join":         {administrator, cluster},
 	"GlobalService/Remove":       {administrator, cluster},
 	"GlobalService/SetAddresses": {administrator, cluster},
+	"GlobalService/SetRole":      {administrator, cluster},
 	"GlobalService/Switch":       {operator, group},
 	"GlobalService/Drill":        {operator, group},
 	"GlobalService/CancelDrill":  {operator, group},
@@ -335,6 +346,16 @@ func (a *access) admit(ctx context.Context, spec connect.Spec, request any) (con
 		ctx = context.WithValue(ctx, auditKey{}, auditOf(ctx, spec, request))
 	}
 	caller, need := callerOf(ctx), permissionFor(procedureName(spec))
+	if caller.below(need.role) {
+		err := fail(CodeRole, "an administrator at that site can allow it with holdfast site set SITE --role",
+			"%s may not do this: that needs the role %s, and its site is only %s there",
+			caller.Who, state.RoleName(need.role), state.RoleName(caller.AtMost))
+		a.s.noteMishap(ctx, auditOf(ctx, spec, request), err)
+		return nil, err
+	}
+	if caller.below(administrator) && spec.Procedure == apiserver.SignInServiceTicketProcedure {
+		return nil, fail(CodeRole, "sign in at that site", "a session of the console would not keep the site's role")
+	}
 	if caller.Trusted && !caller.Session {
 		return ctx, nil
 	}

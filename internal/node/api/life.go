@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"strings"
 	"time"
 
@@ -65,6 +64,10 @@ func (s *nodeServer) Invite(ctx context.Context, req *connect.Request[v1.InviteN
 	}
 	if node, err = l.invited(node); err != nil {
 		return nil, err
+	}
+	if state.Signer(l.State) == "" {
+		return nil, fail(CodeConflict, "copy ca.key into the state directory of one member until the node has joined",
+			"no member has the authority's key, which signs the certificate of a new node")
 	}
 	id, secret := make([]byte, 4), make([]byte, 24)
 	if _, err := rand.Read(id); err != nil {
@@ -228,80 +231,4 @@ func (s *clusterServer) Backup(ctx context.Context, req *connect.Request[v1.Back
 	}
 	s.noteSecret(ctx, procedureName(req.Spec()), what)
 	return connect.NewResponse(&v1.BackupResponse{Source: l.source(), Backup: state.Backup(l.State, authority)}), nil
-}
-
-func (s *clusterServer) Rotate(ctx context.Context, req *connect.Request[v1.RotateRequest]) (*connect.Response[v1.RotateResponse], error) {
-	what, ok := map[v1.Rotatable]statepb.Rotate_What{
-		v1.Rotatable_ROTATABLE_HEARTBEAT_KEY: statepb.Rotate_WHAT_HEARTBEAT_KEY,
-		v1.Rotatable_ROTATABLE_AUTHORITY:     statepb.Rotate_WHAT_AUTHORITY,
-		v1.Rotatable_ROTATABLE_CERTIFICATES:  statepb.Rotate_WHAT_CERTIFICATES,
-	}[req.Msg.GetWhat()]
-	if !ok {
-		return nil, fail(CodeBadRequest, "", "say what to rotate: the heartbeat key, the authority, or the nodes' certificates")
-	}
-	l, err := s.look(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c := &statepb.Rotate{What: what, Node: l.local.Node}
-	if r := rotationOf(l.State, what); what != statepb.Rotate_WHAT_CERTIFICATES {
-		if r.GetPhase() != statepb.RotationPhase_ROTATION_PHASE_UNSPECIFIED {
-			return nil, fail(CodeConflict, "holdfast cluster security shows its progress",
-				"a rotation is under way already")
-		}
-		if !l.quorum() {
-			return nil, fail(CodeNoQuorum, "", "no quorum: %s can't change anything now", l.local.Node)
-		}
-		if c.Next, err = s.b.MakeSecret(ctx, what, state.Generation(r)+1); err != nil {
-			return nil, Answered(err)
-		}
-	}
-	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_Rotate{Rotate: c}}); err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(&v1.RotateResponse{}), nil
-}
-
-func rotationOf(s *statepb.State, what statepb.Rotate_What) *statepb.Rotation {
-	if what == statepb.Rotate_WHAT_AUTHORITY {
-		return s.GetAuthority()
-	}
-	return s.GetHeartbeatKey()
-}
-
-func (s *clusterServer) Security(ctx context.Context, _ *connect.Request[v1.SecurityRequest]) (*connect.Response[v1.SecurityResponse], error) {
-	l, err := s.look(ctx)
-	if err != nil {
-		return nil, err
-	}
-	resp := &v1.SecurityResponse{
-		Source: l.source(), Protocol: max(l.GetProtocol(), 1), Lineage: l.GetLineage(),
-		HeartbeatKey:         l.rotation(statepb.Rotate_WHAT_HEARTBEAT_KEY),
-		Authority:            l.rotation(statepb.Rotate_WHAT_AUTHORITY),
-		AuthorityFingerprint: hex.EncodeToString(l.local.Authority),
-	}
-	if !l.local.AuthorityEnds.IsZero() {
-		resp.AuthorityEndsMs = l.local.AuthorityEnds.UnixMilli()
-	}
-	for _, name := range state.SortedKeys(l.GetNodes()) {
-		st := l.GetStandings()[name]
-		resp.Nodes = append(resp.Nodes, &v1.NodeSecurity{
-			Node: name, Version: st.GetVersion(), ProtocolMin: st.GetProtocolMin(), ProtocolMax: st.GetProtocolMax(),
-			HeartbeatKey: st.GetHeartbeatSends(), Authority: st.GetAuthorityUses(), CertificateEndsMs: st.GetCertificateEndsMs(),
-		})
-	}
-	return connect.NewResponse(resp), nil
-}
-
-func (l *look) rotation(what statepb.Rotate_What) *v1.RotationInfo {
-	r := rotationOf(l.State, what)
-	info := &v1.RotationInfo{Generation: state.Generation(r)}
-	waits := strings.Join(state.RotationWaitsFor(l.State, what), ", ")
-	switch r.GetPhase() {
-	case statepb.RotationPhase_ROTATION_PHASE_SPREADING:
-		info.Progress = fmt.Sprintf("generation %d is being handed out; waiting for %s", r.GetNext().GetGeneration(), waits)
-	case statepb.RotationPhase_ROTATION_PHASE_SWITCHING:
-		info.Progress = fmt.Sprintf("generation %d takes the place of generation %d; waiting for %s", r.GetCurrent().GetGeneration(), r.GetPrevious().GetGeneration(), waits)
-	}
-	return info
 }

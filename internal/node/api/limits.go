@@ -45,6 +45,7 @@ func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		u := st.GetUsers()[caller.User]
 		caller.known, caller.administrator = u != nil, u.GetRole() == administrator
 	}
+	caller.administrator = caller.administrator && !caller.below(administrator)
 	if !caller.Trusted || caller.Session {
 		caller.again = func() Caller { return d.who(r) }
 	}

@@ -56,6 +56,10 @@ func (l *look) unsafeLinkChanges(cfg *v1.Configuration) (faults []config.Fault) 
 	members := slices.DeleteFunc(state.SortedKeys(l.GetNodes()), func(node string) bool {
 		return state.MemberOf(l.State, node) == nil || change.after[node] == nil
 	})
+	fix := "change one link at a time, or add the new link first; wait until holdfast status is healthy"
+	if !l.quorum() {
+		fix = "if the old addresses are gone, run holdfast cluster readdress on each node"
+	}
 	for _, node := range members {
 		path := "node " + node + ", links"
 		cutOff := slices.IndexFunc(members, func(other string) bool {
@@ -64,7 +68,7 @@ func (l *look) unsafeLinkChanges(cfg *v1.Configuration) (faults []config.Fault) 
 		if cutOff >= 0 {
 			faults = append(faults, config.Fault{Path: path,
 				Problem: fmt.Sprintf("would keep no link to %s that works now", members[cutOff]),
-				Fix:     "change one link at a time, or add the new link first; wait until holdfast status is healthy"})
+				Fix:     fix})
 		}
 		if l.locksOverFirstLink(node) && change.before[node][0] != change.after[node][0] {
 			faults = append(faults, config.Fault{Path: path,
@@ -116,5 +120,5 @@ func (l *look) absentFromLinkChange(cfg *v1.Configuration) []config.Fault {
 	}
 	return []config.Fault{{Note: true, Path: "node " + strings.Join(absent, ", "),
 		Problem: "is not in the cluster now, and knows only the old addresses",
-		Fix:     "start it before you change another link; with no link in common, it must join anew"}}
+		Fix:     "start it before you change another link; with no link in common, it needs cluster readdress"}}
 }

@@ -131,7 +131,7 @@ func (s *globalServer) Join(
 	}
 	name := l.GetCluster().GetName()
 	own := &sitespb.Join{Name: name, Addresses: sites.Addresses(l.State), Secret: token.GetSecret()}
-	if err := sitenet.Join(ctx, l.GetSites().GetSeed(), token, own); err != nil {
+	if err := sitenet.Join(ctx, l.GetSites(), token, own); err != nil {
 		return nil, fail(CodeConflict, "the sites need TCP port 7951 between their nodes",
 			"site %s has not admitted this one: %v", token.GetName(), err)
 	}
@@ -199,6 +199,16 @@ func (s *globalServer) SetAddresses(
 	return connect.NewResponse(&v1.SetClusterAddressesResponse{}), nil
 }
 
+func (s *globalServer) SetRole(
+	ctx context.Context, req *connect.Request[v1.SetClusterRoleRequest],
+) (*connect.Response[v1.SetClusterRoleResponse], error) {
+	set := &statepb.ChangeSites_SetRole{SetRole: &statepb.SiteRole{Name: req.Msg.GetName(), Role: req.Msg.GetRole()}}
+	if err := s.submit(ctx, sitesCommand(&statepb.ChangeSites{What: set})); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&v1.SetClusterRoleResponse{}), nil
+}
+
 // passOn has another site answer a call. That site judges the caller's rights.
 func (d *door) passOn(w http.ResponseWriter, r *http.Request, caller Caller) {
 	site := r.Header.Get(SiteHeader)
@@ -206,6 +216,10 @@ func (d *door) passOn(w http.ResponseWriter, r *http.Request, caller Caller) {
 	refuse := func(err error) { _ = connect.NewErrorWriter().Write(w, r, err) } // the caller may have gone
 	if !caller.known {
 		refuse(fail(CodeNotAllowed, "", "%s is not a user of this cluster", caller.Who))
+		return
+	}
+	if caller.below(administrator) { // a third site would see this site's role instead
+		refuse(fail(CodeRole, "call that site directly", "%s may not call other sites through this one", caller.Who))
 		return
 	}
 	var handler http.Handler

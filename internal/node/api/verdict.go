@@ -29,6 +29,8 @@ func (l *look) judge(st *v1.StatusResponse) (v1.Health, string) {
 		judgeLinks(st.GetNodes()), l.judgePoints(), l.judgeSites(st))
 	standbys := l.judgeStandbys()
 	found = slices.Concat(found, standbys, l.judgeUndrilled(), l.judgeFrozenParents(st.GetGroups()), l.judgePromoted())
+	_, insecure := l.securityConditions()
+	found = append(insecure, found...)
 	if !l.quorum() {
 		text := "no quorum: " + l.local.Node + " runs nothing and changes nothing"
 		if l.local.Lease.Reason != "" {
@@ -444,6 +446,8 @@ func (l *look) conditions(nodes []*v1.NodeInfo, groups []*v1.GroupInfo) (out []*
 	out = append(out, leaderConditions(groups)...)
 	out = append(out, l.resourceWarnings()...)
 	out = append(out, l.leftBehindWarnings()...)
+	security, _ := l.securityConditions()
+	out = append(out, security...)
 	out = append(out, l.versionConditions()...)
 	out = append(out, l.quorumConditions()...)
 	out = append(out, l.fenceConditions()...)

@@ -24,17 +24,11 @@ import (
 // statsLimit is how long a reader waits for guard's counters.
 const statsLimit = 500 * time.Millisecond
 
-// A certificate that ends sooner is a condition.
-const certificateWarning = 30 * 24 * time.Hour
-
 var (
 	errEnding  = errors.New("clusterd is ending")
 	errNoState = &api.Refusal{Code: errcode.Conflict,
 		Message: "this node has no state of the cluster yet: it is joining; ask another node, or again in a moment"}
 )
-
-// No certificate outlives the authority: it is replaced a while before.
-const authorityWarning = 180 * 24 * time.Hour
 
 // backend answers the API from the loop.
 type backend struct{ n *node }
@@ -143,12 +137,7 @@ func (n *node) conditions() []api.Condition {
 	if n.sites.fault != "" {
 		cs = append(cs, api.Condition{Code: "not-listening", Warning: true, Message: n.sites.fault})
 	}
-	if left := n.id.Expires().Sub(n.wall()); left < certificateWarning {
-		cs = append(cs, api.Condition{Code: "certificate-ends", Warning: true, Message: fmt.Sprintf("this node's certificate ends on %s: holdfast cluster rotate-certs renews those of all nodes", n.id.Expires().Format(time.DateOnly))})
-	}
-	if ends := n.id.AuthorityCertificate().NotAfter; ends.Sub(n.wall()) < authorityWarning {
-		cs = append(cs, api.Condition{Code: "authority-ends", Warning: true, Message: fmt.Sprintf("the cluster's authority ends on %s: holdfast cluster rotate-authority replaces it", ends.Format(time.DateOnly))})
-	}
+	cs = append(cs, n.copyConditions()...)
 	if n.life.fault != "" {
 		cs = append(cs, api.Condition{Code: "rotation-fault", Warning: true, Message: "this node can't follow a change of keys or certificates: " + n.life.fault})
 	}

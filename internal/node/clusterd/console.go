@@ -40,16 +40,18 @@ func (n *node) handlers() (socket, port http.Handler) {
 	return socket, n.console.Handler(socket)
 }
 
-// sessionKey follows the authority, and reads its file once.
+// sessionKey follows the authority and the heartbeat key, and reads no file while these stay.
 func (n *node) sessionKey() func() ([]byte, error) {
 	var mu sync.Mutex
 	var of *x509.Certificate
+	var generation uint64
 	var key []byte
 	return func() (_ []byte, err error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if ca := n.id.AuthorityCertificate(); key == nil || !ca.Equal(of) {
-			of = ca
+		ca, now := n.id.AuthorityCertificate(), n.keyGeneration.Load()
+		if key == nil || !ca.Equal(of) || now != generation {
+			of, generation = ca, now
 			key, err = n.id.SharedKey("console sessions")
 		}
 		return key, err

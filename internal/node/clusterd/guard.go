@@ -206,6 +206,7 @@ func (n *node) fromGuard(l *guardLink, f *guardpb.FromGuard) {
 	switch b := f.GetBody().(type) {
 	case *guardpb.FromGuard_Welcome:
 		g.welcome, g.detached = b.Welcome, b.Welcome.GetDetached()
+		n.bootIs(b.Welcome)
 		for _, p := range b.Welcome.GetProtected() {
 			if g.protected[p.GetGroup()] == nil {
 				g.protected[p.GetGroup()] = p
@@ -213,6 +214,7 @@ func (n *node) fromGuard(l *guardLink, f *guardpb.FromGuard) {
 		}
 		n.notify()
 	case *guardpb.FromGuard_Peers:
+		n.bootsOn(b.Peers)
 		n.links(g.peers, b.Peers)
 		g.peers = b.Peers
 		n.notify()
@@ -223,6 +225,7 @@ func (n *node) fromGuard(l *guardLink, f *guardpb.FromGuard) {
 		g.lease = b.Lease
 		n.sites.tickets.renewer = nil // guard keeps no deadline from one lease to the next
 		if g.lease.GetHeld() {
+			n.acceptedAsNode()
 			for _, p := range g.detached {
 				if g.protected[p.GetGroup()] == nil {
 					g.protected[p.GetGroup()] = p

@@ -23,7 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
-// A node inspects its disk and its ports, so that status can name why a node is silent. No decision depends on it.
+// A node inspects its disk and its ports, so that status can name why a node is silent.
 
 const (
 	inspectEvery = 3 * time.Second
@@ -76,7 +76,11 @@ func (n *node) inspect() {
 			return !slices.Contains(before, c)
 		})
 		before = found
+		keyless, consoleEndsMs, otherMachine := n.id.Keyless(), n.id.ConsoleEndsMs(), n.isOtherMachine()
 		n.post(func() {
+			n.credentialsTick(keyless, consoleEndsMs)
+			n.copies.otherMachine = n.copies.otherMachine && otherMachine
+			n.commitMoves()
 			n.inspection.blocked = blocked
 			n.setTrouble(api.DiskFull, space)
 			n.setTrouble("secret-readable", readable)
@@ -156,7 +160,7 @@ func (n *node) doubts() (all []doubt) {
 		return nil
 	}
 	for _, p := range n.guard.peers.GetPeers() {
-		addresses, _ := endpoints(n.engine.State().GetNodes()[p.GetNode()]) // addresses has logged the error
+		addresses, _ := endpoints(n.moves.Apply(n.engine.State().GetNodes()[p.GetNode()])) // addresses logs the error
 		for i, l := range p.GetLinks()[:min(len(p.GetLinks()), len(addresses), len(n.own))] {
 			up := l == guardpb.LinkState_LINK_STATE_UP || l == guardpb.LinkState_LINK_STATE_TROUBLE
 			if p.GetNode() != n.id.Node && !p.GetEngineDown() && (!up || !n.inspection.connected[p.GetNode()]) {

@@ -9,20 +9,19 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
-	"maps"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
-	"github.com/holdfast-ha/holdfast/internal/node/engine"
 )
 
 // What a node does for the life of its cluster: it takes in machines that were
@@ -39,19 +38,30 @@ type life struct {
 	keys    identity.Keys
 	guarded guarded
 	// Standing that was proposed last.
-	stood   *statepb.Standing
-	round   uint64 // of certificates that this node has carried out
-	refused map[string]uint64
-	asked   int  // of whom a secret was asked last
-	tell    bool // arbiters that an authority is trusted no more
-	making  int  // secrets that are made and not yet named by the log
-	busy    bool // files are being changed
-	wake    time.Duration
-	fault   string
+	stood  *statepb.Standing
+	round  uint64 // of certificates that this node has carried out
+	saved  bool   // the state directory has all revocations, or is getting them
+	saving bool
+	asked  int  // of whom a secret was asked last
+	tell   bool // arbiters that an authority is trusted no more
+	making int  // secrets that are made and not yet named by the log
+	busy   bool // files are being changed
+	wake   time.Duration
+	fault  string
 	// Coordination points that this node can't use, and why.
 	troubles []*statepb.PointTrouble
 	wiping   bool
 	wipeAt   time.Duration
+
+	// What the state directory had at the last look.
+	keyless       bool
+	consoleEndsMs int64
+	// request for this node's next certificate; nil: it waits for none.
+	request *identity.Request
+	// answered has the requests of others whose answers are on their way into the log.
+	answered  map[string]bool
+	reminders map[string]reminder
+	told      map[*arbiter.Client]*toldArbiter
 }
 
 // lifeOn follows the applied state.
@@ -60,11 +70,11 @@ func (n *node) lifeOn() {
 	if s == nil || n.ending != "" || n.peers == nil {
 		return
 	}
-	if !maps.Equal(n.life.refused, s.GetCertificates()) {
-		n.life.refused = maps.Clone(s.GetCertificates())
-		n.id.Refuse(n.life.refused)
+	if n.id.Revoke(identity.RevocationsOf(s)) {
+		n.life.saved = false
 		n.peers.Recheck()
 	}
+	n.saveRevocations()
 	n.peers.Speak(s.GetProtocol())
 	n.openAPI(s)
 	n.rotateOn(s)
@@ -103,12 +113,17 @@ func (n *node) stand(s *statepb.State) {
 		HeartbeatAccepts: n.life.guarded.accepts, HeartbeatSends: n.life.guarded.sends, AuthorityTrusts: newest, AuthorityUses: signer,
 		CertificateRound: n.life.round, CertificateEndsMs: n.id.Expires().UnixMilli(),
 		Points: n.life.troubles, WitnessRaftId: s.GetWitness().GetRaftId(),
+		Keyless: n.life.keyless, ConsoleEndsMs: n.life.consoleEndsMs,
+		AuthorityEndsMs: n.id.AuthorityCertificate().NotAfter.UnixMilli(),
+	}
+	if request := n.life.request; request != nil {
+		now.CertificateRequest = request.Public
 	}
 	if proto.Equal(now, s.GetStandings()[n.id.Node]) || proto.Equal(now, n.life.stood) {
 		return
 	}
 	n.life.stood = now
-	n.local = append(n.local, engine.Propose{Command: &statepb.Command{Change: &statepb.Command_Stand{Stand: &statepb.Stand{Node: n.id.Node, Standing: now}}}})
+	n.propose(&statepb.Command{Change: &statepb.Command_Stand{Stand: &statepb.Stand{Node: n.id.Node, Standing: now}}})
 }
 
 // destroyOn ends this node with its cluster. The leader waits until the others
@@ -213,6 +228,9 @@ func (b *backend) enrolled(ctx context.Context, own *x509.Certificate, r *peerpb
 	if err != nil {
 		return nil, err
 	}
+	if len(state.KeylessNodes(s)) > 0 {
+		authorityKey = nil // an administrator chooses which nodes have it
+	}
 	keys, err := n.id.Keys()
 	if err != nil {
 		return nil, err
@@ -244,11 +262,15 @@ func (n *node) engineBehind(ctx context.Context) bool {
 func (b *backend) Sign(_ context.Context, user string, generation uint64, public crypto.PublicKey) (certificate, authorities []byte, err error) {
 	a, err := b.n.id.Authority()
 	if err != nil {
-		return nil, nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error() + "; ask another node"}
+		return nil, nil, &api.Refusal{Code: errcode.Conflict,
+			Message: err.Error() + "; ask another node, or use holdfast cluster client where the key is"}
 	}
 	certificate, err = a.Sign(identity.Principal{Kind: identity.KindClient, Name: user, Generation: generation}, public)
 	if err != nil {
 		return nil, nil, &api.Refusal{Code: errcode.Invalid, Message: err.Error()}
+	}
+	if ends, err := identity.EndOf(certificate); err == nil {
+		b.n.noteUserCertificate(user, ends)
 	}
 	return certificate, b.n.id.AuthoritiesPEM(), nil
 }

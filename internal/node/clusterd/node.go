@@ -13,6 +13,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/logstore"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -75,6 +76,8 @@ type node struct {
 	machine *machines
 	// browsers may connect to the API's port.
 	browsers atomic.Bool
+	// keyGeneration changes with the heartbeat key.
+	keyGeneration atomic.Uint64
 
 	o    Options
 	id   *identity.Identity
@@ -123,6 +126,8 @@ type node struct {
 	listenAt    time.Duration // when listening is tried again, 0: not
 	decision    uint64        // newest one that was logged
 	life        life
+	copies      copies
+	moves       link.Moves
 	api         *apiSocket
 	fencing     fencing
 	unfencing   unfencing
@@ -150,6 +155,7 @@ func newNode(o Options, id *identity.Identity) *node {
 	n.stopAll = stopAll(o.Log)
 	n.inspection = inspection{troubles: map[string]map[string]string{}, connected: map[string]bool{}}
 	n.sweep.wake = make(chan struct{}, 1)
+	n.life.answered = map[string]bool{}
 	n.guard.init()
 	return n
 }

@@ -80,7 +80,7 @@ func (n *node) addresses() {
 	peers := map[string][]string{}
 	var own []string
 	for _, one := range nodes {
-		as, err := endpoints(one)
+		as, err := endpoints(n.moves.Apply(one))
 		if err != nil {
 			n.log.Error("a node's address can't be used", "node", one.GetName(), "error", err)
 			continue

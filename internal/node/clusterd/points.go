@@ -117,6 +117,8 @@ func (n *node) askPoint(r engine.ToPoint) {
 	switch {
 	case p == nil:
 		answer.Err = "it is not connected"
+	case n.mayBeCopy() != "":
+		answer.Err = "it is not asked: " + n.mayBeCopy()
 	case n.asking >= maxAsking:
 		answer.Err = fmt.Sprintf("%d requests to coordination points are unanswered", n.asking)
 	default:

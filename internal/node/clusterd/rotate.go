@@ -29,6 +29,9 @@ type guarded struct {
 	call           uint64 // under way, 0: none
 }
 
+// A fileStep changes files, outside of the loop. If that works, the loop calls after.
+type fileStep func() (after func(), err error)
+
 // rotateOn does the next step that is due.
 func (n *node) rotateOn(s *statepb.State) {
 	if n.life.busy || n.life.keys.Current.Generation == 0 {
@@ -39,9 +42,11 @@ func (n *node) rotateOn(s *statepb.State) {
 	if step == nil && fetch == nil {
 		step, fetch = n.authorityStep(s.GetAuthority())
 	}
-	if step == nil && fetch == nil && n.life.round < s.GetCertificateRound() {
-		round := s.GetCertificateRound()
-		step = func() (func(), error) { return func() { n.life.round = round }, n.id.Renew() }
+	if step == nil && fetch == nil {
+		step = n.certificateStep(s)
+	}
+	if step == nil && fetch == nil {
+		step = n.signStep(s)
 	}
 	if step == nil && fetch == nil && n.life.tell {
 		arbiters := n.arbiters()
@@ -63,8 +68,29 @@ func (n *node) rotateOn(s *statepb.State) {
 	n.change(step)
 }
 
-// change files in the background, then go on. What step returns is done in the loop.
-func (n *node) change(step func() (after func(), err error)) {
+// saveRevocations does not wait for other changes of files, which may wait for an arbiter.
+func (n *node) saveRevocations() {
+	if n.life.saved || n.life.saving || n.life.keys.Current.Generation == 0 {
+		return
+	}
+	n.life.saved, n.life.saving = true, true
+	n.background(func() {
+		err := n.id.SaveRevocations()
+		n.post(func() {
+			n.life.saving = false
+			if err != nil {
+				n.life.saved = false
+				n.setTrouble("rotation-fault", "its other daemons may accept revoked certificates: "+err.Error())
+				return
+			}
+			n.setTrouble("rotation-fault", "")
+			n.lifeOn()
+		})
+	})
+}
+
+// change files in the background, then go on.
+func (n *node) change(step fileStep) {
 	if step == nil {
 		return
 	}
@@ -92,7 +118,7 @@ func (n *node) change(step func() (after func(), err error)) {
 }
 
 // keyStep of the heartbeat key: something to do, or something to ask for.
-func (n *node) keyStep(r *statepb.Rotation) (step func() (func(), error), fetch *peerpb.SecretRequest) {
+func (n *node) keyStep(r *statepb.Rotation) (step fileStep, fetch *peerpb.SecretRequest) {
 	keys := n.life.keys
 	ask := func(g uint64) *peerpb.SecretRequest {
 		return &peerpb.SecretRequest{Kind: peerpb.SecretKind_SECRET_KIND_HEARTBEAT_KEY, Generation: g}
@@ -112,37 +138,26 @@ func (n *node) keyStep(r *statepb.Rotation) (step func() (func(), error), fetch 
 	return nil, nil
 }
 
-func (n *node) authorityStep(r *statepb.Rotation) (step func() (func(), error), fetch *peerpb.SecretRequest) {
+func (n *node) authorityStep(r *statepb.Rotation) (step fileStep, fetch *peerpb.SecretRequest) {
 	if r == nil {
 		return nil, nil
 	}
-	ask := func(g uint64) *peerpb.SecretRequest {
-		return &peerpb.SecretRequest{Kind: peerpb.SecretKind_SECRET_KIND_AUTHORITY, Generation: g}
-	}
-	newest, signer := n.id.Authorities()
-	current, next := state.Generation(r), r.GetNext().GetGeneration()
-	kept := func(g uint64) bool {
-		a, err := n.id.NextAuthorityKept()
-		return err == nil && a.Generation == g
-	}
-	signs := func(g uint64) bool {
-		a, err := n.id.Authority()
-		return err == nil && a.Generation == g
-	}
+	behind := n.id.AuthorityGeneration() < state.Generation(r)
 	switch {
-	case signer < current && (kept(current) || signs(current)):
+	case behind && n.id.KeepsAsNext(r.GetCurrent().GetCertificate()):
 		arbiters := n.arbiters()
 		return func() (func(), error) {
 			// Afterwards they would take none of this node's certificates.
 			if err := tellAuthorities(arbiters, n.id.AuthoritiesPEM()); err != nil {
 				return nil, err
 			}
-			return nil, n.id.UseAuthority()
+			err := n.id.UseAuthority()
+			return func() { n.life.keyless = n.id.Keyless() }, err
 		}, nil
-	case signer < current:
-		return nil, ask(current)
-	case next != 0 && (newest < next || !kept(next)):
-		return nil, ask(next)
+	case behind:
+		return n.getAuthority(r.GetCurrent())
+	case r.GetNext().GetGeneration() > n.id.AuthorityGeneration() && !n.id.KeepsAsNext(r.GetNext().GetCertificate()):
+		return n.getAuthority(r.GetNext())
 	case r.GetPhase() == statepb.RotationPhase_ROTATION_PHASE_UNSPECIFIED && n.life.making == 0 && n.id.Trusts() > 1:
 		return func() (func(), error) {
 			return func() {
@@ -152,6 +167,14 @@ func (n *node) authorityStep(r *statepb.Rotation) (step func() (func(), error), 
 		}, nil
 	}
 	return nil, nil
+}
+
+// getAuthority fetches its key only if this node has the present one: otherwise somebody wants none here.
+func (n *node) getAuthority(next *statepb.Secret) (fileStep, *peerpb.SecretRequest) {
+	if certificate := next.GetCertificate(); next.GetOffline() || n.id.Keyless() {
+		return func() (func(), error) { return nil, n.id.TrustAuthority(certificate) }, nil
+	}
+	return nil, &peerpb.SecretRequest{Kind: peerpb.SecretKind_SECRET_KIND_AUTHORITY, Generation: next.GetGeneration()}
 }
 
 // secret has come from another node. It is kept if the log names it.
@@ -204,6 +227,7 @@ func (n *node) keysChanged() {
 		return
 	}
 	n.life.keys = keys
+	n.keyGeneration.Store(keys.Current.Generation)
 	n.guardKeys()
 }
 
@@ -305,7 +329,8 @@ func (n *node) makeSecret(what statepb.Rotate_What, generation uint64) (*statepb
 		return &statepb.Secret{Generation: generation, Fingerprint: k.Fingerprint()}, n.id.KeepKey(k)
 	case statepb.Rotate_WHAT_AUTHORITY:
 		if _, err := n.id.Authority(); err != nil {
-			return nil, &api.Refusal{Code: errcode.Conflict, Message: err.Error()}
+			return nil, &api.Refusal{Code: errcode.Conflict,
+				Message: err.Error() + "; ask a node that has it, or keep the next key offline with --authority DIR"}
 		}
 		a, err := n.id.NextAuthority(generation)
 		if err != nil {

@@ -141,12 +141,16 @@ func (n *node) prepare() error {
 	if n.life.keys, err = n.id.Keys(); err != nil {
 		return err
 	}
+	n.renewAtStart()
+	n.life.keyless, n.life.consoleEndsMs = n.id.Keyless(), n.id.ConsoleEndsMs()
+	n.copies.otherMachine = n.isOtherMachine()
+	n.loadMoves()
 	saved, err := store.Load()
 	if err != nil {
 		return err
 	}
 	cfg := engine.Config{
-		Node: n.id.Node, RaftID: saved.RaftID, Peers: n.id.Nodes, Proposer: newProposer(),
+		Node: n.id.Node, RaftID: saved.RaftID, Peers: n.id.Nodes, Proposer: newProposer(), Moves: n.moves,
 		Saved: consensus.Saved{HardState: saved.HardState, Snapshot: saved.Snapshot, Entries: saved.Entries},
 		Logf:  func(format string, args ...any) { n.log.Info(fmt.Sprintf(format, args...)) },
 	}
@@ -198,7 +202,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	handler, port := n.handlers()
 	transport = peer.New(peer.Options{
 		Identity: n.id, Handler: fromPeers{n}, API: port, Browsers: n.browsers.Load, Enroll: (&backend{n}).enroll,
-		Stream: agents.Admit, Log: n.log,
+		Stream: agents.Admit, Boots: fromPeers{n}, Log: n.log,
 	})
 	n.peers = transport
 	stops = append(stops, transport.Close)

@@ -135,9 +135,10 @@ func (n *node) siteCaller(r *http.Request) api.Caller {
 	case c.Site == "":
 		return api.Caller{Who: "somebody at a site that has not joined", From: from}
 	case c.Root:
-		return api.Caller{Trusted: true, Who: "root of site " + c.Site, From: from}.UsedBy(c.Login)
+		return api.Caller{Trusted: true, Who: "root of site " + c.Site, From: from, AtMost: c.AtMost}.UsedBy(c.Login)
 	default:
-		return api.Caller{User: c.User, Who: "user " + c.User + " of site " + c.Site, From: from}.UsedBy(c.Login)
+		who := "user " + c.User + " of site " + c.Site
+		return api.Caller{User: c.User, Who: who, From: from, AtMost: c.AtMost}.UsedBy(c.Login)
 	}
 }
 

@@ -210,6 +210,7 @@ func (n *node) caller(r *http.Request) api.Caller {
 		case p.Kind == identity.KindNode:
 			return api.Caller{Trusted: true, Node: true, Who: "node " + p.Name, From: from}
 		}
+		n.noteUserCertificate(p.Name, r.TLS.PeerCertificates[0].NotAfter) // it may have been issued offline
 		return api.Caller{User: p.Name, Who: "user " + p.Name, From: from}
 	}
 	conn, ok := r.Context().Value(userKey{}).(*userConn)

@@ -35,6 +35,7 @@ const (
 
 // peers are the connections to the other daemons. Each node sends on those that it has dialled.
 type peers struct {
+	gate     *identity.Gate
 	ctx      context.Context
 	stateDir string
 	dir      gfs2.Dir
@@ -55,7 +56,7 @@ type receiver interface {
 func newPeers(ctx context.Context, o Options, ports gfs2.Ports, steps chan<- func(), node receiver) *peers {
 	return &peers{
 		ctx: ctx, stateDir: o.StateDir, dir: gfs2.DirOf(o.RunDir), ports: ports, steps: steps, node: node,
-		out: map[string]*peer{}, former: formerPort{direct: map[string]int{}},
+		out: map[string]*peer{}, former: formerPort{direct: map[string]int{}}, gate: identity.NewGate(o.StateDir),
 	}
 }
 
@@ -101,7 +102,7 @@ func (p *peers) accept(l net.Listener, serve func(net.Conn)) {
 }
 
 // secure runs TLS over a connection, and returns the node at its other end.
-func (p *peers) secure(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn) (net.Conn, string, error) {
+func (p *peers) secure(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn) (*tls.Conn, string, error) {
 	id, err := identity.Papers(p.stateDir) // anew, since certificates are renewed
 	if err != nil {
 		return nil, "", err
@@ -113,7 +114,10 @@ func (p *peers) secure(raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn)
 		return nil, "", err
 	}
 	node, err := id.PeerName(conn.ConnectionState())
-	return conn, node, err
+	if err != nil {
+		return nil, "", err
+	}
+	return conn, node, nil
 }
 
 // receive from a node for as long as its connection lasts. A direct one has come to the daemon's own port.
@@ -123,6 +127,7 @@ func (p *peers) receive(raw net.Conn, direct bool) {
 	if err != nil {
 		return
 	}
+	defer p.gate.WatchConn(conn)()
 	if direct {
 		p.steps <- func() { p.former.direct[node]++ }
 		defer func() { p.steps <- func() { p.former.direct[node]-- } }()

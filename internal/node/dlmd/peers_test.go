@@ -184,3 +184,25 @@ func TestConnectionMovesToTheOwnPort(t *testing.T) {
 	_, err := p.listenAsSite()
 	p.check(err)
 }
+
+func TestRevokedPeer(t *testing.T) {
+	p := newPair(t)
+	p.check(p.n1.listen())
+	p.n2.setPeers(map[string]string{"n1": loopback})
+	p.await("n1 has a connection of n2", func() bool { return p.n1.former.direct["n2"] == 1 })
+	n1 := must(identity.Papers(p.n1.stateDir))
+	n1.Revoke(identity.Revocations{Generations: map[string]uint64{"node/n2": 1}})
+	p.check(n1.SaveRevocations())
+	p.await("n1 ends it", func() bool {
+		p.n2.Send("n1", &plockpb.Message{}) // a silent connection would end anyway
+		return p.n1.former.direct["n2"] == 0
+	})
+	attempts, messages := p.connections, p.messages
+	p.await("n2 tries again", func() bool {
+		p.n2.Send("n1", &plockpb.Message{})
+		return p.connections > attempts+1
+	})
+	if p.messages != messages {
+		t.Error("n1 takes messages with a revoked certificate")
+	}
+}

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/consensus"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
@@ -24,6 +25,8 @@ type Config struct {
 	Saved  consensus.Saved
 	// Peers as this node knew them last; used until a state is there.
 	Peers []*v1.Node
+	// Moves are addresses that count in place of the configured ones.
+	Moves link.Moves
 	// Logf takes one line per decision. Nil: silent.
 	Logf func(format string, args ...any)
 	// Proposer is a random number that no run of an engine has used before: rounds at coordination points and requests to
@@ -73,6 +76,8 @@ type (
 	// Busy: the driver is in the middle of something that only the leader does. A leader that leaves does so after it;
 	// the driver sees to it that it ends.
 	Busy struct{ On bool }
+	// Moved replaces Config.Moves.
+	Moved struct{ Moves link.Moves }
 	// Forget a proposal whose caller has gone. Whether it will be committed is not known.
 	Forget struct{ Token uint64 }
 	// Silence asks for an announced silence of this node.
@@ -115,6 +120,7 @@ func (GuardConn) input()   {}
 func (Persisted) input()   {}
 func (Propose) input()     {}
 func (Confirm) input()     {}
+func (Moved) input()       {}
 func (Busy) input()        {}
 func (Forget) input()      {}
 func (Silence) input()     {}
@@ -209,6 +215,7 @@ type Engine struct {
 
 	peers    map[string]*peerInfo
 	seeds    []*v1.Node
+	moves    link.Moves
 	keeper   *view.Keeper
 	election election
 	lead     leading
@@ -245,7 +252,7 @@ type peerInfo struct {
 func New(now time.Duration, wallMs int64, cfg Config) (*Engine, error) {
 	e := &Engine{
 		node: cfg.Node, logf: cfg.Logf, trace: cfg.Trace, now: now, wall: wallMs,
-		peers: map[string]*peerInfo{}, seeds: cfg.Peers, keeper: view.New(),
+		peers: map[string]*peerInfo{}, seeds: cfg.Peers, moves: cfg.Moves, keeper: view.New(),
 	}
 	if e.logf == nil {
 		e.logf = func(string, ...any) {}
@@ -301,6 +308,8 @@ func (e *Engine) take(in Input) {
 		if e.raft != nil {
 			e.raft.Confirm(in.Token)
 		}
+	case Moved:
+		e.moves, e.guard.madeFrom = in.Moves, configuredFrom{}
 	case Busy:
 		e.lead.busy = in.On
 	case Forget:

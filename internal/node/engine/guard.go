@@ -434,7 +434,7 @@ func (e *Engine) guardConfiguration() *guardpb.Configure {
 	}
 	for _, n := range sortedNodes(nodes) {
 		p := &guardpb.Peer{Node: n.GetName()}
-		for _, l := range n.GetLinks() {
+		for _, l := range e.moves.Apply(n).GetLinks() {
 			p.LinkNames = append(p.LinkNames, l.GetName())
 			p.Addresses = append(p.Addresses, link.Endpoint(l.GetAddress()))
 		}

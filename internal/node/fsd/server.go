@@ -39,6 +39,7 @@ const probeEvery = 2 * time.Second
 
 type serverDaemon struct {
 	*daemon
+	gate   *identity.Gate
 	volume *volume
 	rt     *live.Runtime
 	core   *server.Server
@@ -56,7 +57,7 @@ func Serve(ctx context.Context, o Options) error {
 	}
 	unix.Umask(0)
 	thread.SlowMonitor(250 * time.Microsecond)
-	s := &serverDaemon{daemon: d, volume: newVolume(d), rt: d.newRuntime()}
+	s := &serverDaemon{daemon: d, volume: newVolume(d), rt: d.newRuntime(), gate: identity.NewGate(d.StateDir)}
 	m, disk := s.start(ctx)
 	if disk == nil {
 		return nil
@@ -320,6 +321,7 @@ func (s *serverDaemon) admit(from *net.UnixConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), dialLimit)
 	defer cancel()
 	if conn := tls.Server(link.Socket(raw), nodeTLS(id, "")); conn.HandshakeContext(ctx) == nil {
+		defer s.gate.WatchConn(conn)()
 		s.talk(conn)
 	}
 }

@@ -5,6 +5,7 @@ package guardd
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -101,7 +102,7 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	cfg := guard.Config{
-		Node: o.Identity.Node, Incarnation: incarnation,
+		Node: o.Identity.Node, Incarnation: incarnation, Boot: newBoot(),
 		Saved: kept.saved, LeaseUntil: page.until(), Rebooted: !kept.sameBoot, Record: loadRecord(o.StateDir, o.Log),
 	}
 	debug.SetGCPercent(25)
@@ -199,6 +200,13 @@ func nextIncarnation(dir string, used uint64) (uint64, error) {
 		return 0, fmt.Errorf("guardd: raise the guard's incarnation: %w", err)
 	}
 	return next, nil
+}
+
+// newBoot is not the kernel's boot ID, which containers on one host share.
+func newBoot() uint64 {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // it never fails
+	return binary.LittleEndian.Uint64(b[:]) | 1
 }
 
 func newSalt() (salt [guard.SaltSize]byte, err error) {

@@ -80,7 +80,8 @@ func saveDetached(dir string, s *guard.Saved) error {
 		}
 		return nil
 	}
-	content, err := wire.AppendFrame([]byte(bootID()+"\n"), &guard.Saved{Incarnation: s.GetIncarnation(), Detached: s.GetDetached()})
+	part := &guard.Saved{Boot: s.GetBoot(), Incarnation: s.GetIncarnation(), Detached: s.GetDetached()}
+	content, err := wire.AppendFrame([]byte(bootID()+"\n"), part)
 	if err != nil {
 		return err
 	}

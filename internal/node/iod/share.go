@@ -169,7 +169,7 @@ func (d *daemon) Share(ctx context.Context, q *connect.Request[iodpb.ShareReques
 	}
 	for _, address := range fresh {
 		s, err := remote.Serve(address, remote.ServerOptions{Loop: d.loop, Disks: d.SharedDisks, Volume: d.Lent,
-			TLS: d.serverTLS(q.Msg.StateDir), Client: d.peer, Log: d.log})
+			TLS: d.serverTLS(q.Msg.StateDir), Watch: identity.NewGate(q.Msg.StateDir).Watch, Client: d.peer, Log: d.log})
 		if err != nil {
 			faults = append(faults, err)
 			continue

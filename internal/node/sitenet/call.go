@@ -18,6 +18,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
@@ -35,8 +36,12 @@ const (
 
 // peer is the way to one other site.
 type peer struct {
-	voter     string
-	key       []byte
+	voter string
+	// key is its first, and newest the one that has replaced that, if any.
+	key, newest []byte
+	role        v1.Role
+	// life ends when the site is removed or changed.
+	life      context.Context
 	addresses []string
 	transport *http.Transport
 	// leader is the index of the address that has taken the last heartbeat.
@@ -45,22 +50,30 @@ type peer struct {
 	close  context.CancelFunc
 }
 
-func newPeer(own *sitelink.Identity, key []byte, addresses []string) *peer {
+func newPeer(own *sitelink.Identity, key, newest []byte, addresses []string) *peer {
+	key, newest = bytes.Clone(key), bytes.Clone(newest)
 	// A call that follows an operation is silent for long, and must still end when its node dies.
 	probes := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 3}
 	dialer := &net.Dialer{Timeout: dialLimit, KeepAliveConfig: probes}
-	return &peer{key: bytes.Clone(key), addresses: slices.Clone(addresses), transport: &http.Transport{
-		TLSClientConfig: own.ClientTLS(applicationProtocol, bytes.Clone(key)), TLSHandshakeTimeout: dialLimit,
+	return &peer{key: key, newest: newest, addresses: slices.Clone(addresses), transport: &http.Transport{
+		TLSClientConfig: own.ClientTLS(applicationProtocol, key, newest), TLSHandshakeTimeout: dialLimit,
 		DialContext: dialer.DialContext, IdleConnTimeout: 30 * time.Second,
 	}}
 }
 
 func startPeer(own *sitelink.Identity, site *statepb.Site, h Handler) *peer {
-	p := newPeer(own, site.GetKey(), site.GetAddresses())
+	p := newPeer(own, site.GetKey(), site.GetNews().GetNewestKey(), site.GetAddresses())
 	ctx, cancel := context.WithCancel(context.Background())
 	p.voter, p.queue, p.close = site.GetVoter(), make(chan *sitespb.Heartbeat, queued), cancel
+	p.role, p.life = site.GetRole(), ctx
 	go p.sendHeartbeats(ctx, h)
 	return p
+}
+
+// leadsTo says whether the site is still as it was when the peer was started.
+func (p *peer) leadsTo(site *statepb.Site) bool {
+	return site.GetVoter() == p.voter && slices.Equal(site.GetAddresses(), p.addresses) &&
+		bytes.Equal(site.GetNews().GetNewestKey(), p.newest) && site.GetRole() == p.role
 }
 
 func (p *peer) sendHeartbeats(ctx context.Context, h Handler) {
@@ -161,12 +174,12 @@ func (p *peer) post(ctx context.Context, address, path string, body []byte) (ans
 }
 
 // Join asks the cluster that has made a token to admit this one. Asking again does no harm.
-func Join(ctx context.Context, seed []byte, token *sitespb.Token, j *sitespb.Join) error {
-	own, err := sitelink.NewIdentity(seed)
+func Join(ctx context.Context, as *statepb.Sites, token *sitespb.Token, j *sitespb.Join) error {
+	own, err := sitelink.NewIdentity(as.GetSeed(), as.GetLaterSeeds()...)
 	if err != nil {
 		return err
 	}
-	p := newPeer(own, token.GetKey(), token.GetAddresses())
+	p := newPeer(own, token.GetKey(), nil, token.GetAddresses())
 	defer p.transport.CloseIdleConnections()
 	_, err = p.postToAny(ctx, joinPath, j, joinLimit)
 	return err

@@ -11,7 +11,6 @@ import (
 	"log"
 	"net"
 	"net/http"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -52,6 +51,7 @@ type Net struct {
 
 	mu       sync.Mutex
 	seed     []byte
+	later    int // how many keys have replaced the first
 	identity *sitelink.Identity
 	peers    map[string]*peer
 	server   *http.Server
@@ -61,16 +61,16 @@ type Net struct {
 func (n *Net) Follow(sites *statepb.Sites) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !bytes.Equal(n.seed, sites.GetSeed()) {
+	if !bytes.Equal(n.seed, sites.GetSeed()) || n.later != len(sites.GetLaterSeeds()) {
 		n.stop()
-		n.seed = bytes.Clone(sites.GetSeed())
+		n.seed, n.later = bytes.Clone(sites.GetSeed()), len(sites.GetLaterSeeds())
 	}
 	if len(sites.GetPeers())+len(sites.GetInvitations()) == 0 {
 		n.stop()
 		return nil
 	}
 	if n.identity == nil {
-		if n.identity, err = sitelink.NewIdentity(n.seed); err != nil {
+		if n.identity, err = sitelink.NewIdentity(n.seed, sites.GetLaterSeeds()...); err != nil {
 			return err
 		}
 	}
@@ -83,7 +83,7 @@ func (n *Net) Follow(sites *statepb.Sites) (err error) {
 
 func (n *Net) followPeers(sites map[string]*statepb.Site) {
 	for name, p := range n.peers {
-		if site := sites[name]; site.GetVoter() != p.voter || !slices.Equal(site.GetAddresses(), p.addresses) {
+		if !p.leadsTo(sites[name]) {
 			p.close()
 			delete(n.peers, name)
 		}

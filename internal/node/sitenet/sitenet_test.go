@@ -51,7 +51,10 @@ func newNode(t *testing.T, seed byte, leads bool) *node {
 	free.Close()
 	n := &node{sites: &statepb.Sites{Seed: bytes.Repeat([]byte{seed}, 32)}, leads: leads, told: make(chan string, 8)}
 	n.Net = &Net{Handler: n, Address: free.Addr().String()}
-	n.API = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprintf(w, "%+v", n.CallerOf(r)) })
+	n.API = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := n.CallerOf(r)
+		fmt.Fprintf(w, "{Site:%s Root:%v User:%s Login:%s}", c.Site, c.Root, c.User, c.Login)
+	})
 	t.Cleanup(n.Close)
 	return n
 }
@@ -95,14 +98,39 @@ func TestStrangersAreRefused(t *testing.T) {
 		t.Error(got)
 	}
 	token := &sitespb.Token{Key: state.SiteKey(east.sites.GetSeed()), Addresses: []string{west.Address}}
-	err := Join(t.Context(), stranger.sites.GetSeed(), token, &sitespb.Join{Name: "north"})
+	err := Join(t.Context(), stranger.sites, token, &sitespb.Join{Name: "north"})
 	if err == nil || !strings.Contains(err.Error(), "another key") {
 		t.Errorf("with another cluster at the token's address: %v", err)
 	}
 	token.Key = state.SiteKey(west.sites.GetSeed())
-	err = Join(t.Context(), stranger.sites.GetSeed(), token, &sitespb.Join{Name: "north"})
+	err = Join(t.Context(), stranger.sites, token, &sitespb.Join{Name: "north"})
 	if err == nil || !strings.Contains(err.Error(), "no room for north") {
 		t.Errorf("the refusal does not arrive: %v", err)
+	}
+}
+
+func TestReplacedKeyIsRefused(t *testing.T) {
+	east, thief, west := newNode(t, 1, true), newNode(t, 1, true), newNode(t, 2, true)
+	east.sites.LaterSeeds = [][]byte{bytes.Repeat([]byte{3}, 32)}
+	east.knows(t, "west", west)
+	thief.knows(t, "west", west)
+	west.knows(t, "east", east)
+	thief.Send("west", &sitespb.Heartbeat{}) // its connection stays open
+	<-west.told
+	west.sites.Peers["east"].News = &statepb.SiteNews{NewestKey: state.SiteKey(east.sites.LaterSeeds[0])}
+	if err := west.Follow(west.sites); err != nil {
+		t.Fatal(err)
+	}
+	thief.Send("west", &sitespb.Heartbeat{})
+	token := &sitespb.Token{Key: state.SiteKey(west.sites.GetSeed()), Addresses: []string{west.Address}}
+	joined := Join(t.Context(), thief.sites, token, &sitespb.Join{Name: "east"})
+	for _, got := range []string{<-thief.told, passOn(thief, "west", Caller{Root: true}), fmt.Sprint(joined)} {
+		if !strings.Contains(got, replacedText) {
+			t.Error(got)
+		}
+	}
+	if got := passOn(east, "west", Caller{Root: true}); !strings.Contains(got, "Root:true") {
+		t.Error(got)
 	}
 }
 

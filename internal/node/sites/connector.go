@@ -258,6 +258,7 @@ func (p *peer) update(stored *statepb.Site, now time.Duration) *statepb.Site {
 	site := &statepb.Site{
 		Key: stored.GetKey(), Voter: stored.GetVoter(), Addresses: stored.GetAddresses(),
 		ChangedMs: stored.GetChangedMs(), Connected: now < p.mutualUntil, News: stored.GetNews(),
+		Role: stored.GetRole(),
 	}
 	if p.news != nil {
 		site.News = p.news
@@ -294,6 +295,7 @@ func (c *Connector) news() *statepb.SiteNews {
 	news := &statepb.SiteNews{
 		Version: c.version, Addresses: Addresses(c.s), Groups: map[string]*statepb.GroupNews{},
 		Cluster: c.s.GetCluster().GetUuid(), Arbiters: ownArbiters(c.s),
+		NewestKey: state.NewestSiteKey(c.s), KnownKeys: knownKeys(c.s),
 	}
 	for group, g := range c.globals {
 		n := groupNews(c.s, group, g)
@@ -308,4 +310,15 @@ func (c *Connector) news() *statepb.SiteNews {
 		news.Groups[group] = n
 	}
 	return news
+}
+
+// knownKeys confirms to other sites that all nodes here refuse their former keys. An older release does not.
+func knownKeys(s *statepb.State) map[string][]byte {
+	known := map[string][]byte{}
+	for name, site := range s.GetSites().GetPeers() {
+		if key := site.GetNews().GetNewestKey(); len(key) > 0 && s.GetProtocol() >= state.CredentialsProtocol {
+			known[name] = key
+		}
+	}
+	return known
 }

@@ -235,6 +235,7 @@ func Sites(s *statepb.State, version string) []*v1.GlobalSite {
 		all = append(all, &v1.GlobalSite{
 			Name: name, Connected: peer.GetConnected(), ChangedMs: peer.GetChangedMs(), Fault: peer.GetFault(),
 			Addresses: peer.GetAddresses(), Fingerprint: fingerprint, Version: peer.GetNews().GetVersion(),
+			Role: peer.GetRole(),
 		})
 	}
 	return all

@@ -65,13 +65,14 @@ func audited(log *slog.Logger, event func(*v1.AuditRequest)) connect.Interceptor
 	})
 }
 
-// isCommand: somebody on this machine asks for a change. Another node records what it passes on, and what an agent
+// isCommand: somebody asks this machine for a change. Another node records what it passes on, and what an agent
 // does is the event of its resource. clusterd asks for pledges twice a second, and its ticket has the events.
 func isCommand(r connect.AnyRequest) bool {
 	if r.Spec().Procedure == apiserver.ReplicaServicePledgeProcedure {
 		return false
 	}
-	return audit.Changes(r) && !strings.Contains(r.Peer().Addr, ":") && r.Header().Get(audit.AgentHeader) == ""
+	passedOn := strings.Contains(r.Peer().Addr, ":") && r.Header().Get(callerHeader) != ""
+	return audit.Changes(r) && !passedOn && r.Header().Get(audit.AgentHeader) == ""
 }
 
 func sendAudits(ctx context.Context, queue <-chan *v1.AuditRequest, to apiclient.MonitorService) {

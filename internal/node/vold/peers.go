@@ -85,7 +85,7 @@ func (p *peers) Admit(view *v1.ClusterView) error {
 		}
 		l, err := net.Listen("tcp", address)
 		if faults = append(faults, err); err == nil {
-			p.servers[address] = p.serve(tls.NewListener(sharePort(l, p.RunDir), p.serverTLS()))
+			p.servers[address] = p.serve(tls.NewListener(sharePort(l, p.RunDir), p.serverTLS()), p.judged)
 		}
 	}
 	return errors.Join(faults...)
@@ -100,15 +100,33 @@ func (p *peers) serverTLS() *tls.Config {
 				return nil, err
 			}
 			own := id.PeerTLS()
-			own.VerifyConnection = func(state tls.ConnectionState) error {
-				node, err := id.PeerName(state)
-				if err == nil && p.member(node) == nil {
-					err = fmt.Errorf("node %q is not in the cluster's view", node)
-				}
-				return err
-			}
+			own.VerifyConnection = p.admit
 			return own, nil
 		}}
+}
+
+// admit a node of the view.
+func (p *peers) admit(state tls.ConnectionState) error {
+	id, err := identity.Papers(p.StateDir)
+	if err != nil {
+		return err
+	}
+	node, err := id.PeerName(state)
+	if err == nil && p.member(node) == nil {
+		err = fmt.Errorf("node %q is not in the cluster's view", node)
+	}
+	return err
+}
+
+// judged serves one request of another node. Its connection may be older than a revocation.
+func (p *peers) judged(w http.ResponseWriter, r *http.Request) {
+	if err := p.admit(*r.TLS); err != nil {
+		w.Header().Set("Connection", "close")
+		http.Error(w, err.Error(), http.StatusServiceUnavailable)
+		return
+	}
+	who := "node " + r.TLS.PeerCertificates[0].Subject.CommonName
+	p.services.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), callerKey{}, who)))
 }
 
 func (p *peers) clientTLS() *tls.Config {

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/linux/footprint"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
 )
@@ -44,11 +45,12 @@ func listen(path string) (net.Listener, error) {
 }
 
 // serve the API on a listener, until the server is closed or vold ends.
-func (v *vold) serve(l net.Listener) *http.Server {
+func (v *vold) serve(l net.Listener, handler http.HandlerFunc) *http.Server {
 	srv := &http.Server{
-		Handler: v.services, ReadHeaderTimeout: 10 * time.Second, Protocols: new(http.Protocols),
+		Handler: handler, ReadHeaderTimeout: 10 * time.Second, Protocols: new(http.Protocols),
 		BaseContext: func(net.Listener) context.Context { return v.life }, ConnContext: withCaller,
-		ErrorLog: slog.NewLogLogger(v.Log.Handler(), slog.LevelDebug), // strangers that knock
+		ConnState: identity.NewGate(v.StateDir).ConnState,
+		ErrorLog:  slog.NewLogLogger(v.Log.Handler(), slog.LevelDebug), // strangers that knock
 	}
 	srv.Protocols.SetHTTP1(true)
 	srv.Protocols.SetUnencryptedHTTP2(true) // gRPC

@@ -44,7 +44,7 @@ type sites struct {
 	log  *slog.Logger
 	// locks is where dlmd takes the connections that older releases make to the port of the sites.
 	locks gfs2.Dir
-	do    func(ctx context.Context, site, caller ed25519.PublicKey, q proto.Message) (proto.Message, error)
+	do    func(ctx context.Context, site ed25519.PublicKey, by sitelink.Keys, q proto.Message) (proto.Message, error)
 	// here are the sites of this machine by their server names.
 	here atomic.Pointer[map[string]*sitelink.Identity]
 	// listeners by address.
@@ -54,8 +54,8 @@ type sites struct {
 func (v *vold) newSites() *sites {
 	s := &sites{loop: v.loop, life: v.life, log: v.Log, locks: gfs2.DirOf(v.RunDir),
 		listeners: map[string]net.Listener{}}
-	s.do = func(ctx context.Context, site, caller ed25519.PublicKey, q proto.Message) (proto.Message, error) {
-		return v.manager.DoForSite(ctx, site, caller, q)
+	s.do = func(ctx context.Context, site ed25519.PublicKey, by sitelink.Keys, q proto.Message) (proto.Message, error) {
+		return v.manager.DoForSite(ctx, site, by, q)
 	}
 	return s
 }
@@ -73,9 +73,7 @@ func (s *sites) Listen(all []manager.LocalSite) []error {
 	for i, site := range all {
 		addresses = append(addresses, site.Address)
 		name := sitelink.ServerName(site.Key.Public().(ed25519.PublicKey))
-		if here[name] = s.identity(name); here[name] == nil {
-			here[name], faults[i] = sitelink.NewIdentity(site.Key.Seed())
-		}
+		here[name], faults[i] = sitelink.NewIdentity(site.Key.Seed(), site.Later...)
 	}
 	s.here.Store(&here)
 	addresses = sitelink.Bindings(addresses)
@@ -134,7 +132,7 @@ func (s *sites) answer(ctx context.Context, r connect.AnyRequest) (connect.AnyRe
 		return nil, connect.NewError(connect.CodeUnavailable, errors.New("this machine does not have that site now"))
 	}
 	answer, err := live.Call(ctx, s.loop, func() (proto.Message, error) {
-		return s.do(ctx, own.Public(), sitelink.PeerKey(state), r.Any().(proto.Message))
+		return s.do(ctx, own.Public(), sitelink.PeerKeys(state), r.Any().(proto.Message))
 	})
 	if err == nil {
 		return connect.NewResponse(&apiclient.AnyMessage{Message: answer}), nil
@@ -148,13 +146,13 @@ func (s *sites) answer(ctx context.Context, r connect.AnyRequest) (connect.AnyRe
 	return nil, connect.NewError(code, errors.New(err.Error()))
 }
 
-func (s *sites) Site(as ed25519.PrivateKey, to ed25519.PublicKey, addresses []string) manager.Service {
+func (s *sites) Site(as manager.LocalSite, to manager.OtherSite) manager.Service {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		own, err := sitelink.NewIdentity(as.Seed())
+		own, err := sitelink.NewIdentity(as.Key.Seed(), as.Later...)
 		if err != nil {
 			return nil, err
 		}
-		return dialSite(ctx, own.ClientTLS(siteProtocol, to), addresses)
+		return dialSite(ctx, own.ClientTLS(siteProtocol, to.Key, to.Newest), to.Addresses)
 	}
 	client := &http.Client{
 		Transport: &http.Transport{DialTLSContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 8 << 10},

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
+	"github.com/holdfast-ha/holdfast/internal/volume/sitelink"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
@@ -36,8 +37,8 @@ func TestCommandsBetweenSites(t *testing.T) {
 	defer loop.Close()
 	s := (&vold{Options: Options{Log: slog.New(slog.DiscardHandler)}, loop: loop, life: t.Context()}).newSites()
 	var refusal error
-	s.do = func(_ context.Context, site, caller ed25519.PublicKey, _ proto.Message) (proto.Message, error) {
-		name := names[string(caller)] + " calls " + names[string(site)]
+	s.do = func(_ context.Context, site ed25519.PublicKey, by sitelink.Keys, _ proto.Message) (proto.Message, error) {
+		name := names[string(by[0])] + " calls " + names[string(site)]
 		return &sitepb.GreetResponse{Site: &sitepb.Card{Name: name}}, refusal
 	}
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
@@ -55,7 +56,8 @@ func TestCommandsBetweenSites(t *testing.T) {
 	}
 	at := s.listeners[free].Addr().String()
 	call := func(to string, q proto.Message, addresses ...string) (string, manager.Kind) {
-		answer, err := s.Site(keys["a"], public(to), addresses).Call(t.Context(), q)
+		other := manager.OtherSite{Key: public(to), Addresses: addresses}
+		answer, err := s.Site(manager.LocalSite{Key: keys["a"]}, other).Call(t.Context(), q)
 		if e, ok := errors.AsType[*manager.Error](err); ok {
 			return e.Message, e.Kind
 		}

@@ -100,7 +100,7 @@ func Run(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	v.serve(l)
+	v.serve(l, v.services.ServeHTTP)
 	v.loop.Until(ctx, func() bool { return false })
 	return nil
 }

@@ -154,6 +154,7 @@ func replicaTable(g *recordpb.Group, v *recordpb.Volume) *replicapb.Table {
 	return &replicapb.Table{
 		Config: config, Member: g.Site.Name, Key: g.Site.Key, Listen: Shifted([]string{Listen(g.Site)}, 1)[0],
 		Founding: r.Founding, Paused: r.Paused, Leaving: r.Leaving, Abandoned: r.Abandoned, Renewal: r.Renewal,
+		LaterKeys: g.Site.LaterKeys, Replaced: g.Site.Replaced,
 	}
 }
 

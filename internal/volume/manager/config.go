@@ -138,14 +138,23 @@ type Sites interface {
 	// listen, or nil. The manager repeats it every few seconds.
 	Listen(sites []LocalSite) []error
 	// Site is another site, called with the key of one here. A call goes to the first of the addresses (host:port) at
-	// which somebody proves the key `to`. If nobody does, its error is of the kind [Unavailable]. Other errors keep the
+	// which somebody proves its keys. If nobody does, its error is of the kind [Unavailable]. Other errors keep the
 	// kind and the words that the other manager gave them.
-	Site(as ed25519.PrivateKey, to ed25519.PublicKey, addresses []string) Service
+	Site(as LocalSite, to OtherSite) Service
 }
 
 // A LocalSite is a disk group of this machine that is a site.
 type LocalSite struct {
-	Key ed25519.PrivateKey
+	// Key is its first, and Later has the seeds of those that have replaced it.
+	Key   ed25519.PrivateKey
+	Later [][]byte
 	// Address is host:port. An empty host stands for all interfaces.
 	Address string
+}
+
+// An OtherSite is one to call.
+type OtherSite struct {
+	// Key is its first. It must also prove Newest, unless that is nil.
+	Key, Newest ed25519.PublicKey
+	Addresses   []string
 }

@@ -19,6 +19,7 @@ import (
 // the records, so any master ends what another one has begun: V14.
 func (g *group) keepReplicas() {
 	g.m.Go(g.keepInquiring)
+	g.m.Go(g.keepTellingKey)
 	news := func() [3]uint64 { return [3]uint64{g.replicas.wakeups, g.Config().Generation, g.alignedWith} }
 	keep(g.life, g.m, lookEvery, news, func() error {
 		maps.DeleteFunc(g.replicas.members, func(id string, _ *memberWork) bool {

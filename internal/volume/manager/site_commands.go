@@ -28,7 +28,7 @@ const (
 type siteService struct{ *Manager }
 
 func (s siteService) commands() []command {
-	return []command{repeatable(s.List), once(s.Invite), once(s.Pair), once(s.Unpair), once(s.Set)}
+	return []command{repeatable(s.List), once(s.Invite), once(s.Pair), once(s.Unpair), once(s.Set), once(s.RotateKey)}
 }
 
 // selectGroups returns the group that a request names, or all imported groups if it names none.
@@ -131,6 +131,7 @@ func (s siteService) withSite(
 		was := next.Site // another site may have paired meanwhile
 		next.Site = proto.CloneOf(site)
 		next.Site.Peers, next.Site.Invitations = was.GetPeers(), s.invitations(was)
+		next.Site.Replaced = was.GetReplaced()
 	})
 }
 
@@ -238,6 +239,7 @@ func dropPeer(next *recordpb.Group, p *recordpb.Peer) error {
 			next.Site.Name, p.Name, shortList(shared), next.Name, shared[0])
 	}
 	next.Site.Peers = slices.DeleteFunc(next.Site.Peers, func(x *recordpb.Peer) bool { return x.Name == p.Name })
+	forgetKey(next.Site, p.Key)
 	return nil
 }
 

@@ -18,6 +18,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
@@ -33,6 +34,10 @@ const (
 
 func privateKey(s *recordpb.Site) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(s.Key) }
 func publicKey(s *recordpb.Site) ed25519.PublicKey   { return privateKey(s).Public().(ed25519.PublicKey) }
+
+func localSite(s *recordpb.Site) LocalSite {
+	return LocalSite{Key: privateKey(s), Later: s.LaterKeys, Address: layout.Listen(s)}
+}
 
 func digest(b []byte) []byte {
 	sum := sha256.Sum256(b)
@@ -152,7 +157,7 @@ func (m *Manager) listenAsSites() error {
 			continue
 		}
 		groups = append(groups, g)
-		sites = append(sites, LocalSite{privateKey(c.Site), layout.Listen(c.Site)})
+		sites = append(sites, localSite(c.Site))
 	}
 	faults := m.Sites.Listen(sites)
 	for i, err := range faults {
@@ -173,7 +178,8 @@ func askSite[R proto.Message](
 	}
 	ctx, cancel := m.WithTimeout(ctx, siteTimeout)
 	defer cancel()
-	r, err := ask[R](ctx, m.Sites.Site(privateKey(as), to.Key, to.Addresses), q)
+	other := OtherSite{Key: to.Key, Newest: replicapb.NewestKey(as.Replaced, to.Key), Addresses: to.Addresses}
+	r, err := ask[R](ctx, m.Sites.Site(localSite(as), other), q)
 	switch {
 	case err == nil:
 		return r, nil

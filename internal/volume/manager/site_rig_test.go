@@ -451,13 +451,22 @@ func (r rigSites) Listen(sites []LocalSite) []error {
 	return make([]error, len(sites))
 }
 
-func (r rigSites) Site(as ed25519.PrivateKey, to ed25519.PublicKey, addresses []string) Service {
-	return rigCall{r.s, as.Public().(ed25519.PublicKey), to, addresses}
+func (r rigSites) Site(as LocalSite, to OtherSite) Service {
+	return rigCall{r.s, keysOf(as), to.Key, to.Addresses}
+}
+
+// keysOf a site, as its handshake proves them.
+func keysOf(s LocalSite) (keys []ed25519.PublicKey) {
+	for _, seed := range append([][]byte{s.Key.Seed()}, s.Later...) {
+		keys = append(keys, ed25519.NewKeyFromSeed(seed).Public().(ed25519.PublicKey))
+	}
+	return keys
 }
 
 type rigCall struct {
 	s         *rigSite
-	as, to    ed25519.PublicKey
+	as        []ed25519.PublicKey
+	to        ed25519.PublicKey
 	addresses []string
 }
 

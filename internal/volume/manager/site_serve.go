@@ -11,19 +11,22 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
 // A siteCall is a call of another site to a group.
 type siteCall struct {
-	g   *group
-	key []byte
+	g *group
+	// key is the caller's first, and proved has all from that to its newest.
+	key    []byte
+	proved []ed25519.PublicKey
 }
 
 // DoForSite does a request of package sitepb, in the calling fiber. site is the key that this machine has proved, and
-// caller the one that the other side has. The manager decides what that key may do: V16.
+// proved has those of the other side, oldest first. The manager decides what they may do: V16.
 func (m *Manager) DoForSite(
-	ctx context.Context, site, caller ed25519.PublicKey, q proto.Message,
+	ctx context.Context, site ed25519.PublicKey, proved []ed25519.PublicKey, q proto.Message,
 ) (proto.Message, error) {
 	i := slices.IndexFunc(m.groups, func(g *group) bool {
 		return g.Config().Site != nil && g.life.Err() == nil && publicKey(g.Config().Site).Equal(site)
@@ -31,7 +34,11 @@ func (m *Manager) DoForSite(
 	if i < 0 {
 		return nil, Unavailable.Errorf("this machine does not have that site now")
 	}
-	v := siteCall{m.groups[i], caller}
+	caller := proved[0]
+	v := siteCall{m.groups[i], caller, proved}
+	if err := v.checkKey(v.g.Config()); err != nil {
+		return nil, err
+	}
 	c, who := v.g.Config(), "another site"
 	if p := layout.PeerWith(c, caller); p != nil {
 		who = "site " + p.Name
@@ -112,7 +119,11 @@ func (v siteCall) Unpair(ctx context.Context, _ *sitepb.UnpairRequest) (*sitepb.
 }
 
 func (v siteCall) Greet(ctx context.Context, q *sitepb.GreetRequest) (*sitepb.GreetResponse, error) {
-	m := &sitepb.GreetResponse{Site: cardOf(v.g.Config())}
+	if err := v.learnKey(ctx); err != nil {
+		return nil, err
+	}
+	c := v.g.Config()
+	m := &sitepb.GreetResponse{Site: cardOf(c), NewestKey: replicapb.NewestKey(c.Site.Replaced, v.key)}
 	if q.Site == nil {
 		return m, nil
 	}

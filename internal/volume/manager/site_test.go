@@ -85,6 +85,34 @@ func TestPairing(t *testing.T) {
 	}
 }
 
+// TestReplacedSiteKey: a site that was away learns of it by itself.
+func TestReplacedSiteKey(t *testing.T) {
+	c, east, west := twoSites(t)
+	east.replicate(&v1.NewSecondary{})
+	greet := func(keys []ed25519.PublicKey) (err error) {
+		site := publicKey(west.config().Site)
+		west.inFiber(func() { _, err = west.m.DoForSite(context.Background(), site, keys, &sitepb.GreetRequest{}) })
+		return err
+	}
+	for _, away := range []bool{false, true} {
+		stolen := keysOf(localSite(east.config().Site))
+		west.cut = away
+		answer := east.do(&v1.RotateSiteKeyRequest{Group: "data"}).(*v1.RotateSiteKeyResponse)
+		if (len(answer.Untold) > 0) != away {
+			t.Errorf("away: %v, untold: %q", away, answer.Untold)
+		}
+		if west.cut = false; away {
+			c.runFor(2*tellKeyEvery, nil)
+		}
+		if greet(stolen) == nil || greet(append(stolen, make([]byte, ed25519.PublicKeySize))) == nil {
+			t.Errorf("away: %v, and the thief is let in", away)
+		}
+		if err := greet(keysOf(localSite(east.config().Site))); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // TestSitesReachOnlyWhatTheyShare: V16.
 func TestSitesReachOnlyWhatTheyShare(t *testing.T) {
 	c, east, west := twoSites(t)
@@ -94,7 +122,8 @@ func TestSitesReachOnlyWhatTheyShare(t *testing.T) {
 	config := west.replica().config()
 	call := func(key ed25519.PublicKey, q proto.Message) (err error) {
 		before := west.config()
-		west.inFiber(func() { _, err = west.m.DoForSite(context.Background(), publicKey(before.Site), key, q) })
+		keys := []ed25519.PublicKey{key}
+		west.inFiber(func() { _, err = west.m.DoForSite(context.Background(), publicKey(before.Site), keys, q) })
 		if !proto.Equal(before, west.config()) {
 			t.Errorf("%T has changed the records", q)
 		}

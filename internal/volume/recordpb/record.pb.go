@@ -654,15 +654,18 @@ func (x *DeletedVolume) GetImport() []byte {
 type Site struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Seed of its Ed25519 key. It never changes.
+	// Seed of its first Ed25519 key, which names it for ever.
 	Key []byte `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	// host:port of the volume managers that may have it. Their data paths have the next port.
 	Addresses []string `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// host:port. Empty: all interfaces, with the port of the first address.
 	Listen string `protobuf:"bytes,4,opt,name=listen,proto3" json:"listen,omitempty"`
 	// Sorted by name.
-	Peers         []*Peer       `protobuf:"bytes,5,rep,name=peers,proto3" json:"peers,omitempty"`
-	Invitations   []*Invitation `protobuf:"bytes,6,rep,name=invitations,proto3" json:"invitations,omitempty"`
+	Peers       []*Peer       `protobuf:"bytes,5,rep,name=peers,proto3" json:"peers,omitempty"`
+	Invitations []*Invitation `protobuf:"bytes,6,rep,name=invitations,proto3" json:"invitations,omitempty"`
+	// Seeds of the keys that have replaced the first one, oldest first.
+	LaterKeys     [][]byte                 `protobuf:"bytes,7,rep,name=later_keys,json=laterKeys,proto3" json:"later_keys,omitempty"`
+	Replaced      []*replicapb.ReplacedKey `protobuf:"bytes,8,rep,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -735,6 +738,20 @@ func (x *Site) GetPeers() []*Peer {
 func (x *Site) GetInvitations() []*Invitation {
 	if x != nil {
 		return x.Invitations
+	}
+	return nil
+}
+
+func (x *Site) GetLaterKeys() [][]byte {
+	if x != nil {
+		return x.LaterKeys
+	}
+	return nil
+}
+
+func (x *Site) GetReplaced() []*replicapb.ReplacedKey {
+	if x != nil {
+		return x.Replaced
 	}
 	return nil
 }
@@ -3888,14 +3905,17 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\rDeletedVolume\x122\n" +
 	"\x06volume\x18\x01 \x01(\v2\x1a.holdfast.record.v1.VolumeR\x06volume\x12/\n" +
 	"\x05cause\x18\x02 \x01(\v2\x19.holdfast.record.v1.CauseR\x05cause\x12\x16\n" +
-	"\x06import\x18\x03 \x01(\fR\x06import\"\xd9\x01\n" +
+	"\x06import\x18\x03 \x01(\fR\x06import\"\xbb\x02\n" +
 	"\x04Site\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x15\n" +
 	"\x03key\x18\x02 \x01(\fB\x03\x80\x01\x01R\x03key\x12\x1c\n" +
 	"\taddresses\x18\x03 \x03(\tR\taddresses\x12\x16\n" +
 	"\x06listen\x18\x04 \x01(\tR\x06listen\x12.\n" +
 	"\x05peers\x18\x05 \x03(\v2\x18.holdfast.record.v1.PeerR\x05peers\x12@\n" +
-	"\vinvitations\x18\x06 \x03(\v2\x1e.holdfast.record.v1.InvitationR\vinvitations\"\x94\x01\n" +
+	"\vinvitations\x18\x06 \x03(\v2\x1e.holdfast.record.v1.InvitationR\vinvitations\x12\"\n" +
+	"\n" +
+	"later_keys\x18\a \x03(\fB\x03\x80\x01\x01R\tlaterKeys\x12<\n" +
+	"\breplaced\x18\b \x03(\v2 .holdfast.replica.v1.ReplacedKeyR\breplaced\"\x94\x01\n" +
 	"\x04Peer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1c\n" +
@@ -4274,10 +4294,11 @@ var file_internal_volume_recordpb_record_proto_goTypes = []any{
 	(*VolumeSet)(nil),             // 40: holdfast.record.v1.VolumeSet
 	(*Task)(nil),                  // 41: holdfast.record.v1.Task
 	nil,                           // 42: holdfast.record.v1.Volume.TagsEntry
-	(*timestamppb.Timestamp)(nil), // 43: google.protobuf.Timestamp
-	(*replicapb.Config)(nil),      // 44: holdfast.replica.v1.Config
-	(*replicapb.Renewal)(nil),     // 45: holdfast.replica.v1.Renewal
-	(*replicapb.Binding)(nil),     // 46: holdfast.replica.v1.Binding
+	(*replicapb.ReplacedKey)(nil), // 43: holdfast.replica.v1.ReplacedKey
+	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
+	(*replicapb.Config)(nil),      // 45: holdfast.replica.v1.Config
+	(*replicapb.Renewal)(nil),     // 46: holdfast.replica.v1.Renewal
+	(*replicapb.Binding)(nil),     // 47: holdfast.replica.v1.Binding
 }
 var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
 	15, // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
@@ -4298,63 +4319,64 @@ var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
 	17, // 15: holdfast.record.v1.DeletedVolume.cause:type_name -> holdfast.record.v1.Cause
 	8,  // 16: holdfast.record.v1.Site.peers:type_name -> holdfast.record.v1.Peer
 	9,  // 17: holdfast.record.v1.Site.invitations:type_name -> holdfast.record.v1.Invitation
-	43, // 18: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
-	43, // 19: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	44, // 20: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
-	11, // 21: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
-	45, // 22: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
-	43, // 23: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
-	43, // 24: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
-	12, // 25: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
-	5,  // 26: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
-	17, // 27: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
-	43, // 28: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
-	35, // 29: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
-	42, // 30: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
-	34, // 31: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
-	26, // 32: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
-	30, // 33: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
-	27, // 34: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
-	33, // 35: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
-	32, // 36: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
-	25, // 37: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
-	21, // 38: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
-	22, // 39: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	10, // 40: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
-	46, // 41: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
-	20, // 42: holdfast.record.v1.Volume.scrub_schedule:type_name -> holdfast.record.v1.ScrubSchedule
-	43, // 43: holdfast.record.v1.Volume.scrubbed:type_name -> google.protobuf.Timestamp
-	43, // 44: holdfast.record.v1.ScrubSchedule.from:type_name -> google.protobuf.Timestamp
-	19, // 45: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
-	43, // 46: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
-	0,  // 47: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
-	24, // 48: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
-	43, // 49: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
-	39, // 50: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
-	39, // 51: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
-	2,  // 52: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
-	43, // 53: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
-	3,  // 54: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
-	1,  // 55: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
-	28, // 56: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
-	29, // 57: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
-	29, // 58: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
-	43, // 59: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
-	4,  // 60: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
-	37, // 61: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
-	36, // 62: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
-	36, // 63: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	39, // 64: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	38, // 65: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	39, // 66: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	19, // 67: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	22, // 68: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	43, // 69: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	70, // [70:70] is the sub-list for method output_type
-	70, // [70:70] is the sub-list for method input_type
-	70, // [70:70] is the sub-list for extension type_name
-	70, // [70:70] is the sub-list for extension extendee
-	0,  // [0:70] is the sub-list for field type_name
+	43, // 18: holdfast.record.v1.Site.replaced:type_name -> holdfast.replica.v1.ReplacedKey
+	44, // 19: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
+	44, // 20: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	45, // 21: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
+	11, // 22: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
+	46, // 23: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
+	44, // 24: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
+	44, // 25: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
+	12, // 26: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
+	5,  // 27: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
+	17, // 28: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
+	44, // 29: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
+	35, // 30: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
+	42, // 31: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
+	34, // 32: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
+	26, // 33: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
+	30, // 34: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
+	27, // 35: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
+	33, // 36: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
+	32, // 37: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
+	25, // 38: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
+	21, // 39: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
+	22, // 40: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	10, // 41: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
+	47, // 42: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
+	20, // 43: holdfast.record.v1.Volume.scrub_schedule:type_name -> holdfast.record.v1.ScrubSchedule
+	44, // 44: holdfast.record.v1.Volume.scrubbed:type_name -> google.protobuf.Timestamp
+	44, // 45: holdfast.record.v1.ScrubSchedule.from:type_name -> google.protobuf.Timestamp
+	19, // 46: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
+	44, // 47: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
+	0,  // 48: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
+	24, // 49: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
+	44, // 50: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
+	39, // 51: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
+	39, // 52: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
+	2,  // 53: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
+	44, // 54: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
+	3,  // 55: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
+	1,  // 56: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
+	28, // 57: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
+	29, // 58: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
+	29, // 59: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
+	44, // 60: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	4,  // 61: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
+	37, // 62: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
+	36, // 63: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
+	36, // 64: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
+	39, // 65: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	38, // 66: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	39, // 67: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	19, // 68: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	22, // 69: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	44, // 70: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	71, // [71:71] is the sub-list for method output_type
+	71, // [71:71] is the sub-list for method input_type
+	71, // [71:71] is the sub-list for extension type_name
+	71, // [71:71] is the sub-list for extension extendee
+	0,  // [0:71] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }

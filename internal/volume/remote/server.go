@@ -70,6 +70,8 @@ type ServerOptions struct {
 	Boot string
 	// TLS asks clients for their certificates.
 	TLS *tls.Config
+	// Watch is that of [serve.Config].
+	Watch func(client tls.ConnectionState, end func()) (stop func())
 	// Client is the name of a client by its certificate; an error refuses it.
 	Client func(tls.ConnectionState) (string, error)
 	Log    *slog.Logger
@@ -85,7 +87,7 @@ func Serve(address string, o ServerOptions) (*serve.Server, error) {
 		o.Boot = strings.TrimSpace(string(boot))
 	}
 	return serve.TLS(address, serve.Config{
-		Loop: o.Loop, TLS: o.TLS, Log: o.Log,
+		Loop: o.Loop, TLS: o.TLS, Watch: o.Watch, Log: o.Log,
 		Exports: func() (list []*nbd.Export) {
 			for _, s := range o.Disks() {
 				list = append(list, &nbd.Export{Name: Look(s.ID), Description: o.describe(s), Device: s.Device, ReadOnly: true})

@@ -979,7 +979,10 @@ type Table struct {
 	// With leaving: it releases them although the log can't be read or applied.
 	Abandoned bool `protobuf:"varint,8,opt,name=abandoned,proto3" json:"abandoned,omitempty"`
 	// Set if the log has taken the place of another one.
-	Renewal       *Renewal `protobuf:"bytes,60,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	Renewal *Renewal `protobuf:"bytes,60,opt,name=renewal,proto3" json:"renewal,omitempty"`
+	// As in the record of the site.
+	LaterKeys     [][]byte       `protobuf:"bytes,9,rep,name=later_keys,json=laterKeys,proto3" json:"later_keys,omitempty"`
+	Replaced      []*ReplacedKey `protobuf:"bytes,10,rep,name=replaced,proto3" json:"replaced,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1073,6 +1076,20 @@ func (x *Table) GetAbandoned() bool {
 func (x *Table) GetRenewal() *Renewal {
 	if x != nil {
 		return x.Renewal
+	}
+	return nil
+}
+
+func (x *Table) GetLaterKeys() [][]byte {
+	if x != nil {
+		return x.LaterKeys
+	}
+	return nil
+}
+
+func (x *Table) GetReplaced() []*ReplacedKey {
+	if x != nil {
+		return x.Replaced
 	}
 	return nil
 }
@@ -1257,6 +1274,59 @@ func (x *VolumeSet) GetVolumes() []uint32 {
 	return nil
 }
 
+// ReplacedKey says that another site must prove a newer public key than its first one.
+type ReplacedKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	First         []byte                 `protobuf:"bytes,1,opt,name=first,proto3" json:"first,omitempty"`
+	Newest        []byte                 `protobuf:"bytes,2,opt,name=newest,proto3" json:"newest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReplacedKey) Reset() {
+	*x = ReplacedKey{}
+	mi := &file_internal_volume_replicapb_config_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReplacedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReplacedKey) ProtoMessage() {}
+
+func (x *ReplacedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_replicapb_config_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReplacedKey.ProtoReflect.Descriptor instead.
+func (*ReplacedKey) Descriptor() ([]byte, []int) {
+	return file_internal_volume_replicapb_config_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ReplacedKey) GetFirst() []byte {
+	if x != nil {
+		return x.First
+	}
+	return nil
+}
+
+func (x *ReplacedKey) GetNewest() []byte {
+	if x != nil {
+		return x.Newest
+	}
+	return nil
+}
+
 var File_internal_volume_replicapb_config_proto protoreflect.FileDescriptor
 
 const file_internal_volume_replicapb_config_proto_rawDesc = "" +
@@ -1331,7 +1401,7 @@ const file_internal_volume_replicapb_config_proto_rawDesc = "" +
 	"Checkpoint\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\bposition\x18\x02 \x01(\v2\x1d.holdfast.replica.v1.PositionR\bposition\x12\x12\n" +
-	"\x04time\x18\x03 \x01(\x03R\x04time\"\xa7\x02\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\"\x89\x03\n" +
 	"\x05Table\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x16\n" +
 	"\x06member\x18\x02 \x01(\tR\x06member\x12\x15\n" +
@@ -1341,7 +1411,11 @@ const file_internal_volume_replicapb_config_proto_rawDesc = "" +
 	"\x06paused\x18\x06 \x01(\bR\x06paused\x12\x18\n" +
 	"\aleaving\x18\a \x01(\bR\aleaving\x12\x1c\n" +
 	"\tabandoned\x18\b \x01(\bR\tabandoned\x126\n" +
-	"\arenewal\x18< \x01(\v2\x1c.holdfast.replica.v1.RenewalR\arenewal\"3\n" +
+	"\arenewal\x18< \x01(\v2\x1c.holdfast.replica.v1.RenewalR\arenewal\x12\"\n" +
+	"\n" +
+	"later_keys\x18\t \x03(\fB\x03\x80\x01\x01R\tlaterKeys\x12<\n" +
+	"\breplaced\x18\n" +
+	" \x03(\v2 .holdfast.replica.v1.ReplacedKeyR\breplaced\"3\n" +
 	"\aBinding\x12\x10\n" +
 	"\x03log\x18\x01 \x01(\fR\x03log\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\aR\x06number\"k\n" +
@@ -1352,7 +1426,10 @@ const file_internal_volume_replicapb_config_proto_rawDesc = "" +
 	"\aemptied\x18\x04 \x03(\aR\aemptied\"9\n" +
 	"\tVolumeSet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
-	"\avolumes\x18\x02 \x03(\aR\avolumes*O\n" +
+	"\avolumes\x18\x02 \x03(\aR\avolumes\";\n" +
+	"\vReplacedKey\x12\x14\n" +
+	"\x05first\x18\x01 \x01(\fR\x05first\x12\x16\n" +
+	"\x06newest\x18\x02 \x01(\fR\x06newest*O\n" +
 	"\bActivity\x12\x18\n" +
 	"\x14ACTIVITY_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fACTIVITY_PAUSED\x10\x01\x12\x14\n" +
@@ -1387,23 +1464,24 @@ func file_internal_volume_replicapb_config_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_replicapb_config_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_internal_volume_replicapb_config_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_internal_volume_replicapb_config_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_internal_volume_replicapb_config_proto_goTypes = []any{
-	(Activity)(0),      // 0: holdfast.replica.v1.Activity
-	(Protection)(0),    // 1: holdfast.replica.v1.Protection
-	(LogProtection)(0), // 2: holdfast.replica.v1.LogProtection
-	(Compression)(0),   // 3: holdfast.replica.v1.Compression
-	(*Config)(nil),     // 4: holdfast.replica.v1.Config
-	(*Volume)(nil),     // 5: holdfast.replica.v1.Volume
-	(*Member)(nil),     // 6: holdfast.replica.v1.Member
-	(*Settings)(nil),   // 7: holdfast.replica.v1.Settings
-	(*Window)(nil),     // 8: holdfast.replica.v1.Window
-	(*Position)(nil),   // 9: holdfast.replica.v1.Position
-	(*Checkpoint)(nil), // 10: holdfast.replica.v1.Checkpoint
-	(*Table)(nil),      // 11: holdfast.replica.v1.Table
-	(*Binding)(nil),    // 12: holdfast.replica.v1.Binding
-	(*Renewal)(nil),    // 13: holdfast.replica.v1.Renewal
-	(*VolumeSet)(nil),  // 14: holdfast.replica.v1.VolumeSet
+	(Activity)(0),       // 0: holdfast.replica.v1.Activity
+	(Protection)(0),     // 1: holdfast.replica.v1.Protection
+	(LogProtection)(0),  // 2: holdfast.replica.v1.LogProtection
+	(Compression)(0),    // 3: holdfast.replica.v1.Compression
+	(*Config)(nil),      // 4: holdfast.replica.v1.Config
+	(*Volume)(nil),      // 5: holdfast.replica.v1.Volume
+	(*Member)(nil),      // 6: holdfast.replica.v1.Member
+	(*Settings)(nil),    // 7: holdfast.replica.v1.Settings
+	(*Window)(nil),      // 8: holdfast.replica.v1.Window
+	(*Position)(nil),    // 9: holdfast.replica.v1.Position
+	(*Checkpoint)(nil),  // 10: holdfast.replica.v1.Checkpoint
+	(*Table)(nil),       // 11: holdfast.replica.v1.Table
+	(*Binding)(nil),     // 12: holdfast.replica.v1.Binding
+	(*Renewal)(nil),     // 13: holdfast.replica.v1.Renewal
+	(*VolumeSet)(nil),   // 14: holdfast.replica.v1.VolumeSet
+	(*ReplacedKey)(nil), // 15: holdfast.replica.v1.ReplacedKey
 }
 var file_internal_volume_replicapb_config_proto_depIdxs = []int32{
 	5,  // 0: holdfast.replica.v1.Config.volumes:type_name -> holdfast.replica.v1.Volume
@@ -1421,11 +1499,12 @@ var file_internal_volume_replicapb_config_proto_depIdxs = []int32{
 	9,  // 12: holdfast.replica.v1.Checkpoint.position:type_name -> holdfast.replica.v1.Position
 	4,  // 13: holdfast.replica.v1.Table.config:type_name -> holdfast.replica.v1.Config
 	13, // 14: holdfast.replica.v1.Table.renewal:type_name -> holdfast.replica.v1.Renewal
-	15, // [15:15] is the sub-list for method output_type
-	15, // [15:15] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	15, // 15: holdfast.replica.v1.Table.replaced:type_name -> holdfast.replica.v1.ReplacedKey
+	16, // [16:16] is the sub-list for method output_type
+	16, // [16:16] is the sub-list for method input_type
+	16, // [16:16] is the sub-list for extension type_name
+	16, // [16:16] is the sub-list for extension extendee
+	0,  // [0:16] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_replicapb_config_proto_init() }
@@ -1439,7 +1518,7 @@ func file_internal_volume_replicapb_config_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_replicapb_config_proto_rawDesc), len(file_internal_volume_replicapb_config_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

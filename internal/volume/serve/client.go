@@ -28,10 +28,14 @@ type client struct {
 	flush block.Timer
 	// patience ends with a client that does not say what it wants.
 	patience block.Timer
+	unwatch  func()
 }
 
 func (s *Server) attach(fd int, t *tls.Conn, begin func(nbd.Config) *nbd.Session) {
-	c := &client{server: s}
+	c := &client{server: s, unwatch: func() {}}
+	if t != nil && s.Watch != nil {
+		c.unwatch = s.Watch(t.ConnectionState(), func() { _ = s.Loop.Do(c.expel) })
+	}
 	c.flush.Fire = c.move
 	if t != nil {
 		c.stream = Secure(s.Loop, fd, t, c)
@@ -51,6 +55,14 @@ func (s *Server) attach(fd int, t *tls.Conn, begin func(nbd.Config) *nbd.Session
 		Ready: func() { s.Loop.Set(&c.flush, s.Loop.Now()) },
 	})
 	c.move()
+}
+
+func (c *client) expel() {
+	if !c.closed {
+		c.because("its certificate counts no more")
+		c.session.Hangup()
+		c.move()
+	}
 }
 
 // has says whether there is memory for a request. If not, the client is moved again soon.
@@ -160,6 +172,7 @@ func (c *client) Closed() {
 	s := c.server
 	s.Loop.Stop(&c.flush)
 	s.Loop.Stop(&c.patience)
+	c.unwatch()
 	delete(s.clients, c)
 	c.logEnd()
 	if e := c.session.Export(); e != nil && e.Ended != nil {

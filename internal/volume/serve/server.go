@@ -40,7 +40,9 @@ type Config struct {
 	Inherited *os.File
 	// TLS has the certificates, and asks for the client's.
 	TLS *tls.Config
-	Log *slog.Logger
+	// Watch is told of each client with TLS, and may end it from any goroutine. Nil: nobody does.
+	Watch func(client tls.ConnectionState, end func()) (stop func())
+	Log   *slog.Logger
 }
 
 // A Server listens on one address.

@@ -86,7 +86,7 @@ func (d *Driver) Set(log ID, t *replicapb.Table) {
 		return
 	}
 	if m == nil {
-		identity, err := NewIdentity(t.Key)
+		identity, err := NewIdentity(t.Key, t.LaterKeys...)
 		if err != nil {
 			d.Log.Error("a replica can't have links", "replica", t.Config.Name, "error", err)
 			return
@@ -99,7 +99,8 @@ func (d *Driver) Set(log ID, t *replicapb.Table) {
 }
 
 func sameMember(a, b *replicapb.Table) bool {
-	return a.Member == b.Member && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Config.Id, b.Config.Id)
+	return a.Member == b.Member && bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Config.Id, b.Config.Id) &&
+		len(a.LaterKeys) == len(b.LaterKeys)
 }
 
 // follow the members of the table.
@@ -114,11 +115,15 @@ func (m *member) follow() {
 		if other := others[name]; other == nil || !bytes.Equal(other.Key, p.other.Key) {
 			delete(m.peers, name)
 			p.remove(fmt.Errorf("%s is no longer a member of the replica at %s", name, m.table.Member))
+		} else if !bytes.Equal(replicapb.NewestKey(m.table.Replaced, other.Key), p.newest) {
+			delete(m.peers, name)
+			p.remove(fmt.Errorf("%s has replaced its key", name))
 		}
 	}
 	for name, other := range others {
 		if m.peers[name] == nil {
 			m.peers[name] = newPeer(m)
+			m.peers[name].newest = replicapb.NewestKey(m.table.Replaced, other.Key)
 		}
 		m.peers[name].follow(other)
 	}

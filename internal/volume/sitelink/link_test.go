@@ -140,7 +140,7 @@ func greet(t *testing.T, lowest, highest int) (*end, *tls.Conn, *greeting) {
 	b := newMachine(t).start("b", secondary, at, c)
 	var raw net.Conn
 	b.until("b listens", func() bool { raw, _ = net.Dial("tcp", at); return raw != nil })
-	conn := tls.Client(raw, must(NewIdentity(seedOf("a"))).ClientTLS(protocol, keyOf("b")))
+	conn := tls.Client(raw, must(NewIdentity(seedOf("a"))).ClientTLS(protocol, keyOf("b"), nil))
 	t.Cleanup(func() { _ = conn.Close() })
 	if err := (&greeting{Lowest: lowest, Highest: highest, Replica: c.Id, From: "a", To: "b"}).write(conn); err != nil {
 		t.Fatal(err)

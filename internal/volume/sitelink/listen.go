@@ -189,7 +189,7 @@ func (d *Driver) admit(g *greeting, state tls.ConnectionState) (*peer, error) {
 	for _, m := range d.members {
 		p := m.peers[g.From]
 		if p == nil || m.table.Member != g.To || !bytes.Equal(m.table.Config.Id, g.Replica) ||
-			ServerName(m.identity.public) != state.ServerName || !bytes.Equal(p.other.Key, PeerKey(state)) {
+			ServerName(m.identity.public) != state.ServerName || !PeerKeys(state).Are(p.other.Key, p.newest) {
 			continue
 		}
 		if err := mismatch(g.To, g, g.From); err != nil {

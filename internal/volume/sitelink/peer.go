@@ -26,7 +26,9 @@ const (
 // peer is another member of the replica, with or without a link.
 type peer struct {
 	*member
-	other   *replicapb.Member
+	other *replicapb.Member
+	// newest is the key that has replaced the other member's first one; nil: none.
+	newest  []byte
 	link    *link
 	round   uint64
 	traffic replicapb.Traffic
@@ -113,7 +115,7 @@ func (p *peer) meeting() meeting {
 
 func (p *peer) outgoing(address string) meeting {
 	m := p.meeting()
-	m.address, m.config = address, p.identity.ClientTLS(protocol, p.other.Key)
+	m.address, m.config = address, p.identity.ClientTLS(protocol, p.other.Key, p.newest)
 	return m
 }
 

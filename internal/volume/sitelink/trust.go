@@ -3,45 +3,14 @@ package sitelink
 import (
 	"bytes"
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
 	"errors"
-	"fmt"
-	"math/big"
 	"net"
-	"time"
+	"slices"
 )
-
-// An Identity lets a site prove its key. Only the key counts: no authority, name or date is checked, so a wrong clock
-// does no harm.
-type Identity struct {
-	certificate tls.Certificate
-	public      ed25519.PublicKey
-}
-
-// NewIdentity from the seed of an Ed25519 key.
-func NewIdentity(seed []byte) (*Identity, error) {
-	if len(seed) != ed25519.SeedSize {
-		return nil, fmt.Errorf("the key of this site has %d bytes instead of %d", len(seed), ed25519.SeedSize)
-	}
-	private := ed25519.NewKeyFromSeed(seed)
-	public := private.Public().(ed25519.PublicKey)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), NotBefore: time.Unix(0, 0), NotAfter: time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC),
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	if err != nil {
-		return nil, err
-	}
-	return &Identity{tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}, public}, nil
-}
-
-// Public half of the key.
-func (i *Identity) Public() ed25519.PublicKey { return i.public }
 
 // ServerName by which a caller asks for the site with this key. One port serves many sites.
 func ServerName(key []byte) string {
@@ -66,13 +35,23 @@ func baseTLS(protocol string) *tls.Config {
 	}
 }
 
-// ClientTLS calls the site with this key, and no other.
-func (i *Identity) ClientTLS(protocol string, key []byte) *tls.Config {
+// knowsChains is among a caller's protocols, and is never chosen. A server that knows chains too says so by naming an
+// authority, whose name is empty.
+const knowsChains = "holdfast-key-chain"
+
+var emptyName = []byte{0x30, 0}
+
+// ClientTLS calls the site with this first key, and no other. newest is as for [Keys.Are].
+func (i *Identity) ClientTLS(protocol string, first, newest []byte) *tls.Config {
 	c := baseTLS(protocol)
-	c.Certificates, c.ServerName = []tls.Certificate{i.certificate}, ServerName(key)
+	c.NextProtos = append(c.NextProtos, knowsChains)
+	c.ServerName = ServerName(first)
+	c.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return i.certificate(len(request.AcceptableCAs) > 0), nil
+	}
 	c.InsecureSkipVerify = true // the key is pinned instead
 	c.VerifyConnection = func(s tls.ConnectionState) error {
-		if shown := PeerKey(s); shown == nil || !shown.Equal(ed25519.PublicKey(key)) {
+		if !isChain(s.PeerCertificates) || !PeerKeys(s).Are(first, newest) {
 			return errOtherKey
 		}
 		return nil
@@ -81,32 +60,26 @@ func (i *Identity) ClientTLS(protocol string, key []byte) *tls.Config {
 }
 
 // ServerTLS answers as the site that find returns for a [ServerName]. It lets in whoever proves an Ed25519 key, so the
-// caller must judge [PeerKey].
+// caller must judge [PeerKeys].
 func ServerTLS(protocol string, find func(serverName string) *Identity) *tls.Config {
 	c := baseTLS(protocol)
 	c.ClientAuth = tls.RequireAnyClientCert
+	// The certificates of sites have an empty issuer, so older releases still find theirs acceptable.
+	c.ClientCAs = x509.NewCertPool()
+	c.ClientCAs.AddCert(&x509.Certificate{RawSubject: emptyName})
 	c.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 		if i := find(hello.ServerName); i != nil {
-			return &i.certificate, nil
+			return i.certificate(slices.Contains(hello.SupportedProtos, knowsChains)), nil
 		}
 		return nil, nil // TLS says "unrecognized name"
 	}
 	c.VerifyConnection = func(s tls.ConnectionState) error {
-		if PeerKey(s) == nil {
-			return errors.New("the caller has no Ed25519 key")
+		if !isChain(s.PeerCertificates) {
+			return errors.New("the caller has no Ed25519 key, or a broken chain of them")
 		}
 		return nil
 	}
 	return c
-}
-
-// PeerKey is what the other side has proved, or nil.
-func PeerKey(s tls.ConnectionState) ed25519.PublicKey {
-	if len(s.PeerCertificates) == 0 {
-		return nil
-	}
-	key, _ := s.PeerCertificates[0].PublicKey.(ed25519.PublicKey)
-	return key
 }
 
 // Plain is an error of dialling or of TLS in few words, and without addresses.

@@ -413,8 +413,10 @@ func (x *GreetRequest) GetSite() *Card {
 }
 
 type GreetResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Site          *Card                  `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Site  *Card                  `protobuf:"bytes,1,opt,name=site,proto3" json:"site,omitempty"`
+	// The key that it demands of the caller from now on. Empty: the first one.
+	NewestKey     []byte `protobuf:"bytes,2,opt,name=newest_key,json=newestKey,proto3" json:"newest_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -452,6 +454,13 @@ func (*GreetResponse) Descriptor() ([]byte, []int) {
 func (x *GreetResponse) GetSite() *Card {
 	if x != nil {
 		return x.Site
+	}
+	return nil
+}
+
+func (x *GreetResponse) GetNewestKey() []byte {
+	if x != nil {
+		return x.NewestKey
 	}
 	return nil
 }
@@ -1570,9 +1579,11 @@ const file_internal_volume_sitepb_site_proto_rawDesc = "" +
 	"\rUnpairRequest\"\x10\n" +
 	"\x0eUnpairResponse\":\n" +
 	"\fGreetRequest\x12*\n" +
-	"\x04site\x18\x01 \x01(\v2\x16.holdfast.site.v1.CardR\x04site\";\n" +
+	"\x04site\x18\x01 \x01(\v2\x16.holdfast.site.v1.CardR\x04site\"Z\n" +
 	"\rGreetResponse\x12*\n" +
-	"\x04site\x18\x01 \x01(\v2\x16.holdfast.site.v1.CardR\x04site\"\x99\x02\n" +
+	"\x04site\x18\x01 \x01(\v2\x16.holdfast.site.v1.CardR\x04site\x12\x1d\n" +
+	"\n" +
+	"newest_key\x18\x02 \x01(\fR\tnewestKey\"\x99\x02\n" +
 	"\rEnlistRequest\x123\n" +
 	"\x06config\x18\x01 \x01(\v2\x1b.holdfast.replica.v1.ConfigR\x06config\x12\x1a\n" +
 	"\bexisting\x18\x02 \x01(\bR\bexisting\x12.\n" +

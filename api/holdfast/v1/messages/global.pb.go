@@ -605,7 +605,9 @@ type GlobalSite struct {
 	// Of its public key.
 	Fingerprint string `protobuf:"bytes,7,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	// Of the program on its leader.
-	Version       string `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"`
+	Version string `protobuf:"bytes,8,opt,name=version,proto3" json:"version,omitempty"`
+	// The highest role that its callers have here. Unset: administrator.
+	Role          Role `protobuf:"varint,9,opt,name=role,proto3,enum=holdfast.v1.Role" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -694,6 +696,13 @@ func (x *GlobalSite) GetVersion() string {
 		return x.Version
 	}
 	return ""
+}
+
+func (x *GlobalSite) GetRole() Role {
+	if x != nil {
+		return x.Role
+	}
+	return Role_ROLE_UNSPECIFIED
 }
 
 // GlobalGroup is a group with a cluster list.
@@ -1727,6 +1736,94 @@ func (x *TakeoverGroupResponse) GetRisk() string {
 	return ""
 }
 
+type SetClusterRoleRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Role          Role                   `protobuf:"varint,2,opt,name=role,proto3,enum=holdfast.v1.Role" json:"role,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetClusterRoleRequest) Reset() {
+	*x = SetClusterRoleRequest{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetClusterRoleRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetClusterRoleRequest) ProtoMessage() {}
+
+func (x *SetClusterRoleRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetClusterRoleRequest.ProtoReflect.Descriptor instead.
+func (*SetClusterRoleRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *SetClusterRoleRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SetClusterRoleRequest) GetRole() Role {
+	if x != nil {
+		return x.Role
+	}
+	return Role_ROLE_UNSPECIFIED
+}
+
+type SetClusterRoleResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetClusterRoleResponse) Reset() {
+	*x = SetClusterRoleResponse{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetClusterRoleResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetClusterRoleResponse) ProtoMessage() {}
+
+func (x *SetClusterRoleResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetClusterRoleResponse.ProtoReflect.Descriptor instead.
+func (*SetClusterRoleResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{32}
+}
+
 var File_api_holdfast_v1_global_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_global_proto_rawDesc = "" +
@@ -1759,7 +1856,7 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x11ListDrillsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"D\n" +
 	"\x12ListDrillsResponse\x12.\n" +
-	"\x06drills\x18\x01 \x03(\v2\x16.holdfast.v1.SiteDrillR\x06drills\"\xe3\x01\n" +
+	"\x06drills\x18\x01 \x03(\v2\x16.holdfast.v1.SiteDrillR\x06drills\"\x8a\x02\n" +
 	"\n" +
 	"GlobalSite\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -1770,7 +1867,8 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x05fault\x18\x05 \x01(\tR\x05fault\x12\x1c\n" +
 	"\taddresses\x18\x06 \x03(\tR\taddresses\x12 \n" +
 	"\vfingerprint\x18\a \x01(\tR\vfingerprint\x12\x18\n" +
-	"\aversion\x18\b \x01(\tR\aversion\"\x99\x01\n" +
+	"\aversion\x18\b \x01(\tR\aversion\x12%\n" +
+	"\x04role\x18\t \x01(\x0e2\x11.holdfast.v1.RoleR\x04role\"\x99\x01\n" +
 	"\vGlobalGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
@@ -1842,7 +1940,11 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x14\n" +
 	"\x12YieldGroupResponse\"+\n" +
 	"\x15TakeoverGroupResponse\x12\x12\n" +
-	"\x04risk\x18\x01 \x01(\tR\x04risk2\xe6\b\n" +
+	"\x04risk\x18\x01 \x01(\tR\x04risk\"R\n" +
+	"\x15SetClusterRoleRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
+	"\x04role\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x04role\"\x18\n" +
+	"\x16SetClusterRoleResponse2\xba\t\n" +
 	"\rGlobalService\x12L\n" +
 	"\x04List\x12\x1e.holdfast.v1.ListGlobalRequest\x1a\x1f.holdfast.v1.ListGlobalResponse\"\x03\x90\x02\x01\x12O\n" +
 	"\x06Invite\x12!.holdfast.v1.InviteClusterRequest\x1a\".holdfast.v1.InviteClusterResponse\x12I\n" +
@@ -1858,7 +1960,8 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"ListDrills\x12\x1e.holdfast.v1.ListDrillsRequest\x1a\x1f.holdfast.v1.ListDrillsResponse\"\x03\x90\x02\x01\x12D\n" +
 	"\aRunPlan\x12\x1b.holdfast.v1.RunPlanRequest\x1a\x1c.holdfast.v1.RunPlanResponse\x12J\n" +
 	"\tSteerPlan\x12\x1d.holdfast.v1.SteerPlanRequest\x1a\x1e.holdfast.v1.SteerPlanResponse\x12O\n" +
-	"\tListPlans\x12\x1d.holdfast.v1.ListPlansRequest\x1a\x1e.holdfast.v1.ListPlansResponse\"\x03\x90\x02\x01B<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
+	"\tListPlans\x12\x1d.holdfast.v1.ListPlansRequest\x1a\x1e.holdfast.v1.ListPlansResponse\"\x03\x90\x02\x01\x12R\n" +
+	"\aSetRole\x12\".holdfast.v1.SetClusterRoleRequest\x1a#.holdfast.v1.SetClusterRoleResponseB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_api_holdfast_v1_global_proto_rawDescOnce sync.Once
@@ -1872,7 +1975,7 @@ func file_api_holdfast_v1_global_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_global_proto_rawDescData
 }
 
-var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_api_holdfast_v1_global_proto_goTypes = []any{
 	(*RunPlanRequest)(nil),              // 0: holdfast.v1.RunPlanRequest
 	(*RunPlanResponse)(nil),             // 1: holdfast.v1.RunPlanResponse
@@ -1905,63 +2008,70 @@ var file_api_holdfast_v1_global_proto_goTypes = []any{
 	(*YieldGroupRequest)(nil),           // 28: holdfast.v1.YieldGroupRequest
 	(*YieldGroupResponse)(nil),          // 29: holdfast.v1.YieldGroupResponse
 	(*TakeoverGroupResponse)(nil),       // 30: holdfast.v1.TakeoverGroupResponse
-	nil,                                 // 31: holdfast.v1.ListGlobalResponse.CrowdedEntry
-	nil,                                 // 32: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	(*SitePlan)(nil),                    // 33: holdfast.v1.SitePlan
-	(*PlanRun)(nil),                     // 34: holdfast.v1.PlanRun
-	(*SiteDrill)(nil),                   // 35: holdfast.v1.SiteDrill
-	(*Operation)(nil),                   // 36: holdfast.v1.Operation
+	(*SetClusterRoleRequest)(nil),       // 31: holdfast.v1.SetClusterRoleRequest
+	(*SetClusterRoleResponse)(nil),      // 32: holdfast.v1.SetClusterRoleResponse
+	nil,                                 // 33: holdfast.v1.ListGlobalResponse.CrowdedEntry
+	nil,                                 // 34: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	(*SitePlan)(nil),                    // 35: holdfast.v1.SitePlan
+	(*PlanRun)(nil),                     // 36: holdfast.v1.PlanRun
+	(*SiteDrill)(nil),                   // 37: holdfast.v1.SiteDrill
+	(Role)(0),                           // 38: holdfast.v1.Role
+	(*Operation)(nil),                   // 39: holdfast.v1.Operation
 }
 var file_api_holdfast_v1_global_proto_depIdxs = []int32{
-	33, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
-	34, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
-	34, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
-	34, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
-	35, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
-	35, // 5: holdfast.v1.CancelDrillResponse.drill:type_name -> holdfast.v1.SiteDrill
-	35, // 6: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
-	14, // 7: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
-	12, // 8: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
-	13, // 9: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
-	31, // 10: holdfast.v1.ListGlobalResponse.crowded:type_name -> holdfast.v1.ListGlobalResponse.CrowdedEntry
-	32, // 11: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	12, // 12: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
-	12, // 13: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
-	12, // 14: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
-	36, // 15: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
-	15, // 16: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
-	17, // 17: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
-	19, // 18: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
-	21, // 19: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
-	23, // 20: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
-	25, // 21: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
-	27, // 22: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
-	28, // 23: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
-	6,  // 24: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
-	8,  // 25: holdfast.v1.GlobalService.CancelDrill:input_type -> holdfast.v1.CancelDrillRequest
-	10, // 26: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
-	0,  // 27: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
-	2,  // 28: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
-	4,  // 29: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
-	16, // 30: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
-	18, // 31: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
-	20, // 32: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
-	22, // 33: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
-	24, // 34: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
-	26, // 35: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
-	30, // 36: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
-	29, // 37: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
-	7,  // 38: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
-	9,  // 39: holdfast.v1.GlobalService.CancelDrill:output_type -> holdfast.v1.CancelDrillResponse
-	11, // 40: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
-	1,  // 41: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
-	3,  // 42: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
-	5,  // 43: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
-	30, // [30:44] is the sub-list for method output_type
-	16, // [16:30] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	35, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
+	36, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	36, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	36, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
+	37, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
+	37, // 5: holdfast.v1.CancelDrillResponse.drill:type_name -> holdfast.v1.SiteDrill
+	37, // 6: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
+	38, // 7: holdfast.v1.GlobalSite.role:type_name -> holdfast.v1.Role
+	14, // 8: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
+	12, // 9: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
+	13, // 10: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
+	33, // 11: holdfast.v1.ListGlobalResponse.crowded:type_name -> holdfast.v1.ListGlobalResponse.CrowdedEntry
+	34, // 12: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	12, // 13: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
+	12, // 14: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
+	12, // 15: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
+	39, // 16: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
+	38, // 17: holdfast.v1.SetClusterRoleRequest.role:type_name -> holdfast.v1.Role
+	15, // 18: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
+	17, // 19: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
+	19, // 20: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
+	21, // 21: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
+	23, // 22: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
+	25, // 23: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
+	27, // 24: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
+	28, // 25: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
+	6,  // 26: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
+	8,  // 27: holdfast.v1.GlobalService.CancelDrill:input_type -> holdfast.v1.CancelDrillRequest
+	10, // 28: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
+	0,  // 29: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
+	2,  // 30: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
+	4,  // 31: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
+	31, // 32: holdfast.v1.GlobalService.SetRole:input_type -> holdfast.v1.SetClusterRoleRequest
+	16, // 33: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
+	18, // 34: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
+	20, // 35: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
+	22, // 36: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
+	24, // 37: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
+	26, // 38: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
+	30, // 39: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
+	29, // 40: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
+	7,  // 41: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
+	9,  // 42: holdfast.v1.GlobalService.CancelDrill:output_type -> holdfast.v1.CancelDrillResponse
+	11, // 43: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
+	1,  // 44: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
+	3,  // 45: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
+	5,  // 46: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
+	32, // 47: holdfast.v1.GlobalService.SetRole:output_type -> holdfast.v1.SetClusterRoleResponse
+	33, // [33:48] is the sub-list for method output_type
+	18, // [18:33] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_global_proto_init() }
@@ -1978,7 +2088,7 @@ func file_api_holdfast_v1_global_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_global_proto_rawDesc), len(file_api_holdfast_v1_global_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

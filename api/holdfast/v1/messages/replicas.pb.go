@@ -6469,6 +6469,95 @@ func (x *LoadSample) GetPeak() int64 {
 	return 0
 }
 
+type RotateSiteKeyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RotateSiteKeyRequest) Reset() {
+	*x = RotateSiteKeyRequest{}
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RotateSiteKeyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RotateSiteKeyRequest) ProtoMessage() {}
+
+func (x *RotateSiteKeyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RotateSiteKeyRequest.ProtoReflect.Descriptor instead.
+func (*RotateSiteKeyRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{90}
+}
+
+func (x *RotateSiteKeyRequest) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+type RotateSiteKeyResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// For each site that still accepts the old key: why. The group keeps telling them.
+	Untold        []string `protobuf:"bytes,1,rep,name=untold,proto3" json:"untold,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RotateSiteKeyResponse) Reset() {
+	*x = RotateSiteKeyResponse{}
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RotateSiteKeyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RotateSiteKeyResponse) ProtoMessage() {}
+
+func (x *RotateSiteKeyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_replicas_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RotateSiteKeyResponse.ProtoReflect.Descriptor instead.
+func (*RotateSiteKeyResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_replicas_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *RotateSiteKeyResponse) GetUntold() []string {
+	if x != nil {
+		return x.Untold
+	}
+	return nil
+}
+
 var File_api_holdfast_v1_replicas_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
@@ -6997,13 +7086,18 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x05bytes\x18\x03 \x01(\x03R\x05bytes\x12\x16\n" +
 	"\x06writes\x18\x04 \x01(\x03R\x06writes\x12\x16\n" +
 	"\x06logged\x18\x05 \x01(\x03R\x06logged\x12\x12\n" +
-	"\x04peak\x18\x06 \x01(\x03R\x04peak2\xf6\x02\n" +
+	"\x04peak\x18\x06 \x01(\x03R\x04peak\",\n" +
+	"\x14RotateSiteKeyRequest\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\"/\n" +
+	"\x15RotateSiteKeyResponse\x12\x16\n" +
+	"\x06untold\x18\x01 \x03(\tR\x06untold2\xca\x03\n" +
 	"\vSiteService\x12J\n" +
 	"\x04List\x12\x1d.holdfast.v1.ListSitesRequest\x1a\x1e.holdfast.v1.ListSitesResponse\"\x03\x90\x02\x01\x12I\n" +
 	"\x06Invite\x12\x1e.holdfast.v1.InviteSiteRequest\x1a\x1f.holdfast.v1.InviteSiteResponse\x12C\n" +
 	"\x04Pair\x12\x1c.holdfast.v1.PairSiteRequest\x1a\x1d.holdfast.v1.PairSiteResponse\x12I\n" +
 	"\x06Unpair\x12\x1e.holdfast.v1.UnpairSiteRequest\x1a\x1f.holdfast.v1.UnpairSiteResponse\x12@\n" +
-	"\x03Set\x12\x1b.holdfast.v1.SetSiteRequest\x1a\x1c.holdfast.v1.SetSiteResponse2\xa6\x0f\n" +
+	"\x03Set\x12\x1b.holdfast.v1.SetSiteRequest\x1a\x1c.holdfast.v1.SetSiteResponse\x12R\n" +
+	"\tRotateKey\x12!.holdfast.v1.RotateSiteKeyRequest\x1a\".holdfast.v1.RotateSiteKeyResponse2\xa6\x0f\n" +
 	"\x0eReplicaService\x12P\n" +
 	"\x04List\x12 .holdfast.v1.ListReplicasRequest\x1a!.holdfast.v1.ListReplicasResponse\"\x03\x90\x02\x01\x12N\n" +
 	"\x04Show\x12\x1f.holdfast.v1.ShowReplicaRequest\x1a .holdfast.v1.ShowReplicaResponse\"\x03\x90\x02\x01\x12O\n" +
@@ -7053,7 +7147,7 @@ func file_api_holdfast_v1_replicas_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_replicas_proto_rawDescData
 }
 
-var file_api_holdfast_v1_replicas_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_api_holdfast_v1_replicas_proto_msgTypes = make([]protoimpl.MessageInfo, 93)
 var file_api_holdfast_v1_replicas_proto_goTypes = []any{
 	(*SiteIdentity)(nil),                  // 0: holdfast.v1.SiteIdentity
 	(*SiteInfo)(nil),                      // 1: holdfast.v1.SiteInfo
@@ -7145,62 +7239,64 @@ var file_api_holdfast_v1_replicas_proto_goTypes = []any{
 	(*AdviseRequest)(nil),                 // 87: holdfast.v1.AdviseRequest
 	(*AdviseResponse)(nil),                // 88: holdfast.v1.AdviseResponse
 	(*LoadSample)(nil),                    // 89: holdfast.v1.LoadSample
-	nil,                                   // 90: holdfast.v1.PledgeReplicaResponse.BehindEntry
-	(*timestamppb.Timestamp)(nil),         // 91: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),           // 92: google.protobuf.Duration
-	(*VolumeRules)(nil),                   // 93: holdfast.v1.VolumeRules
-	(*SnapshotInfo)(nil),                  // 94: holdfast.v1.SnapshotInfo
+	(*RotateSiteKeyRequest)(nil),          // 90: holdfast.v1.RotateSiteKeyRequest
+	(*RotateSiteKeyResponse)(nil),         // 91: holdfast.v1.RotateSiteKeyResponse
+	nil,                                   // 92: holdfast.v1.PledgeReplicaResponse.BehindEntry
+	(*timestamppb.Timestamp)(nil),         // 93: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),           // 94: google.protobuf.Duration
+	(*VolumeRules)(nil),                   // 95: holdfast.v1.VolumeRules
+	(*SnapshotInfo)(nil),                  // 96: holdfast.v1.SnapshotInfo
 }
 var file_api_holdfast_v1_replicas_proto_depIdxs = []int32{
-	91,  // 0: holdfast.v1.SiteInfo.paired:type_name -> google.protobuf.Timestamp
+	93,  // 0: holdfast.v1.SiteInfo.paired:type_name -> google.protobuf.Timestamp
 	1,   // 1: holdfast.v1.ListSitesResponse.sites:type_name -> holdfast.v1.SiteInfo
 	0,   // 2: holdfast.v1.InviteSiteRequest.site:type_name -> holdfast.v1.SiteIdentity
-	92,  // 3: holdfast.v1.InviteSiteRequest.valid:type_name -> google.protobuf.Duration
-	91,  // 4: holdfast.v1.InviteSiteResponse.expires:type_name -> google.protobuf.Timestamp
+	94,  // 3: holdfast.v1.InviteSiteRequest.valid:type_name -> google.protobuf.Duration
+	93,  // 4: holdfast.v1.InviteSiteResponse.expires:type_name -> google.protobuf.Timestamp
 	1,   // 5: holdfast.v1.InviteSiteResponse.site:type_name -> holdfast.v1.SiteInfo
 	0,   // 6: holdfast.v1.PairSiteRequest.site:type_name -> holdfast.v1.SiteIdentity
 	1,   // 7: holdfast.v1.PairSiteResponse.local:type_name -> holdfast.v1.SiteInfo
 	1,   // 8: holdfast.v1.PairSiteResponse.remote:type_name -> holdfast.v1.SiteInfo
 	1,   // 9: holdfast.v1.SetSiteResponse.site:type_name -> holdfast.v1.SiteInfo
-	90,  // 10: holdfast.v1.PledgeReplicaResponse.behind:type_name -> holdfast.v1.PledgeReplicaResponse.BehindEntry
+	92,  // 10: holdfast.v1.PledgeReplicaResponse.behind:type_name -> holdfast.v1.PledgeReplicaResponse.BehindEntry
 	18,  // 11: holdfast.v1.ReplicaInfo.volumes:type_name -> holdfast.v1.ReplicaVolume
-	92,  // 12: holdfast.v1.ReplicaInfo.log_full_in:type_name -> google.protobuf.Duration
-	91,  // 13: holdfast.v1.ReplicaInfo.last_write:type_name -> google.protobuf.Timestamp
+	94,  // 12: holdfast.v1.ReplicaInfo.log_full_in:type_name -> google.protobuf.Duration
+	93,  // 13: holdfast.v1.ReplicaInfo.last_write:type_name -> google.protobuf.Timestamp
 	19,  // 14: holdfast.v1.ReplicaInfo.members:type_name -> holdfast.v1.ReplicaMember
 	23,  // 15: holdfast.v1.ReplicaInfo.checkpoints:type_name -> holdfast.v1.ReplicaCheckpoint
 	24,  // 16: holdfast.v1.ReplicaInfo.branch:type_name -> holdfast.v1.ReplicaBranch
-	91,  // 17: holdfast.v1.ReplicaInfo.kept:type_name -> google.protobuf.Timestamp
+	93,  // 17: holdfast.v1.ReplicaInfo.kept:type_name -> google.protobuf.Timestamp
 	20,  // 18: holdfast.v1.ReplicaInfo.settings:type_name -> holdfast.v1.ReplicaSettings
 	17,  // 19: holdfast.v1.ReplicaInfo.fitness:type_name -> holdfast.v1.ReplicaFitness
 	15,  // 20: holdfast.v1.ReplicaInfo.replay:type_name -> holdfast.v1.ReplicaReplay
 	19,  // 21: holdfast.v1.ReplicaInfo.bunkers:type_name -> holdfast.v1.ReplicaMember
-	92,  // 22: holdfast.v1.ReplicaReplay.missing:type_name -> google.protobuf.Duration
+	94,  // 22: holdfast.v1.ReplicaReplay.missing:type_name -> google.protobuf.Duration
 	24,  // 23: holdfast.v1.ReplicaConflict.here:type_name -> holdfast.v1.ReplicaBranch
 	24,  // 24: holdfast.v1.ReplicaConflict.there:type_name -> holdfast.v1.ReplicaBranch
-	92,  // 25: holdfast.v1.ReplicaFitness.age:type_name -> google.protobuf.Duration
+	94,  // 25: holdfast.v1.ReplicaFitness.age:type_name -> google.protobuf.Duration
 	20,  // 26: holdfast.v1.ReplicaMember.settings:type_name -> holdfast.v1.ReplicaSettings
-	92,  // 27: holdfast.v1.ReplicaMember.behind:type_name -> google.protobuf.Duration
-	92,  // 28: holdfast.v1.ReplicaMember.remaining:type_name -> google.protobuf.Duration
+	94,  // 27: holdfast.v1.ReplicaMember.behind:type_name -> google.protobuf.Duration
+	94,  // 28: holdfast.v1.ReplicaMember.remaining:type_name -> google.protobuf.Duration
 	22,  // 29: holdfast.v1.ReplicaMember.traffic:type_name -> holdfast.v1.ReplicaTraffic
 	25,  // 30: holdfast.v1.ReplicaMember.verification:type_name -> holdfast.v1.ReplicaVerification
 	17,  // 31: holdfast.v1.ReplicaMember.fitness:type_name -> holdfast.v1.ReplicaFitness
 	16,  // 32: holdfast.v1.ReplicaMember.conflict:type_name -> holdfast.v1.ReplicaConflict
-	92,  // 33: holdfast.v1.ReplicaSettings.high_lag:type_name -> google.protobuf.Duration
+	94,  // 33: holdfast.v1.ReplicaSettings.high_lag:type_name -> google.protobuf.Duration
 	21,  // 34: holdfast.v1.ReplicaSettings.windows:type_name -> holdfast.v1.BandwidthWindow
-	92,  // 35: holdfast.v1.ReplicaSettings.timeout:type_name -> google.protobuf.Duration
-	92,  // 36: holdfast.v1.ReplicaTraffic.round_trip:type_name -> google.protobuf.Duration
-	91,  // 37: holdfast.v1.ReplicaCheckpoint.time:type_name -> google.protobuf.Timestamp
-	91,  // 38: holdfast.v1.ReplicaBranch.last_write:type_name -> google.protobuf.Timestamp
-	91,  // 39: holdfast.v1.ReplicaVerification.started:type_name -> google.protobuf.Timestamp
-	91,  // 40: holdfast.v1.ReplicaVerification.ended:type_name -> google.protobuf.Timestamp
+	94,  // 35: holdfast.v1.ReplicaSettings.timeout:type_name -> google.protobuf.Duration
+	94,  // 36: holdfast.v1.ReplicaTraffic.round_trip:type_name -> google.protobuf.Duration
+	93,  // 37: holdfast.v1.ReplicaCheckpoint.time:type_name -> google.protobuf.Timestamp
+	93,  // 38: holdfast.v1.ReplicaBranch.last_write:type_name -> google.protobuf.Timestamp
+	93,  // 39: holdfast.v1.ReplicaVerification.started:type_name -> google.protobuf.Timestamp
+	93,  // 40: holdfast.v1.ReplicaVerification.ended:type_name -> google.protobuf.Timestamp
 	26,  // 41: holdfast.v1.ReplicaVerification.differences:type_name -> holdfast.v1.ReplicaDifference
 	14,  // 42: holdfast.v1.ListReplicasResponse.replicas:type_name -> holdfast.v1.ReplicaInfo
 	14,  // 43: holdfast.v1.ShowReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
 	20,  // 44: holdfast.v1.NewSecondary.settings:type_name -> holdfast.v1.ReplicaSettings
-	93,  // 45: holdfast.v1.NewSecondary.rules:type_name -> holdfast.v1.VolumeRules
-	93,  // 46: holdfast.v1.NewSecondary.log_rules:type_name -> holdfast.v1.VolumeRules
+	95,  // 45: holdfast.v1.NewSecondary.rules:type_name -> holdfast.v1.VolumeRules
+	95,  // 46: holdfast.v1.NewSecondary.log_rules:type_name -> holdfast.v1.VolumeRules
 	31,  // 47: holdfast.v1.CreateReplicaRequest.secondaries:type_name -> holdfast.v1.NewSecondary
-	93,  // 48: holdfast.v1.CreateReplicaRequest.log_rules:type_name -> holdfast.v1.VolumeRules
+	95,  // 48: holdfast.v1.CreateReplicaRequest.log_rules:type_name -> holdfast.v1.VolumeRules
 	14,  // 49: holdfast.v1.CreateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
 	31,  // 50: holdfast.v1.AddSecondaryRequest.secondary:type_name -> holdfast.v1.NewSecondary
 	14,  // 51: holdfast.v1.AddSecondaryResponse.replica:type_name -> holdfast.v1.ReplicaInfo
@@ -7214,96 +7310,98 @@ var file_api_holdfast_v1_replicas_proto_depIdxs = []int32{
 	14,  // 59: holdfast.v1.StopReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
 	23,  // 60: holdfast.v1.CreateCheckpointResponse.checkpoint:type_name -> holdfast.v1.ReplicaCheckpoint
 	14,  // 61: holdfast.v1.MigrateReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	92,  // 62: holdfast.v1.MigrateReplicaResponse.held:type_name -> google.protobuf.Duration
+	94,  // 62: holdfast.v1.MigrateReplicaResponse.held:type_name -> google.protobuf.Duration
 	14,  // 63: holdfast.v1.TakeoverReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	91,  // 64: holdfast.v1.TakeoverReplicaResponse.last_write:type_name -> google.protobuf.Timestamp
-	94,  // 65: holdfast.v1.SnapshotReplicaResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
+	93,  // 64: holdfast.v1.TakeoverReplicaResponse.last_write:type_name -> google.protobuf.Timestamp
+	96,  // 65: holdfast.v1.SnapshotReplicaResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
 	19,  // 66: holdfast.v1.VerifyReplicaResponse.member:type_name -> holdfast.v1.ReplicaMember
 	14,  // 67: holdfast.v1.RepairReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
 	14,  // 68: holdfast.v1.AcceptReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
 	14,  // 69: holdfast.v1.ResyncReplicaResponse.replica:type_name -> holdfast.v1.ReplicaInfo
-	92,  // 70: holdfast.v1.RegisterApplicationRequest.deliver_timeout:type_name -> google.protobuf.Duration
-	92,  // 71: holdfast.v1.SendMessageRequest.freeze_timeout:type_name -> google.protobuf.Duration
-	92,  // 72: holdfast.v1.ReceiveMessageRequest.wait:type_name -> google.protobuf.Duration
+	94,  // 70: holdfast.v1.RegisterApplicationRequest.deliver_timeout:type_name -> google.protobuf.Duration
+	94,  // 71: holdfast.v1.SendMessageRequest.freeze_timeout:type_name -> google.protobuf.Duration
+	94,  // 72: holdfast.v1.ReceiveMessageRequest.wait:type_name -> google.protobuf.Duration
 	84,  // 73: holdfast.v1.MessageStatusResponse.applications:type_name -> holdfast.v1.MessageApplication
-	91,  // 74: holdfast.v1.AdviseRequest.since:type_name -> google.protobuf.Timestamp
+	93,  // 74: holdfast.v1.AdviseRequest.since:type_name -> google.protobuf.Timestamp
 	89,  // 75: holdfast.v1.AdviseResponse.samples:type_name -> holdfast.v1.LoadSample
-	91,  // 76: holdfast.v1.LoadSample.time:type_name -> google.protobuf.Timestamp
-	92,  // 77: holdfast.v1.LoadSample.length:type_name -> google.protobuf.Duration
+	93,  // 76: holdfast.v1.LoadSample.time:type_name -> google.protobuf.Timestamp
+	94,  // 77: holdfast.v1.LoadSample.length:type_name -> google.protobuf.Duration
 	2,   // 78: holdfast.v1.SiteService.List:input_type -> holdfast.v1.ListSitesRequest
 	4,   // 79: holdfast.v1.SiteService.Invite:input_type -> holdfast.v1.InviteSiteRequest
 	6,   // 80: holdfast.v1.SiteService.Pair:input_type -> holdfast.v1.PairSiteRequest
 	8,   // 81: holdfast.v1.SiteService.Unpair:input_type -> holdfast.v1.UnpairSiteRequest
 	10,  // 82: holdfast.v1.SiteService.Set:input_type -> holdfast.v1.SetSiteRequest
-	27,  // 83: holdfast.v1.ReplicaService.List:input_type -> holdfast.v1.ListReplicasRequest
-	29,  // 84: holdfast.v1.ReplicaService.Show:input_type -> holdfast.v1.ShowReplicaRequest
-	32,  // 85: holdfast.v1.ReplicaService.Create:input_type -> holdfast.v1.CreateReplicaRequest
-	34,  // 86: holdfast.v1.ReplicaService.Delete:input_type -> holdfast.v1.DeleteReplicaRequest
-	36,  // 87: holdfast.v1.ReplicaService.AddSecondary:input_type -> holdfast.v1.AddSecondaryRequest
-	38,  // 88: holdfast.v1.ReplicaService.RemoveSecondary:input_type -> holdfast.v1.RemoveSecondaryRequest
-	40,  // 89: holdfast.v1.ReplicaService.AddVolumes:input_type -> holdfast.v1.AddReplicaVolumesRequest
-	42,  // 90: holdfast.v1.ReplicaService.RemoveVolumes:input_type -> holdfast.v1.RemoveReplicaVolumesRequest
-	44,  // 91: holdfast.v1.ReplicaService.Resize:input_type -> holdfast.v1.ResizeReplicaRequest
-	46,  // 92: holdfast.v1.ReplicaService.Set:input_type -> holdfast.v1.SetReplicaRequest
-	48,  // 93: holdfast.v1.ReplicaService.Pause:input_type -> holdfast.v1.PauseReplicaRequest
-	50,  // 94: holdfast.v1.ReplicaService.Resume:input_type -> holdfast.v1.ResumeReplicaRequest
-	52,  // 95: holdfast.v1.ReplicaService.Stop:input_type -> holdfast.v1.StopReplicaRequest
-	54,  // 96: holdfast.v1.ReplicaService.CreateCheckpoint:input_type -> holdfast.v1.CreateCheckpointRequest
-	56,  // 97: holdfast.v1.ReplicaService.DeleteCheckpoint:input_type -> holdfast.v1.DeleteCheckpointRequest
-	58,  // 98: holdfast.v1.ReplicaService.Migrate:input_type -> holdfast.v1.MigrateReplicaRequest
-	60,  // 99: holdfast.v1.ReplicaService.Takeover:input_type -> holdfast.v1.TakeoverReplicaRequest
-	62,  // 100: holdfast.v1.ReplicaService.Snapshot:input_type -> holdfast.v1.SnapshotReplicaRequest
-	64,  // 101: holdfast.v1.ReplicaService.Verify:input_type -> holdfast.v1.VerifyReplicaRequest
-	66,  // 102: holdfast.v1.ReplicaService.Repair:input_type -> holdfast.v1.RepairReplicaRequest
-	70,  // 103: holdfast.v1.ReplicaService.Resync:input_type -> holdfast.v1.ResyncReplicaRequest
-	68,  // 104: holdfast.v1.ReplicaService.Accept:input_type -> holdfast.v1.AcceptReplicaRequest
-	12,  // 105: holdfast.v1.ReplicaService.Pledge:input_type -> holdfast.v1.PledgeReplicaRequest
-	72,  // 106: holdfast.v1.MessageService.Register:input_type -> holdfast.v1.RegisterApplicationRequest
-	74,  // 107: holdfast.v1.MessageService.Unregister:input_type -> holdfast.v1.UnregisterApplicationRequest
-	76,  // 108: holdfast.v1.MessageService.Send:input_type -> holdfast.v1.SendMessageRequest
-	78,  // 109: holdfast.v1.MessageService.Receive:input_type -> holdfast.v1.ReceiveMessageRequest
-	80,  // 110: holdfast.v1.MessageService.Unfreeze:input_type -> holdfast.v1.UnfreezeReplicaRequest
-	82,  // 111: holdfast.v1.MessageService.Status:input_type -> holdfast.v1.MessageStatusRequest
-	85,  // 112: holdfast.v1.LoadService.Collect:input_type -> holdfast.v1.CollectLoadRequest
-	87,  // 113: holdfast.v1.LoadService.Advise:input_type -> holdfast.v1.AdviseRequest
-	3,   // 114: holdfast.v1.SiteService.List:output_type -> holdfast.v1.ListSitesResponse
-	5,   // 115: holdfast.v1.SiteService.Invite:output_type -> holdfast.v1.InviteSiteResponse
-	7,   // 116: holdfast.v1.SiteService.Pair:output_type -> holdfast.v1.PairSiteResponse
-	9,   // 117: holdfast.v1.SiteService.Unpair:output_type -> holdfast.v1.UnpairSiteResponse
-	11,  // 118: holdfast.v1.SiteService.Set:output_type -> holdfast.v1.SetSiteResponse
-	28,  // 119: holdfast.v1.ReplicaService.List:output_type -> holdfast.v1.ListReplicasResponse
-	30,  // 120: holdfast.v1.ReplicaService.Show:output_type -> holdfast.v1.ShowReplicaResponse
-	33,  // 121: holdfast.v1.ReplicaService.Create:output_type -> holdfast.v1.CreateReplicaResponse
-	35,  // 122: holdfast.v1.ReplicaService.Delete:output_type -> holdfast.v1.DeleteReplicaResponse
-	37,  // 123: holdfast.v1.ReplicaService.AddSecondary:output_type -> holdfast.v1.AddSecondaryResponse
-	39,  // 124: holdfast.v1.ReplicaService.RemoveSecondary:output_type -> holdfast.v1.RemoveSecondaryResponse
-	41,  // 125: holdfast.v1.ReplicaService.AddVolumes:output_type -> holdfast.v1.AddReplicaVolumesResponse
-	43,  // 126: holdfast.v1.ReplicaService.RemoveVolumes:output_type -> holdfast.v1.RemoveReplicaVolumesResponse
-	45,  // 127: holdfast.v1.ReplicaService.Resize:output_type -> holdfast.v1.ResizeReplicaResponse
-	47,  // 128: holdfast.v1.ReplicaService.Set:output_type -> holdfast.v1.SetReplicaResponse
-	49,  // 129: holdfast.v1.ReplicaService.Pause:output_type -> holdfast.v1.PauseReplicaResponse
-	51,  // 130: holdfast.v1.ReplicaService.Resume:output_type -> holdfast.v1.ResumeReplicaResponse
-	53,  // 131: holdfast.v1.ReplicaService.Stop:output_type -> holdfast.v1.StopReplicaResponse
-	55,  // 132: holdfast.v1.ReplicaService.CreateCheckpoint:output_type -> holdfast.v1.CreateCheckpointResponse
-	57,  // 133: holdfast.v1.ReplicaService.DeleteCheckpoint:output_type -> holdfast.v1.DeleteCheckpointResponse
-	59,  // 134: holdfast.v1.ReplicaService.Migrate:output_type -> holdfast.v1.MigrateReplicaResponse
-	61,  // 135: holdfast.v1.ReplicaService.Takeover:output_type -> holdfast.v1.TakeoverReplicaResponse
-	63,  // 136: holdfast.v1.ReplicaService.Snapshot:output_type -> holdfast.v1.SnapshotReplicaResponse
-	65,  // 137: holdfast.v1.ReplicaService.Verify:output_type -> holdfast.v1.VerifyReplicaResponse
-	67,  // 138: holdfast.v1.ReplicaService.Repair:output_type -> holdfast.v1.RepairReplicaResponse
-	71,  // 139: holdfast.v1.ReplicaService.Resync:output_type -> holdfast.v1.ResyncReplicaResponse
-	69,  // 140: holdfast.v1.ReplicaService.Accept:output_type -> holdfast.v1.AcceptReplicaResponse
-	13,  // 141: holdfast.v1.ReplicaService.Pledge:output_type -> holdfast.v1.PledgeReplicaResponse
-	73,  // 142: holdfast.v1.MessageService.Register:output_type -> holdfast.v1.RegisterApplicationResponse
-	75,  // 143: holdfast.v1.MessageService.Unregister:output_type -> holdfast.v1.UnregisterApplicationResponse
-	77,  // 144: holdfast.v1.MessageService.Send:output_type -> holdfast.v1.SendMessageResponse
-	79,  // 145: holdfast.v1.MessageService.Receive:output_type -> holdfast.v1.ReceiveMessageResponse
-	81,  // 146: holdfast.v1.MessageService.Unfreeze:output_type -> holdfast.v1.UnfreezeReplicaResponse
-	83,  // 147: holdfast.v1.MessageService.Status:output_type -> holdfast.v1.MessageStatusResponse
-	86,  // 148: holdfast.v1.LoadService.Collect:output_type -> holdfast.v1.CollectLoadResponse
-	88,  // 149: holdfast.v1.LoadService.Advise:output_type -> holdfast.v1.AdviseResponse
-	114, // [114:150] is the sub-list for method output_type
-	78,  // [78:114] is the sub-list for method input_type
+	90,  // 83: holdfast.v1.SiteService.RotateKey:input_type -> holdfast.v1.RotateSiteKeyRequest
+	27,  // 84: holdfast.v1.ReplicaService.List:input_type -> holdfast.v1.ListReplicasRequest
+	29,  // 85: holdfast.v1.ReplicaService.Show:input_type -> holdfast.v1.ShowReplicaRequest
+	32,  // 86: holdfast.v1.ReplicaService.Create:input_type -> holdfast.v1.CreateReplicaRequest
+	34,  // 87: holdfast.v1.ReplicaService.Delete:input_type -> holdfast.v1.DeleteReplicaRequest
+	36,  // 88: holdfast.v1.ReplicaService.AddSecondary:input_type -> holdfast.v1.AddSecondaryRequest
+	38,  // 89: holdfast.v1.ReplicaService.RemoveSecondary:input_type -> holdfast.v1.RemoveSecondaryRequest
+	40,  // 90: holdfast.v1.ReplicaService.AddVolumes:input_type -> holdfast.v1.AddReplicaVolumesRequest
+	42,  // 91: holdfast.v1.ReplicaService.RemoveVolumes:input_type -> holdfast.v1.RemoveReplicaVolumesRequest
+	44,  // 92: holdfast.v1.ReplicaService.Resize:input_type -> holdfast.v1.ResizeReplicaRequest
+	46,  // 93: holdfast.v1.ReplicaService.Set:input_type -> holdfast.v1.SetReplicaRequest
+	48,  // 94: holdfast.v1.ReplicaService.Pause:input_type -> holdfast.v1.PauseReplicaRequest
+	50,  // 95: holdfast.v1.ReplicaService.Resume:input_type -> holdfast.v1.ResumeReplicaRequest
+	52,  // 96: holdfast.v1.ReplicaService.Stop:input_type -> holdfast.v1.StopReplicaRequest
+	54,  // 97: holdfast.v1.ReplicaService.CreateCheckpoint:input_type -> holdfast.v1.CreateCheckpointRequest
+	56,  // 98: holdfast.v1.ReplicaService.DeleteCheckpoint:input_type -> holdfast.v1.DeleteCheckpointRequest
+	58,  // 99: holdfast.v1.ReplicaService.Migrate:input_type -> holdfast.v1.MigrateReplicaRequest
+	60,  // 100: holdfast.v1.ReplicaService.Takeover:input_type -> holdfast.v1.TakeoverReplicaRequest
+	62,  // 101: holdfast.v1.ReplicaService.Snapshot:input_type -> holdfast.v1.SnapshotReplicaRequest
+	64,  // 102: holdfast.v1.ReplicaService.Verify:input_type -> holdfast.v1.VerifyReplicaRequest
+	66,  // 103: holdfast.v1.ReplicaService.Repair:input_type -> holdfast.v1.RepairReplicaRequest
+	70,  // 104: holdfast.v1.ReplicaService.Resync:input_type -> holdfast.v1.ResyncReplicaRequest
+	68,  // 105: holdfast.v1.ReplicaService.Accept:input_type -> holdfast.v1.AcceptReplicaRequest
+	12,  // 106: holdfast.v1.ReplicaService.Pledge:input_type -> holdfast.v1.PledgeReplicaRequest
+	72,  // 107: holdfast.v1.MessageService.Register:input_type -> holdfast.v1.RegisterApplicationRequest
+	74,  // 108: holdfast.v1.MessageService.Unregister:input_type -> holdfast.v1.UnregisterApplicationRequest
+	76,  // 109: holdfast.v1.MessageService.Send:input_type -> holdfast.v1.SendMessageRequest
+	78,  // 110: holdfast.v1.MessageService.Receive:input_type -> holdfast.v1.ReceiveMessageRequest
+	80,  // 111: holdfast.v1.MessageService.Unfreeze:input_type -> holdfast.v1.UnfreezeReplicaRequest
+	82,  // 112: holdfast.v1.MessageService.Status:input_type -> holdfast.v1.MessageStatusRequest
+	85,  // 113: holdfast.v1.LoadService.Collect:input_type -> holdfast.v1.CollectLoadRequest
+	87,  // 114: holdfast.v1.LoadService.Advise:input_type -> holdfast.v1.AdviseRequest
+	3,   // 115: holdfast.v1.SiteService.List:output_type -> holdfast.v1.ListSitesResponse
+	5,   // 116: holdfast.v1.SiteService.Invite:output_type -> holdfast.v1.InviteSiteResponse
+	7,   // 117: holdfast.v1.SiteService.Pair:output_type -> holdfast.v1.PairSiteResponse
+	9,   // 118: holdfast.v1.SiteService.Unpair:output_type -> holdfast.v1.UnpairSiteResponse
+	11,  // 119: holdfast.v1.SiteService.Set:output_type -> holdfast.v1.SetSiteResponse
+	91,  // 120: holdfast.v1.SiteService.RotateKey:output_type -> holdfast.v1.RotateSiteKeyResponse
+	28,  // 121: holdfast.v1.ReplicaService.List:output_type -> holdfast.v1.ListReplicasResponse
+	30,  // 122: holdfast.v1.ReplicaService.Show:output_type -> holdfast.v1.ShowReplicaResponse
+	33,  // 123: holdfast.v1.ReplicaService.Create:output_type -> holdfast.v1.CreateReplicaResponse
+	35,  // 124: holdfast.v1.ReplicaService.Delete:output_type -> holdfast.v1.DeleteReplicaResponse
+	37,  // 125: holdfast.v1.ReplicaService.AddSecondary:output_type -> holdfast.v1.AddSecondaryResponse
+	39,  // 126: holdfast.v1.ReplicaService.RemoveSecondary:output_type -> holdfast.v1.RemoveSecondaryResponse
+	41,  // 127: holdfast.v1.ReplicaService.AddVolumes:output_type -> holdfast.v1.AddReplicaVolumesResponse
+	43,  // 128: holdfast.v1.ReplicaService.RemoveVolumes:output_type -> holdfast.v1.RemoveReplicaVolumesResponse
+	45,  // 129: holdfast.v1.ReplicaService.Resize:output_type -> holdfast.v1.ResizeReplicaResponse
+	47,  // 130: holdfast.v1.ReplicaService.Set:output_type -> holdfast.v1.SetReplicaResponse
+	49,  // 131: holdfast.v1.ReplicaService.Pause:output_type -> holdfast.v1.PauseReplicaResponse
+	51,  // 132: holdfast.v1.ReplicaService.Resume:output_type -> holdfast.v1.ResumeReplicaResponse
+	53,  // 133: holdfast.v1.ReplicaService.Stop:output_type -> holdfast.v1.StopReplicaResponse
+	55,  // 134: holdfast.v1.ReplicaService.CreateCheckpoint:output_type -> holdfast.v1.CreateCheckpointResponse
+	57,  // 135: holdfast.v1.ReplicaService.DeleteCheckpoint:output_type -> holdfast.v1.DeleteCheckpointResponse
+	59,  // 136: holdfast.v1.ReplicaService.Migrate:output_type -> holdfast.v1.MigrateReplicaResponse
+	61,  // 137: holdfast.v1.ReplicaService.Takeover:output_type -> holdfast.v1.TakeoverReplicaResponse
+	63,  // 138: holdfast.v1.ReplicaService.Snapshot:output_type -> holdfast.v1.SnapshotReplicaResponse
+	65,  // 139: holdfast.v1.ReplicaService.Verify:output_type -> holdfast.v1.VerifyReplicaResponse
+	67,  // 140: holdfast.v1.ReplicaService.Repair:output_type -> holdfast.v1.RepairReplicaResponse
+	71,  // 141: holdfast.v1.ReplicaService.Resync:output_type -> holdfast.v1.ResyncReplicaResponse
+	69,  // 142: holdfast.v1.ReplicaService.Accept:output_type -> holdfast.v1.AcceptReplicaResponse
+	13,  // 143: holdfast.v1.ReplicaService.Pledge:output_type -> holdfast.v1.PledgeReplicaResponse
+	73,  // 144: holdfast.v1.MessageService.Register:output_type -> holdfast.v1.RegisterApplicationResponse
+	75,  // 145: holdfast.v1.MessageService.Unregister:output_type -> holdfast.v1.UnregisterApplicationResponse
+	77,  // 146: holdfast.v1.MessageService.Send:output_type -> holdfast.v1.SendMessageResponse
+	79,  // 147: holdfast.v1.MessageService.Receive:output_type -> holdfast.v1.ReceiveMessageResponse
+	81,  // 148: holdfast.v1.MessageService.Unfreeze:output_type -> holdfast.v1.UnfreezeReplicaResponse
+	83,  // 149: holdfast.v1.MessageService.Status:output_type -> holdfast.v1.MessageStatusResponse
+	86,  // 150: holdfast.v1.LoadService.Collect:output_type -> holdfast.v1.CollectLoadResponse
+	88,  // 151: holdfast.v1.LoadService.Advise:output_type -> holdfast.v1.AdviseResponse
+	115, // [115:152] is the sub-list for method output_type
+	78,  // [78:115] is the sub-list for method input_type
 	78,  // [78:78] is the sub-list for extension type_name
 	78,  // [78:78] is the sub-list for extension extendee
 	0,   // [0:78] is the sub-list for field type_name
@@ -7324,7 +7422,7 @@ func file_api_holdfast_v1_replicas_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_replicas_proto_rawDesc), len(file_api_holdfast_v1_replicas_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   91,
+			NumMessages:   93,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -662,6 +662,7 @@ const (
 	Rotatable_ROTATABLE_HEARTBEAT_KEY Rotatable = 1
 	Rotatable_ROTATABLE_AUTHORITY     Rotatable = 2
 	Rotatable_ROTATABLE_CERTIFICATES  Rotatable = 3
+	Rotatable_ROTATABLE_SITE_KEY      Rotatable = 4
 )
 
 // Enum value maps for Rotatable.
@@ -671,12 +672,14 @@ var (
 		1: "ROTATABLE_HEARTBEAT_KEY",
 		2: "ROTATABLE_AUTHORITY",
 		3: "ROTATABLE_CERTIFICATES",
+		4: "ROTATABLE_SITE_KEY",
 	}
 	Rotatable_value = map[string]int32{
 		"ROTATABLE_UNSPECIFIED":   0,
 		"ROTATABLE_HEARTBEAT_KEY": 1,
 		"ROTATABLE_AUTHORITY":     2,
 		"ROTATABLE_CERTIFICATES":  3,
+		"ROTATABLE_SITE_KEY":      4,
 	}
 )
 
@@ -12761,10 +12764,13 @@ type SecurityResponse struct {
 	Authority    *RotationInfo   `protobuf:"bytes,5,opt,name=authority,proto3" json:"authority,omitempty"`
 	Nodes        []*NodeSecurity `protobuf:"bytes,6,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// SHA-256 of the authority's public key.
-	AuthorityFingerprint string `protobuf:"bytes,7,opt,name=authority_fingerprint,json=authorityFingerprint,proto3" json:"authority_fingerprint,omitempty"`
-	AuthorityEndsMs      int64  `protobuf:"varint,8,opt,name=authority_ends_ms,json=authorityEndsMs,proto3" json:"authority_ends_ms,omitempty"`
-	unknownFields        protoimpl.UnknownFields
-	sizeCache            protoimpl.SizeCache
+	AuthorityFingerprint string        `protobuf:"bytes,7,opt,name=authority_fingerprint,json=authorityFingerprint,proto3" json:"authority_fingerprint,omitempty"`
+	AuthorityEndsMs      int64         `protobuf:"varint,8,opt,name=authority_ends_ms,json=authorityEndsMs,proto3" json:"authority_ends_ms,omitempty"`
+	Credentials          []*Credential `protobuf:"bytes,9,rep,name=credentials,proto3" json:"credentials,omitempty"`
+	// Unset: the cluster has no key towards other sites.
+	SiteKey       *RotationInfo `protobuf:"bytes,10,opt,name=site_key,json=siteKey,proto3" json:"site_key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecurityResponse) Reset() {
@@ -12853,6 +12859,20 @@ func (x *SecurityResponse) GetAuthorityEndsMs() int64 {
 	return 0
 }
 
+func (x *SecurityResponse) GetCredentials() []*Credential {
+	if x != nil {
+		return x.Credentials
+	}
+	return nil
+}
+
+func (x *SecurityResponse) GetSiteKey() *RotationInfo {
+	if x != nil {
+		return x.SiteKey
+	}
+	return nil
+}
+
 type RotationInfo struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Generation uint64                 `protobuf:"varint,1,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -12915,8 +12935,15 @@ type NodeSecurity struct {
 	HeartbeatKey      uint64                 `protobuf:"varint,5,opt,name=heartbeat_key,json=heartbeatKey,proto3" json:"heartbeat_key,omitempty"`
 	Authority         uint64                 `protobuf:"varint,6,opt,name=authority,proto3" json:"authority,omitempty"`
 	CertificateEndsMs int64                  `protobuf:"varint,7,opt,name=certificate_ends_ms,json=certificateEndsMs,proto3" json:"certificate_ends_ms,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// It has no key of the authority.
+	Keyless bool `protobuf:"varint,8,opt,name=keyless,proto3" json:"keyless,omitempty"`
+	// A public key (PKIX, DER) for which it waits for a certificate of this generation.
+	CertificateRequest    []byte `protobuf:"bytes,9,opt,name=certificate_request,json=certificateRequest,proto3" json:"certificate_request,omitempty"`
+	CertificateGeneration uint64 `protobuf:"varint,10,opt,name=certificate_generation,json=certificateGeneration,proto3" json:"certificate_generation,omitempty"`
+	// It is not a member now.
+	Absent        bool `protobuf:"varint,11,opt,name=absent,proto3" json:"absent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *NodeSecurity) Reset() {
@@ -12998,11 +13025,42 @@ func (x *NodeSecurity) GetCertificateEndsMs() int64 {
 	return 0
 }
 
+func (x *NodeSecurity) GetKeyless() bool {
+	if x != nil {
+		return x.Keyless
+	}
+	return false
+}
+
+func (x *NodeSecurity) GetCertificateRequest() []byte {
+	if x != nil {
+		return x.CertificateRequest
+	}
+	return nil
+}
+
+func (x *NodeSecurity) GetCertificateGeneration() uint64 {
+	if x != nil {
+		return x.CertificateGeneration
+	}
+	return 0
+}
+
+func (x *NodeSecurity) GetAbsent() bool {
+	if x != nil {
+		return x.Absent
+	}
+	return false
+}
+
 type RotateRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	What          Rotatable              `protobuf:"varint,1,opt,name=what,proto3,enum=holdfast.v1.Rotatable" json:"what,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state protoimpl.MessageState `protogen:"open.v1"`
+	What  Rotatable              `protobuf:"varint,1,opt,name=what,proto3,enum=holdfast.v1.Rotatable" json:"what,omitempty"`
+	// The certificate (DER) of an authority whose key the caller keeps: the present one for the nodes' certificates, or
+	// the next one. The caller answers each NodeSecurity.certificate_request with Certify.
+	OfflineAuthority []byte `protobuf:"bytes,2,opt,name=offline_authority,json=offlineAuthority,proto3" json:"offline_authority,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RotateRequest) Reset() {
@@ -13042,6 +13100,13 @@ func (x *RotateRequest) GetWhat() Rotatable {
 	return Rotatable_ROTATABLE_UNSPECIFIED
 }
 
+func (x *RotateRequest) GetOfflineAuthority() []byte {
+	if x != nil {
+		return x.OfflineAuthority
+	}
+	return nil
+}
+
 type RotateResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -13078,6 +13143,257 @@ func (*RotateResponse) Descriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{190}
 }
 
+// Credential is a certificate or a key.
+type Credential struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// authority, node, console, user, heartbeat, arbiter or site.
+	Kind string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Name string `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	// Unix milliseconds. 0: never.
+	EndsMs int64 `protobuf:"varint,3,opt,name=ends_ms,json=endsMs,proto3" json:"ends_ms,omitempty"`
+	// The cluster renews it.
+	Automatic bool `protobuf:"varint,4,opt,name=automatic,proto3" json:"automatic,omitempty"`
+	// How a person replaces it.
+	Advice        string `protobuf:"bytes,5,opt,name=advice,proto3" json:"advice,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Credential) Reset() {
+	*x = Credential{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Credential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Credential) ProtoMessage() {}
+
+func (x *Credential) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Credential.ProtoReflect.Descriptor instead.
+func (*Credential) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
+}
+
+func (x *Credential) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Credential) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Credential) GetEndsMs() int64 {
+	if x != nil {
+		return x.EndsMs
+	}
+	return 0
+}
+
+func (x *Credential) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
+}
+
+func (x *Credential) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
+type CertifyRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	// The node's certificate and that of its authority, PEM.
+	Certificates  []byte `protobuf:"bytes,2,opt,name=certificates,proto3" json:"certificates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CertifyRequest) Reset() {
+	*x = CertifyRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertifyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertifyRequest) ProtoMessage() {}
+
+func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertifyRequest.ProtoReflect.Descriptor instead.
+func (*CertifyRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
+}
+
+func (x *CertifyRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *CertifyRequest) GetCertificates() []byte {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+type CertifyResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CertifyResponse) Reset() {
+	*x = CertifyResponse{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CertifyResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CertifyResponse) ProtoMessage() {}
+
+func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CertifyResponse.ProtoReflect.Descriptor instead.
+func (*CertifyResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
+}
+
+type ReaddressRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names, and the addresses of all links in their order.
+	Nodes         []*Node `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReaddressRequest) Reset() {
+	*x = ReaddressRequest{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReaddressRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReaddressRequest) ProtoMessage() {}
+
+func (x *ReaddressRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReaddressRequest.ProtoReflect.Descriptor instead.
+func (*ReaddressRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
+}
+
+func (x *ReaddressRequest) GetNodes() []*Node {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+type ReaddressResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReaddressResponse) Reset() {
+	*x = ReaddressResponse{}
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReaddressResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReaddressResponse) ProtoMessage() {}
+
+func (x *ReaddressResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReaddressResponse.ProtoReflect.Descriptor instead.
+func (*ReaddressResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
+}
+
 type DestroyClusterRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The cluster's name, as a confirmation.
@@ -13088,7 +13404,7 @@ type DestroyClusterRequest struct {
 
 func (x *DestroyClusterRequest) Reset() {
 	*x = DestroyClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13100,7 +13416,7 @@ func (x *DestroyClusterRequest) String() string {
 func (*DestroyClusterRequest) ProtoMessage() {}
 
 func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[191]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13113,7 +13429,7 @@ func (x *DestroyClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterRequest.ProtoReflect.Descriptor instead.
 func (*DestroyClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{191}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *DestroyClusterRequest) GetName() string {
@@ -13131,7 +13447,7 @@ type DestroyClusterResponse struct {
 
 func (x *DestroyClusterResponse) Reset() {
 	*x = DestroyClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13143,7 +13459,7 @@ func (x *DestroyClusterResponse) String() string {
 func (*DestroyClusterResponse) ProtoMessage() {}
 
 func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[192]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13156,7 +13472,7 @@ func (x *DestroyClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DestroyClusterResponse.ProtoReflect.Descriptor instead.
 func (*DestroyClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{192}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
 }
 
 type SeedClusterRequest struct {
@@ -13167,7 +13483,7 @@ type SeedClusterRequest struct {
 
 func (x *SeedClusterRequest) Reset() {
 	*x = SeedClusterRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13179,7 +13495,7 @@ func (x *SeedClusterRequest) String() string {
 func (*SeedClusterRequest) ProtoMessage() {}
 
 func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[193]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13192,7 +13508,7 @@ func (x *SeedClusterRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterRequest.ProtoReflect.Descriptor instead.
 func (*SeedClusterRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{193}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
 }
 
 type SeedClusterResponse struct {
@@ -13203,7 +13519,7 @@ type SeedClusterResponse struct {
 
 func (x *SeedClusterResponse) Reset() {
 	*x = SeedClusterResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13215,7 +13531,7 @@ func (x *SeedClusterResponse) String() string {
 func (*SeedClusterResponse) ProtoMessage() {}
 
 func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[194]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13228,7 +13544,7 @@ func (x *SeedClusterResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SeedClusterResponse.ProtoReflect.Descriptor instead.
 func (*SeedClusterResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{194}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
 }
 
 type BackupRequest struct {
@@ -13241,7 +13557,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13253,7 +13569,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[195]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13266,7 +13582,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{195}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *BackupRequest) GetAuthority() *Sealing {
@@ -13290,7 +13606,7 @@ type Sealing struct {
 
 func (x *Sealing) Reset() {
 	*x = Sealing{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13302,7 +13618,7 @@ func (x *Sealing) String() string {
 func (*Sealing) ProtoMessage() {}
 
 func (x *Sealing) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[196]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13315,7 +13631,7 @@ func (x *Sealing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sealing.ProtoReflect.Descriptor instead.
 func (*Sealing) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{196}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *Sealing) GetKey() []byte {
@@ -13350,7 +13666,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13362,7 +13678,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[197]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13375,7 +13691,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{197}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *BackupResponse) GetSource() *Source {
@@ -13400,7 +13716,7 @@ type SnapshotRequest struct {
 
 func (x *SnapshotRequest) Reset() {
 	*x = SnapshotRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13412,7 +13728,7 @@ func (x *SnapshotRequest) String() string {
 func (*SnapshotRequest) ProtoMessage() {}
 
 func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[198]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13425,7 +13741,7 @@ func (x *SnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRequest.ProtoReflect.Descriptor instead.
 func (*SnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{198}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{203}
 }
 
 type SnapshotResponse struct {
@@ -13439,7 +13755,7 @@ type SnapshotResponse struct {
 
 func (x *SnapshotResponse) Reset() {
 	*x = SnapshotResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13451,7 +13767,7 @@ func (x *SnapshotResponse) String() string {
 func (*SnapshotResponse) ProtoMessage() {}
 
 func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[199]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13464,7 +13780,7 @@ func (x *SnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotResponse.ProtoReflect.Descriptor instead.
 func (*SnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{199}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *SnapshotResponse) GetSource() *Source {
@@ -13489,7 +13805,7 @@ type ListUsersRequest struct {
 
 func (x *ListUsersRequest) Reset() {
 	*x = ListUsersRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13501,7 +13817,7 @@ func (x *ListUsersRequest) String() string {
 func (*ListUsersRequest) ProtoMessage() {}
 
 func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[200]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13514,7 +13830,7 @@ func (x *ListUsersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersRequest.ProtoReflect.Descriptor instead.
 func (*ListUsersRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{200}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{205}
 }
 
 type ListUsersResponse struct {
@@ -13527,7 +13843,7 @@ type ListUsersResponse struct {
 
 func (x *ListUsersResponse) Reset() {
 	*x = ListUsersResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13539,7 +13855,7 @@ func (x *ListUsersResponse) String() string {
 func (*ListUsersResponse) ProtoMessage() {}
 
 func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[201]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13552,7 +13868,7 @@ func (x *ListUsersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListUsersResponse.ProtoReflect.Descriptor instead.
 func (*ListUsersResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{201}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ListUsersResponse) GetSource() *Source {
@@ -13580,7 +13896,7 @@ type SetUserRequest struct {
 
 func (x *SetUserRequest) Reset() {
 	*x = SetUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13592,7 +13908,7 @@ func (x *SetUserRequest) String() string {
 func (*SetUserRequest) ProtoMessage() {}
 
 func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[202]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13605,7 +13921,7 @@ func (x *SetUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserRequest.ProtoReflect.Descriptor instead.
 func (*SetUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{202}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *SetUserRequest) GetUser() *User {
@@ -13633,7 +13949,7 @@ type SetUserResponse struct {
 
 func (x *SetUserResponse) Reset() {
 	*x = SetUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13645,7 +13961,7 @@ func (x *SetUserResponse) String() string {
 func (*SetUserResponse) ProtoMessage() {}
 
 func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[203]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13658,7 +13974,7 @@ func (x *SetUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUserResponse.ProtoReflect.Descriptor instead.
 func (*SetUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{203}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *SetUserResponse) GetUser() *User {
@@ -13684,7 +14000,7 @@ type DeleteUserRequest struct {
 
 func (x *DeleteUserRequest) Reset() {
 	*x = DeleteUserRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13696,7 +14012,7 @@ func (x *DeleteUserRequest) String() string {
 func (*DeleteUserRequest) ProtoMessage() {}
 
 func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[204]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13709,7 +14025,7 @@ func (x *DeleteUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserRequest.ProtoReflect.Descriptor instead.
 func (*DeleteUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{204}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *DeleteUserRequest) GetName() string {
@@ -13727,7 +14043,7 @@ type DeleteUserResponse struct {
 
 func (x *DeleteUserResponse) Reset() {
 	*x = DeleteUserResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13739,7 +14055,7 @@ func (x *DeleteUserResponse) String() string {
 func (*DeleteUserResponse) ProtoMessage() {}
 
 func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[205]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13752,7 +14068,7 @@ func (x *DeleteUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteUserResponse.ProtoReflect.Descriptor instead.
 func (*DeleteUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{205}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{210}
 }
 
 type UserCertificateRequest struct {
@@ -13766,7 +14082,7 @@ type UserCertificateRequest struct {
 
 func (x *UserCertificateRequest) Reset() {
 	*x = UserCertificateRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[206]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13778,7 +14094,7 @@ func (x *UserCertificateRequest) String() string {
 func (*UserCertificateRequest) ProtoMessage() {}
 
 func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[206]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13791,7 +14107,7 @@ func (x *UserCertificateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateRequest.ProtoReflect.Descriptor instead.
 func (*UserCertificateRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{206}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *UserCertificateRequest) GetName() string {
@@ -13819,7 +14135,7 @@ type UserCertificateResponse struct {
 
 func (x *UserCertificateResponse) Reset() {
 	*x = UserCertificateResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[207]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13831,7 +14147,7 @@ func (x *UserCertificateResponse) String() string {
 func (*UserCertificateResponse) ProtoMessage() {}
 
 func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[207]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13844,7 +14160,7 @@ func (x *UserCertificateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserCertificateResponse.ProtoReflect.Descriptor instead.
 func (*UserCertificateResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{207}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *UserCertificateResponse) GetCertificate() []byte {
@@ -13869,7 +14185,7 @@ type WhoamiRequest struct {
 
 func (x *WhoamiRequest) Reset() {
 	*x = WhoamiRequest{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[208]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13881,7 +14197,7 @@ func (x *WhoamiRequest) String() string {
 func (*WhoamiRequest) ProtoMessage() {}
 
 func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[208]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13894,7 +14210,7 @@ func (x *WhoamiRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiRequest.ProtoReflect.Descriptor instead.
 func (*WhoamiRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{208}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{213}
 }
 
 type WhoamiResponse struct {
@@ -13909,7 +14225,7 @@ type WhoamiResponse struct {
 
 func (x *WhoamiResponse) Reset() {
 	*x = WhoamiResponse{}
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[209]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13921,7 +14237,7 @@ func (x *WhoamiResponse) String() string {
 func (*WhoamiResponse) ProtoMessage() {}
 
 func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_services_proto_msgTypes[209]
+	mi := &file_api_holdfast_v1_services_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13934,7 +14250,7 @@ func (x *WhoamiResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WhoamiResponse.ProtoReflect.Descriptor instead.
 func (*WhoamiResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{209}
+	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *WhoamiResponse) GetSource() *Source {
@@ -14837,7 +15153,7 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\vfrom_groups\x18\x02 \x01(\bR\n" +
 	"fromGroups\"\x14\n" +
 	"\x12RemoveNodeResponse\"\x11\n" +
-	"\x0fSecurityRequest\"\x80\x03\n" +
+	"\x0fSecurityRequest\"\xf1\x03\n" +
 	"\x10SecurityResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12\x1a\n" +
 	"\bprotocol\x18\x02 \x01(\rR\bprotocol\x12\x18\n" +
@@ -14846,12 +15162,15 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\tauthority\x18\x05 \x01(\v2\x19.holdfast.v1.RotationInfoR\tauthority\x12/\n" +
 	"\x05nodes\x18\x06 \x03(\v2\x19.holdfast.v1.NodeSecurityR\x05nodes\x123\n" +
 	"\x15authority_fingerprint\x18\a \x01(\tR\x14authorityFingerprint\x12*\n" +
-	"\x11authority_ends_ms\x18\b \x01(\x03R\x0fauthorityEndsMs\"J\n" +
+	"\x11authority_ends_ms\x18\b \x01(\x03R\x0fauthorityEndsMs\x129\n" +
+	"\vcredentials\x18\t \x03(\v2\x17.holdfast.v1.CredentialR\vcredentials\x124\n" +
+	"\bsite_key\x18\n" +
+	" \x01(\v2\x19.holdfast.v1.RotationInfoR\asiteKey\"J\n" +
 	"\fRotationInfo\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x12\x1a\n" +
-	"\bprogress\x18\x02 \x01(\tR\bprogress\"\xf5\x01\n" +
+	"\bprogress\x18\x02 \x01(\tR\bprogress\"\x8f\x03\n" +
 	"\fNodeSecurity\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12!\n" +
@@ -14859,10 +15178,30 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\fprotocol_max\x18\x04 \x01(\rR\vprotocolMax\x12#\n" +
 	"\rheartbeat_key\x18\x05 \x01(\x04R\fheartbeatKey\x12\x1c\n" +
 	"\tauthority\x18\x06 \x01(\x04R\tauthority\x12.\n" +
-	"\x13certificate_ends_ms\x18\a \x01(\x03R\x11certificateEndsMs\";\n" +
+	"\x13certificate_ends_ms\x18\a \x01(\x03R\x11certificateEndsMs\x12\x18\n" +
+	"\akeyless\x18\b \x01(\bR\akeyless\x12/\n" +
+	"\x13certificate_request\x18\t \x01(\fR\x12certificateRequest\x125\n" +
+	"\x16certificate_generation\x18\n" +
+	" \x01(\x04R\x15certificateGeneration\x12\x16\n" +
+	"\x06absent\x18\v \x01(\bR\x06absent\"h\n" +
 	"\rRotateRequest\x12*\n" +
-	"\x04what\x18\x01 \x01(\x0e2\x16.holdfast.v1.RotatableR\x04what\"\x10\n" +
-	"\x0eRotateResponse\"+\n" +
+	"\x04what\x18\x01 \x01(\x0e2\x16.holdfast.v1.RotatableR\x04what\x12+\n" +
+	"\x11offline_authority\x18\x02 \x01(\fR\x10offlineAuthority\"\x10\n" +
+	"\x0eRotateResponse\"\x83\x01\n" +
+	"\n" +
+	"Credential\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x17\n" +
+	"\aends_ms\x18\x03 \x01(\x03R\x06endsMs\x12\x1c\n" +
+	"\tautomatic\x18\x04 \x01(\bR\tautomatic\x12\x16\n" +
+	"\x06advice\x18\x05 \x01(\tR\x06advice\"H\n" +
+	"\x0eCertifyRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\"\n" +
+	"\fcertificates\x18\x02 \x01(\fR\fcertificates\"\x11\n" +
+	"\x0fCertifyResponse\";\n" +
+	"\x10ReaddressRequest\x12'\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x11.holdfast.v1.NodeR\x05nodes\"\x13\n" +
+	"\x11ReaddressResponse\"+\n" +
 	"\x15DestroyClusterRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"\x18\n" +
 	"\x16DestroyClusterResponse\"\x14\n" +
@@ -14992,12 +15331,13 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +
 	"\x11CHANGE_KIND_ADDED\x10\x01\x12\x17\n" +
 	"\x13CHANGE_KIND_REMOVED\x10\x02\x12\x17\n" +
-	"\x13CHANGE_KIND_CHANGED\x10\x03*x\n" +
+	"\x13CHANGE_KIND_CHANGED\x10\x03*\x90\x01\n" +
 	"\tRotatable\x12\x19\n" +
 	"\x15ROTATABLE_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17ROTATABLE_HEARTBEAT_KEY\x10\x01\x12\x17\n" +
 	"\x13ROTATABLE_AUTHORITY\x10\x02\x12\x1a\n" +
-	"\x16ROTATABLE_CERTIFICATES\x10\x032\xb6\x05\n" +
+	"\x16ROTATABLE_CERTIFICATES\x10\x03\x12\x16\n" +
+	"\x12ROTATABLE_SITE_KEY\x10\x042\xc8\x06\n" +
 	"\x0eClusterService\x12F\n" +
 	"\x06Status\x12\x1a.holdfast.v1.StatusRequest\x1a\x1b.holdfast.v1.StatusResponse\"\x03\x90\x02\x01\x12N\n" +
 	"\x04Show\x12\x1f.holdfast.v1.ShowClusterRequest\x1a .holdfast.v1.ShowClusterResponse\"\x03\x90\x02\x01\x12F\n" +
@@ -15007,7 +15347,9 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04Seed\x12\x1f.holdfast.v1.SeedClusterRequest\x1a .holdfast.v1.SeedClusterResponse\x12R\n" +
 	"\aDestroy\x12\".holdfast.v1.DestroyClusterRequest\x1a#.holdfast.v1.DestroyClusterResponse\x12F\n" +
 	"\x06Backup\x12\x1a.holdfast.v1.BackupRequest\x1a\x1b.holdfast.v1.BackupResponse\"\x03\x90\x02\x01\x12L\n" +
-	"\bSnapshot\x12\x1c.holdfast.v1.SnapshotRequest\x1a\x1d.holdfast.v1.SnapshotResponse\"\x03\x90\x02\x012\x88\x03\n" +
+	"\bSnapshot\x12\x1c.holdfast.v1.SnapshotRequest\x1a\x1d.holdfast.v1.SnapshotResponse\"\x03\x90\x02\x01\x12D\n" +
+	"\aCertify\x12\x1b.holdfast.v1.CertifyRequest\x1a\x1c.holdfast.v1.CertifyResponse\x12J\n" +
+	"\tReaddress\x12\x1d.holdfast.v1.ReaddressRequest\x1a\x1e.holdfast.v1.ReaddressResponse2\x88\x03\n" +
 	"\vUserService\x12J\n" +
 	"\x04List\x12\x1d.holdfast.v1.ListUsersRequest\x1a\x1e.holdfast.v1.ListUsersResponse\"\x03\x90\x02\x01\x12@\n" +
 	"\x03Set\x12\x1b.holdfast.v1.SetUserRequest\x1a\x1c.holdfast.v1.SetUserResponse\x12I\n" +
@@ -15109,7 +15451,7 @@ func file_api_holdfast_v1_services_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_services_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 214)
+var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 219)
 var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Health)(0),                         // 0: holdfast.v1.Health
 	(NodePhase)(0),                      // 1: holdfast.v1.NodePhase
@@ -15312,80 +15654,85 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(*NodeSecurity)(nil),                // 198: holdfast.v1.NodeSecurity
 	(*RotateRequest)(nil),               // 199: holdfast.v1.RotateRequest
 	(*RotateResponse)(nil),              // 200: holdfast.v1.RotateResponse
-	(*DestroyClusterRequest)(nil),       // 201: holdfast.v1.DestroyClusterRequest
-	(*DestroyClusterResponse)(nil),      // 202: holdfast.v1.DestroyClusterResponse
-	(*SeedClusterRequest)(nil),          // 203: holdfast.v1.SeedClusterRequest
-	(*SeedClusterResponse)(nil),         // 204: holdfast.v1.SeedClusterResponse
-	(*BackupRequest)(nil),               // 205: holdfast.v1.BackupRequest
-	(*Sealing)(nil),                     // 206: holdfast.v1.Sealing
-	(*BackupResponse)(nil),              // 207: holdfast.v1.BackupResponse
-	(*SnapshotRequest)(nil),             // 208: holdfast.v1.SnapshotRequest
-	(*SnapshotResponse)(nil),            // 209: holdfast.v1.SnapshotResponse
-	(*ListUsersRequest)(nil),            // 210: holdfast.v1.ListUsersRequest
-	(*ListUsersResponse)(nil),           // 211: holdfast.v1.ListUsersResponse
-	(*SetUserRequest)(nil),              // 212: holdfast.v1.SetUserRequest
-	(*SetUserResponse)(nil),             // 213: holdfast.v1.SetUserResponse
-	(*DeleteUserRequest)(nil),           // 214: holdfast.v1.DeleteUserRequest
-	(*DeleteUserResponse)(nil),          // 215: holdfast.v1.DeleteUserResponse
-	(*UserCertificateRequest)(nil),      // 216: holdfast.v1.UserCertificateRequest
-	(*UserCertificateResponse)(nil),     // 217: holdfast.v1.UserCertificateResponse
-	(*WhoamiRequest)(nil),               // 218: holdfast.v1.WhoamiRequest
-	(*WhoamiResponse)(nil),              // 219: holdfast.v1.WhoamiResponse
-	nil,                                 // 220: holdfast.v1.SetNodeLoadRequest.LoadEntry
-	nil,                                 // 221: holdfast.v1.PointInfo.ElsewhereEntry
-	nil,                                 // 222: holdfast.v1.LockDiskSpec.PathsEntry
-	nil,                                 // 223: holdfast.v1.SetPointPathsRequest.PathsEntry
-	(*Operation)(nil),                   // 224: holdfast.v1.Operation
-	(*Link)(nil),                        // 225: holdfast.v1.Link
-	(*durationpb.Duration)(nil),         // 226: google.protobuf.Duration
-	(*ResourceStatus)(nil),              // 227: holdfast.v1.ResourceStatus
-	(Want)(0),                           // 228: holdfast.v1.Want
-	(*Resource)(nil),                    // 229: holdfast.v1.Resource
-	(Operations)(0),                     // 230: holdfast.v1.Operations
-	(Replication)(0),                    // 231: holdfast.v1.Replication
-	(*Follower)(nil),                    // 232: holdfast.v1.Follower
-	(Severity)(0),                       // 233: holdfast.v1.Severity
-	(*GlobalSite)(nil),                  // 234: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 235: holdfast.v1.GlobalGroup
-	(*Cluster)(nil),                     // 236: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 237: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 238: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 239: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 240: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 241: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 242: holdfast.v1.Limits
-	(SignalState)(0),                    // 243: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 244: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 245: holdfast.v1.Configuration
-	(*Event)(nil),                       // 246: holdfast.v1.Event
-	(*Rejection)(nil),                   // 247: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 248: holdfast.v1.Decision
-	(*Node)(nil),                        // 249: holdfast.v1.Node
-	(*User)(nil),                        // 250: holdfast.v1.User
+	(*Credential)(nil),                  // 201: holdfast.v1.Credential
+	(*CertifyRequest)(nil),              // 202: holdfast.v1.CertifyRequest
+	(*CertifyResponse)(nil),             // 203: holdfast.v1.CertifyResponse
+	(*ReaddressRequest)(nil),            // 204: holdfast.v1.ReaddressRequest
+	(*ReaddressResponse)(nil),           // 205: holdfast.v1.ReaddressResponse
+	(*DestroyClusterRequest)(nil),       // 206: holdfast.v1.DestroyClusterRequest
+	(*DestroyClusterResponse)(nil),      // 207: holdfast.v1.DestroyClusterResponse
+	(*SeedClusterRequest)(nil),          // 208: holdfast.v1.SeedClusterRequest
+	(*SeedClusterResponse)(nil),         // 209: holdfast.v1.SeedClusterResponse
+	(*BackupRequest)(nil),               // 210: holdfast.v1.BackupRequest
+	(*Sealing)(nil),                     // 211: holdfast.v1.Sealing
+	(*BackupResponse)(nil),              // 212: holdfast.v1.BackupResponse
+	(*SnapshotRequest)(nil),             // 213: holdfast.v1.SnapshotRequest
+	(*SnapshotResponse)(nil),            // 214: holdfast.v1.SnapshotResponse
+	(*ListUsersRequest)(nil),            // 215: holdfast.v1.ListUsersRequest
+	(*ListUsersResponse)(nil),           // 216: holdfast.v1.ListUsersResponse
+	(*SetUserRequest)(nil),              // 217: holdfast.v1.SetUserRequest
+	(*SetUserResponse)(nil),             // 218: holdfast.v1.SetUserResponse
+	(*DeleteUserRequest)(nil),           // 219: holdfast.v1.DeleteUserRequest
+	(*DeleteUserResponse)(nil),          // 220: holdfast.v1.DeleteUserResponse
+	(*UserCertificateRequest)(nil),      // 221: holdfast.v1.UserCertificateRequest
+	(*UserCertificateResponse)(nil),     // 222: holdfast.v1.UserCertificateResponse
+	(*WhoamiRequest)(nil),               // 223: holdfast.v1.WhoamiRequest
+	(*WhoamiResponse)(nil),              // 224: holdfast.v1.WhoamiResponse
+	nil,                                 // 225: holdfast.v1.SetNodeLoadRequest.LoadEntry
+	nil,                                 // 226: holdfast.v1.PointInfo.ElsewhereEntry
+	nil,                                 // 227: holdfast.v1.LockDiskSpec.PathsEntry
+	nil,                                 // 228: holdfast.v1.SetPointPathsRequest.PathsEntry
+	(*Operation)(nil),                   // 229: holdfast.v1.Operation
+	(*Link)(nil),                        // 230: holdfast.v1.Link
+	(*durationpb.Duration)(nil),         // 231: google.protobuf.Duration
+	(*ResourceStatus)(nil),              // 232: holdfast.v1.ResourceStatus
+	(Want)(0),                           // 233: holdfast.v1.Want
+	(*Resource)(nil),                    // 234: holdfast.v1.Resource
+	(Operations)(0),                     // 235: holdfast.v1.Operations
+	(Replication)(0),                    // 236: holdfast.v1.Replication
+	(*Follower)(nil),                    // 237: holdfast.v1.Follower
+	(Severity)(0),                       // 238: holdfast.v1.Severity
+	(*GlobalSite)(nil),                  // 239: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 240: holdfast.v1.GlobalGroup
+	(*Cluster)(nil),                     // 241: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 242: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 243: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 244: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 245: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 246: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 247: holdfast.v1.Limits
+	(SignalState)(0),                    // 248: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 249: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 250: holdfast.v1.Configuration
+	(*Event)(nil),                       // 251: holdfast.v1.Event
+	(*Rejection)(nil),                   // 252: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 253: holdfast.v1.Decision
+	(*Node)(nil),                        // 254: holdfast.v1.Node
+	(*User)(nil),                        // 255: holdfast.v1.User
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
-	224, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
+	229, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
 	15,  // 1: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
 	4,   // 2: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
 	1,   // 3: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
 	2,   // 4: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
-	225, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
+	230, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
 	2,   // 6: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
 	17,  // 7: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
 	18,  // 8: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
 	2,   // 9: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
-	226, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
-	226, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
-	226, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
-	226, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
-	226, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
-	227, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
-	228, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
-	229, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
-	230, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
+	231, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
+	231, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
+	231, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
+	231, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
+	231, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
+	232, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
+	233, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
+	234, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
+	235, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
 	21,  // 19: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
 	3,   // 20: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
-	228, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
+	233, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
 	17,  // 22: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 23: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
 	3,   // 24: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
@@ -15397,34 +15744,34 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	17,  // 30: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 31: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
 	26,  // 32: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
-	231, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
-	232, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
-	227, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
-	233, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
+	236, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
+	237, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
+	232, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
+	238, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
 	16,  // 37: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
 	0,   // 38: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
 	19,  // 39: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
 	25,  // 40: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
 	27,  // 41: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
 	28,  // 42: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
-	224, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
-	234, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
-	235, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
+	229, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
+	239, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
+	240, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
 	16,  // 46: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	236, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	237, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	226, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	226, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	226, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	226, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	241, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	242, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	231, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	231, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	231, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	231, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
 	33,  // 53: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	226, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	226, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	226, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	226, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	226, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	238, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	226, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	231, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	231, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	231, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	231, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	231, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	243, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	231, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
 	138, // 61: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
 	15,  // 62: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
 	16,  // 63: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
@@ -15434,54 +15781,54 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	20,  // 67: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
 	40,  // 68: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
 	23,  // 69: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	226, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	224, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	220, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	226, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	226, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	231, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	229, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	229, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	229, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	225, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	231, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	231, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
 	16,  // 77: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
 	20,  // 78: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
 	55,  // 79: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
 	2,   // 80: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	239, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	226, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	226, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	221, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	244, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	231, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	231, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	226, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
 	16,  // 85: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
 	56,  // 86: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	239, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	238, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	244, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	243, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
 	28,  // 89: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
 	60,  // 90: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	222, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	227, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
 	59,  // 92: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	239, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	223, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	239, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	239, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	239, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	226, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	244, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	228, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	244, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	244, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	244, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	231, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
 	16,  // 99: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
 	25,  // 100: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
 	16,  // 101: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
 	25,  // 102: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	240, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	245, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
 	22,  // 104: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	224, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	226, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	229, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	229, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	229, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	229, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	231, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
 	16,  // 110: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
 	103, // 111: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
 	18,  // 112: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
 	16,  // 113: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
 	106, // 114: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
 	25,  // 115: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	241, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	226, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	246, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	231, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
 	16,  // 118: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
 	109, // 119: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
 	7,   // 120: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
@@ -15489,52 +15836,52 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	22,  // 122: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
 	16,  // 123: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
 	22,  // 124: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	242, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	224, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	247, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	229, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	229, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	229, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
 	16,  // 129: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
 	128, // 130: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
 	129, // 131: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	243, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	226, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	243, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	226, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	248, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	231, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	248, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	231, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
 	16,  // 136: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	244, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	249, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
 	16,  // 138: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	244, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	242, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	249, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	247, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
 	8,   // 141: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	245, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	250, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
 	138, // 143: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
 	15,  // 144: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
 	16,  // 145: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	245, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	250, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
 	16,  // 147: holdfast.v1.ConfigHistoryResponse.source:type_name -> holdfast.v1.Source
 	145, // 148: holdfast.v1.ConfigHistoryResponse.versions:type_name -> holdfast.v1.ConfigVersion
 	138, // 149: holdfast.v1.ConfigVersion.changes:type_name -> holdfast.v1.Change
-	245, // 150: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	250, // 150: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
 	16,  // 151: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
 	138, // 152: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
 	15,  // 153: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	233, // 154: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	238, // 154: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
 	16,  // 155: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	246, // 156: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	251, // 156: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
 	151, // 157: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
 	149, // 158: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	246, // 159: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	251, // 159: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
 	151, // 160: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
 	16,  // 161: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	247, // 162: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	248, // 163: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	252, // 162: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	253, // 163: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
 	17,  // 164: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
 	16,  // 165: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
 	158, // 166: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	246, // 167: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	248, // 168: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	227, // 169: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	228, // 170: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	251, // 167: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	253, // 168: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	232, // 169: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	233, // 170: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
 	17,  // 171: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
 	16,  // 172: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
 	161, // 173: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
@@ -15542,12 +15889,12 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	161, // 175: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
 	17,  // 176: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
 	18,  // 177: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	246, // 178: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	251, // 178: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
 	16,  // 179: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	246, // 180: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	248, // 181: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	246, // 182: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	246, // 183: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	251, // 180: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	253, // 181: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	251, // 182: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	251, // 183: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
 	165, // 184: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
 	171, // 185: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
 	172, // 186: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
@@ -15568,201 +15915,208 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	176, // 201: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
 	177, // 202: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
 	175, // 203: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
-	248, // 204: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	253, // 204: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
 	177, // 205: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
 	16,  // 206: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	224, // 207: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	229, // 207: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
 	16,  // 208: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	224, // 209: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	224, // 210: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	249, // 211: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	249, // 212: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	226, // 213: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	229, // 209: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	229, // 210: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	254, // 211: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	254, // 212: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	231, // 213: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
 	16,  // 214: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
 	190, // 215: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
 	16,  // 216: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
 	197, // 217: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
 	197, // 218: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
 	198, // 219: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
-	9,   // 220: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	206, // 221: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
-	16,  // 222: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
-	16,  // 223: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
-	16,  // 224: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	250, // 225: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	250, // 226: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	250, // 227: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
-	16,  // 228: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	250, // 229: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
-	29,  // 230: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
-	31,  // 231: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
-	34,  // 232: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	195, // 233: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	199, // 234: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	203, // 235: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	201, // 236: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	205, // 237: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	208, // 238: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	210, // 239: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	212, // 240: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	214, // 241: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	216, // 242: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	218, // 243: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
-	36,  // 244: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
-	38,  // 245: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
-	41,  // 246: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
-	43,  // 247: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
-	45,  // 248: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
-	47,  // 249: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
-	49,  // 250: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
-	51,  // 251: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	184, // 252: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	186, // 253: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	188, // 254: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	191, // 255: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	193, // 256: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
-	53,  // 257: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
-	57,  // 258: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
-	61,  // 259: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
-	65,  // 260: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
-	63,  // 261: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
-	67,  // 262: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
-	69,  // 263: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
-	71,  // 264: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
-	73,  // 265: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
-	75,  // 266: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
-	77,  // 267: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
-	79,  // 268: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	81,  // 269: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
-	83,  // 270: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	85,  // 271: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	87,  // 272: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	89,  // 273: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	91,  // 274: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	93,  // 275: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	95,  // 276: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	97,  // 277: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	99,  // 278: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	101, // 279: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	104, // 280: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	107, // 281: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	110, // 282: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	112, // 283: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	114, // 284: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	116, // 285: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	118, // 286: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	120, // 287: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	122, // 288: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	124, // 289: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	126, // 290: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	130, // 291: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	132, // 292: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	134, // 293: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	136, // 294: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	139, // 295: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	141, // 296: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	147, // 297: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	143, // 298: holdfast.v1.ConfigService.History:input_type -> holdfast.v1.ConfigHistoryRequest
-	146, // 299: holdfast.v1.ConfigService.Rollback:input_type -> holdfast.v1.RollbackRequest
-	149, // 300: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	152, // 301: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	154, // 302: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	156, // 303: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	159, // 304: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	162, // 305: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	164, // 306: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	178, // 307: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	180, // 308: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	182, // 309: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	10,  // 310: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
-	12,  // 311: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
-	30,  // 312: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	32,  // 313: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	35,  // 314: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	196, // 315: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	200, // 316: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	204, // 317: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	202, // 318: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	207, // 319: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	209, // 320: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	211, // 321: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	213, // 322: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	215, // 323: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	217, // 324: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	219, // 325: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	37,  // 326: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	39,  // 327: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	42,  // 328: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	44,  // 329: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	46,  // 330: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	48,  // 331: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	50,  // 332: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	52,  // 333: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	185, // 334: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	187, // 335: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	189, // 336: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	192, // 337: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	194, // 338: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	54,  // 339: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	58,  // 340: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	62,  // 341: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	66,  // 342: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	64,  // 343: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	68,  // 344: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	70,  // 345: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	72,  // 346: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	74,  // 347: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	76,  // 348: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	78,  // 349: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	80,  // 350: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	82,  // 351: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
-	84,  // 352: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	86,  // 353: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	88,  // 354: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	90,  // 355: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	92,  // 356: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	94,  // 357: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	96,  // 358: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	98,  // 359: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	100, // 360: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	102, // 361: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	105, // 362: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	108, // 363: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	111, // 364: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	113, // 365: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	115, // 366: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	117, // 367: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	119, // 368: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	121, // 369: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	123, // 370: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	125, // 371: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	127, // 372: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	131, // 373: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	133, // 374: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	135, // 375: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	137, // 376: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	140, // 377: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	142, // 378: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	148, // 379: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	144, // 380: holdfast.v1.ConfigService.History:output_type -> holdfast.v1.ConfigHistoryResponse
-	140, // 381: holdfast.v1.ConfigService.Rollback:output_type -> holdfast.v1.ApplyResponse
-	150, // 382: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	153, // 383: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	155, // 384: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	157, // 385: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	160, // 386: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	163, // 387: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	174, // 388: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	179, // 389: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	181, // 390: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	183, // 391: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	11,  // 392: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
-	13,  // 393: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
-	312, // [312:394] is the sub-list for method output_type
-	230, // [230:312] is the sub-list for method input_type
-	230, // [230:230] is the sub-list for extension type_name
-	230, // [230:230] is the sub-list for extension extendee
-	0,   // [0:230] is the sub-list for field type_name
+	201, // 220: holdfast.v1.SecurityResponse.credentials:type_name -> holdfast.v1.Credential
+	197, // 221: holdfast.v1.SecurityResponse.site_key:type_name -> holdfast.v1.RotationInfo
+	9,   // 222: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
+	254, // 223: holdfast.v1.ReaddressRequest.nodes:type_name -> holdfast.v1.Node
+	211, // 224: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	16,  // 225: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
+	16,  // 226: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
+	16,  // 227: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
+	255, // 228: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	255, // 229: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	255, // 230: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	16,  // 231: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
+	255, // 232: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	29,  // 233: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
+	31,  // 234: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
+	34,  // 235: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
+	195, // 236: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	199, // 237: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	208, // 238: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	206, // 239: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	210, // 240: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	213, // 241: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	202, // 242: holdfast.v1.ClusterService.Certify:input_type -> holdfast.v1.CertifyRequest
+	204, // 243: holdfast.v1.ClusterService.Readdress:input_type -> holdfast.v1.ReaddressRequest
+	215, // 244: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	217, // 245: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	219, // 246: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	221, // 247: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	223, // 248: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	36,  // 249: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
+	38,  // 250: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
+	41,  // 251: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
+	43,  // 252: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
+	45,  // 253: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
+	47,  // 254: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
+	49,  // 255: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
+	51,  // 256: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
+	184, // 257: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	186, // 258: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	188, // 259: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	191, // 260: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	193, // 261: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	53,  // 262: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
+	57,  // 263: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
+	61,  // 264: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
+	65,  // 265: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
+	63,  // 266: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
+	67,  // 267: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
+	69,  // 268: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
+	71,  // 269: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
+	73,  // 270: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
+	75,  // 271: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
+	77,  // 272: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
+	79,  // 273: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
+	81,  // 274: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	83,  // 275: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	85,  // 276: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	87,  // 277: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	89,  // 278: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	91,  // 279: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	93,  // 280: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	95,  // 281: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	97,  // 282: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	99,  // 283: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	101, // 284: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	104, // 285: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	107, // 286: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	110, // 287: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	112, // 288: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	114, // 289: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	116, // 290: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	118, // 291: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	120, // 292: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	122, // 293: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	124, // 294: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	126, // 295: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	130, // 296: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	132, // 297: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	134, // 298: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	136, // 299: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	139, // 300: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	141, // 301: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	147, // 302: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	143, // 303: holdfast.v1.ConfigService.History:input_type -> holdfast.v1.ConfigHistoryRequest
+	146, // 304: holdfast.v1.ConfigService.Rollback:input_type -> holdfast.v1.RollbackRequest
+	149, // 305: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	152, // 306: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	154, // 307: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	156, // 308: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	159, // 309: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	162, // 310: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	164, // 311: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	178, // 312: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	180, // 313: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	182, // 314: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	10,  // 315: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
+	12,  // 316: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
+	30,  // 317: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	32,  // 318: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	35,  // 319: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	196, // 320: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	200, // 321: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	209, // 322: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	207, // 323: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	212, // 324: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	214, // 325: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	203, // 326: holdfast.v1.ClusterService.Certify:output_type -> holdfast.v1.CertifyResponse
+	205, // 327: holdfast.v1.ClusterService.Readdress:output_type -> holdfast.v1.ReaddressResponse
+	216, // 328: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	218, // 329: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	220, // 330: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	222, // 331: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	224, // 332: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	37,  // 333: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	39,  // 334: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	42,  // 335: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	44,  // 336: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	46,  // 337: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	48,  // 338: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	50,  // 339: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	52,  // 340: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	185, // 341: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	187, // 342: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	189, // 343: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	192, // 344: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	194, // 345: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	54,  // 346: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	58,  // 347: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	62,  // 348: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	66,  // 349: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	64,  // 350: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	68,  // 351: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	70,  // 352: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	72,  // 353: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	74,  // 354: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	76,  // 355: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	78,  // 356: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	80,  // 357: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	82,  // 358: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	84,  // 359: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	86,  // 360: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	88,  // 361: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	90,  // 362: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	92,  // 363: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	94,  // 364: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	96,  // 365: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	98,  // 366: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	100, // 367: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	102, // 368: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	105, // 369: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	108, // 370: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	111, // 371: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	113, // 372: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	115, // 373: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	117, // 374: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	119, // 375: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	121, // 376: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	123, // 377: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	125, // 378: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	127, // 379: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	131, // 380: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	133, // 381: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	135, // 382: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	137, // 383: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	140, // 384: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	142, // 385: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	148, // 386: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	144, // 387: holdfast.v1.ConfigService.History:output_type -> holdfast.v1.ConfigHistoryResponse
+	140, // 388: holdfast.v1.ConfigService.Rollback:output_type -> holdfast.v1.ApplyResponse
+	150, // 389: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	153, // 390: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	155, // 391: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	157, // 392: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	160, // 393: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	163, // 394: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	174, // 395: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	179, // 396: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	181, // 397: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	183, // 398: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	11,  // 399: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
+	13,  // 400: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
+	317, // [317:401] is the sub-list for method output_type
+	233, // [233:317] is the sub-list for method input_type
+	233, // [233:233] is the sub-list for extension type_name
+	233, // [233:233] is the sub-list for extension extendee
+	0,   // [0:233] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_services_proto_init() }
@@ -15806,7 +16160,7 @@ func file_api_holdfast_v1_services_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_services_proto_rawDesc), len(file_api_holdfast_v1_services_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   214,
+			NumMessages:   219,
 			NumExtensions: 0,
 			NumServices:   14,
 		},

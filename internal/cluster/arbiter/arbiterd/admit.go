@@ -125,11 +125,7 @@ func (t *table) register(shown *x509.Certificate, h holder, r *arbiterpb.Registe
 	case r.GetName() == "" || len(r.GetName()) > clusterNameMax:
 		return refuse(arbiterpb.Refusal_CODE_MALFORMED, "the cluster's name is missing or too long")
 	}
-	authorities, why := parseAuthorities(id, r.GetAuthorities())
-	if why == nil {
-		why = judge(shown, h, authorities, time.Now())
-	}
-	if why != nil {
+	if why := judge(shown, h, r.GetAuthorities(), nil); why != nil {
 		return why
 	}
 
@@ -155,7 +151,7 @@ func (t *table) register(shown *x509.Certificate, h holder, r *arbiterpb.Registe
 	if again {
 		return nil
 	}
-	if old != nil && old.GetForgotten() == 0 && !sharesAuthority(old.GetAuthorities(), shown, h, t) {
+	if old != nil && old.GetForgotten() == 0 && judge(shown, h, old.GetAuthorities(), nil) != nil {
 		t.log.Warn("arbiter: registration refused", "cluster", uuid(id), "name", r.GetName(), "node", h.node, "reason", "another authority")
 		return refuse(arbiterpb.Refusal_CODE_AUTHORITY, "cluster %s is registered with another authority; if its authority was lost, have the arbiter's administrator forget the cluster (holdfast arbiter forget) and register it again", uuid(id))
 	}
@@ -181,16 +177,6 @@ func (t *table) checkToken(token *arbiterpb.Token, id uuid, old *arbiterpb.Regis
 		return false, refuse(arbiterpb.Refusal_CODE_TOKEN, "it is for a cluster named %q, not %q", token.GetName(), r.GetName())
 	}
 	return false, nil
-}
-
-// sharesAuthority: the certificate shown would be let in already.
-func sharesAuthority(der [][]byte, shown *x509.Certificate, h holder, t *table) bool {
-	authorities, why := parseAuthorities(h.cluster, der)
-	if why != nil {
-		t.log.Error("arbiter: authorities of a cluster", "cluster", h.cluster, "error", why.GetMessage())
-		return false
-	}
-	return judge(shown, h, authorities, time.Now()) == nil
 }
 
 func sameAuthorities(a, b [][]byte) bool {
@@ -233,6 +219,7 @@ func (t *table) admit(id uuid, h holder, hash []byte, token *arbiterpb.Token, ol
 	}
 	c.mu.Lock()
 	c.name, c.forgotten = reg.GetName(), false
+	t.setGenerations(c, nil) // a cluster that was restored may have lower ones
 	if kept != nil {
 		c.kept = kept
 	}
@@ -246,18 +233,19 @@ func (t *table) admit(id uuid, h holder, hash []byte, token *arbiterpb.Token, ol
 
 // setAuthorities of a cluster whose node has shown a certificate.
 func (t *table) setAuthorities(shown *x509.Certificate, h holder, der [][]byte) *arbiterpb.Refusal {
-	authorities, why := parseAuthorities(h.cluster, der)
-	if why == nil && judge(shown, h, authorities, time.Now()) != nil {
-		why = refuse(arbiterpb.Refusal_CODE_AUTHORITY, "none of the new authorities has signed the certificate of node %q: the cluster would lock itself out", h.node)
+	j, why := judgeOf(h.cluster, der, nil)
+	if _, err := j.Keep(shown); why == nil && err != nil {
+		why = refuse(arbiterpb.Refusal_CODE_AUTHORITY, "none of the new authorities has signed the certificate of "+
+			"node %q: the cluster would lock itself out", h.node)
 	}
 	if why != nil {
 		return why
 	}
 	t.admin.Lock()
 	defer t.admin.Unlock()
-	var reg *arbiterpb.Registration
-	if err := t.store.view(func(tt *tables) (err error) { reg, err = tt.registration(h.cluster); return err }); err != nil || reg == nil || reg.GetForgotten() != 0 {
-		return refuse(arbiterpb.Refusal_CODE_NOT_REGISTERED, "cluster %s is not registered here any more", h.cluster)
+	reg, why := t.registered(h.cluster)
+	if why != nil {
+		return why
 	}
 	if sameAuthorities(reg.GetAuthorities(), der) {
 		return nil
@@ -268,6 +256,15 @@ func (t *table) setAuthorities(shown *x509.Certificate, h holder, der [][]byte) 
 	}
 	t.log.Info("arbiter: authorities changed", "cluster", h.cluster, "name", reg.GetName(), "node", h.node, "authorities", fingerprints(der))
 	return nil
+}
+
+// registered returns the registration of a cluster that is still served.
+func (t *table) registered(id uuid) (reg *arbiterpb.Registration, _ *arbiterpb.Refusal) {
+	err := t.store.view(func(tt *tables) (err error) { reg, err = tt.registration(id); return err })
+	if err != nil || reg == nil || reg.GetForgotten() != 0 {
+		return nil, refuse(arbiterpb.Refusal_CODE_NOT_REGISTERED, "cluster %s is not registered here any more", id)
+	}
+	return reg, nil
 }
 
 func fingerprints(der [][]byte) (list []string) {

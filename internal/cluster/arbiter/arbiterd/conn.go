@@ -123,11 +123,7 @@ func (k *conn) meet(h *arbiterpb.Hello) (*arbiterpb.Welcome, *arbiterpb.Refusal)
 	if reg.GetForgotten() != 0 {
 		return w, nil // it may be registered again
 	}
-	authorities, why := parseAuthorities(who.cluster, reg.GetAuthorities())
-	if why == nil {
-		why = judge(k.shown, who, authorities, time.Now())
-	}
-	if why != nil {
+	if why := judge(k.shown, who, reg.GetAuthorities(), reg.GetRevocations()); why != nil {
 		if why.GetCode() == arbiterpb.Refusal_CODE_EXPIRED {
 			return nil, why
 		}
@@ -137,7 +133,8 @@ func (k *conn) meet(h *arbiterpb.Hello) (*arbiterpb.Welcome, *arbiterpb.Refusal)
 	k.cluster = c
 	w.Registered = true
 	expires := time.Now().Truncate(time.Hour).Add(passLife).Unix()
-	key := arbiter.PassKey(self.GetPassSecret(), who.cluster, who.node, expires)
+	secret := passSecret(self.GetPassSecret(), reg.GetRevocations().GetGenerations(), who.node)
+	key := arbiter.PassKey(secret, who.cluster, who.node, expires)
 	w.Pass = &arbiterpb.Pass{Key: key[:], Expires: expires, LookEvery: uint32(k.s.table.lookEvery())}
 	return w, nil
 }
@@ -155,12 +152,9 @@ func (k *conn) unregistered() *arbiterpb.Refusal {
 	if forgotten {
 		return refuse(arbiterpb.Refusal_CODE_FORGOTTEN, "cluster %s: the arbiter's administrator has removed it, and with it what was promised; %s", k.holder.cluster, next)
 	}
-	var reg *arbiterpb.Registration
-	if err := k.s.store.view(func(t *tables) (err error) { reg, err = t.registration(k.holder.cluster); return err }); err == nil && reg != nil {
-		if authorities, why := parseAuthorities(k.holder.cluster, reg.GetAuthorities()); why == nil {
-			if why := judge(k.shown, k.holder, authorities, time.Now()); why != nil {
-				return why
-			}
+	if reg, why := k.s.table.registered(k.holder.cluster); why == nil {
+		if why := judge(k.shown, k.holder, reg.GetAuthorities(), reg.GetRevocations()); why != nil {
+			return why
 		}
 	}
 	return refuse(arbiterpb.Refusal_CODE_BUSY, "cluster %s: what is registered has changed just now: connect again", k.holder.cluster)
@@ -250,6 +244,13 @@ func (k *conn) next() error {
 		k.askTickets(m.GetId(), b.AskTickets)
 	case *arbiterpb.ToArbiter_Register:
 		k.answerAdmin(m.GetId(), k.s.table.register(k.shown, k.holder, b.Register), &arbiterpb.FromArbiter{Body: &arbiterpb.FromArbiter_Registered{Registered: &arbiterpb.Registered{}}})
+	case *arbiterpb.ToArbiter_Revocations:
+		why := k.unregisteredYet()
+		if why == nil {
+			why = k.s.table.revoke(k.cluster, b.Revocations)
+		}
+		done := &arbiterpb.FromArbiter_AuthoritiesSet{AuthoritiesSet: &arbiterpb.AuthoritiesSet{}}
+		k.answerAdmin(m.GetId(), why, &arbiterpb.FromArbiter{Body: done})
 	case *arbiterpb.ToArbiter_SetAuthorities:
 		why := k.unregisteredYet()
 		if why == nil {

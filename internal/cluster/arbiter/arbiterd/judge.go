@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 )
 
 // holder of a certificate as it says itself.
@@ -38,27 +38,28 @@ func holderOf(c *x509.Certificate) (holder, *arbiterpb.Refusal) {
 	return holder{}, refuse(arbiterpb.Refusal_CODE_CERTIFICATE, "it names no node of a Holdfast cluster (subject %q)", c.Subject)
 }
 
-// judge a node's certificate by its cluster's authorities.
-func judge(c *x509.Certificate, h holder, authorities []*x509.Certificate, now time.Time) *arbiterpb.Refusal {
-	roots := x509.NewCertPool()
-	for _, a := range authorities {
-		roots.AddCert(a)
+// judge a node's certificate as its cluster does.
+func judge(c *x509.Certificate, h holder, authorities [][]byte, revoked *arbiterpb.Revocations) *arbiterpb.Refusal {
+	j, why := judgeOf(h.cluster, authorities, revoked)
+	if why != nil {
+		return why
 	}
-	_, err := c.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
-	var invalid x509.CertificateInvalidError
+	_, err := j.Admit(c, identity.Now())
 	switch {
 	case err == nil:
 		return nil
-	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
-		when := "the certificate of the cluster's authority is not"
-		if now.After(c.NotAfter) || now.Before(c.NotBefore) {
-			when = fmt.Sprintf("it is from %s to %s", c.NotBefore.UTC().Format(time.RFC3339), c.NotAfter.UTC().Format(time.RFC3339))
-		}
-		return refuse(arbiterpb.Refusal_CODE_EXPIRED, "certificate of node %q of cluster %s: %s, and the arbiter's clock says %s; renew the certificate, or set the clock",
-			h.node, h.cluster, when, now.UTC().Format(time.RFC3339))
+	case errors.Is(err, identity.ErrExpired):
+		return refuse(arbiterpb.Refusal_CODE_EXPIRED, "%v; renew the certificate, or set the arbiter's clock", err)
+	case errors.Is(err, identity.ErrRevoked):
+		return refuse(arbiterpb.Refusal_CODE_CERTIFICATE, "%v", err)
 	}
 	return refuse(arbiterpb.Refusal_CODE_CERTIFICATE, "certificate of node %q: it is not signed by an authority that is registered for cluster %s (%v); after a rotation, tell the arbiter the new authority before the old one goes, or register the cluster again with a token",
 		h.node, h.cluster, err)
+}
+
+func judgeOf(id uuid, authorities [][]byte, revoked *arbiterpb.Revocations) (identity.Judge, *arbiterpb.Refusal) {
+	parsed, why := parseAuthorities(id, authorities)
+	return identity.Judge{ClusterUUID: id.String(), Authorities: parsed, Revocations: revocationsOf(revoked)}, why
 }
 
 // parseAuthorities of a cluster, and check that they are.

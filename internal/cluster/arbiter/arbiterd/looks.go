@@ -212,6 +212,7 @@ func (c *cluster) passKey(secret []byte, h arbiter.LookHeader) [arbiter.PassKeyS
 		defer c.mu.Unlock()
 		return l.key
 	}
+	secret = passSecret(secret, c.generations, string(h.Node))
 	c.mu.Unlock()
 	return arbiter.PassKey(secret, h.Cluster, string(h.Node), h.Expires)
 }

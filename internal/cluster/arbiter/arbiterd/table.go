@@ -50,6 +50,8 @@ type cluster struct {
 	asked     time.Time
 	conns     map[*conn]struct{}
 	lookers   map[string]*looker
+	// generations are those of its revocations.
+	generations map[string]uint64
 }
 
 // bootTime is CLOCK_BOOTTIME.
@@ -63,7 +65,8 @@ func newTable(s *store, c *committer, log *slog.Logger, m *metrics, now func() t
 	t := &table{store: s, committer: c, log: log, metrics: m, now: now, start: now(), clusters: map[uuid]*cluster{}}
 	err := s.view(func(tt *tables) error {
 		return tt.each(func(id uuid, r *arbiterpb.Registration, _ *witnesspb.Kept, _ int) error {
-			t.clusters[id] = &cluster{id: id, name: r.GetName(), forgotten: r.GetForgotten() != 0}
+			t.clusters[id] = &cluster{id: id, name: r.GetName(), forgotten: r.GetForgotten() != 0,
+				generations: r.GetRevocations().GetGenerations()}
 			return nil
 		})
 	})

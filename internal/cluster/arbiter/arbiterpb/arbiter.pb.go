@@ -122,6 +122,7 @@ type ToArbiter struct {
 	//	*ToArbiter_Register
 	//	*ToArbiter_SetAuthorities
 	//	*ToArbiter_AskTickets
+	//	*ToArbiter_Revocations
 	Body          isToArbiter_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -216,6 +217,15 @@ func (x *ToArbiter) GetAskTickets() *AskTickets {
 	return nil
 }
 
+func (x *ToArbiter) GetRevocations() *Revocations {
+	if x != nil {
+		if x, ok := x.Body.(*ToArbiter_Revocations); ok {
+			return x.Revocations
+		}
+	}
+	return nil
+}
+
 type isToArbiter_Body interface {
 	isToArbiter_Body()
 }
@@ -240,6 +250,11 @@ type ToArbiter_AskTickets struct {
 	AskTickets *AskTickets `protobuf:"bytes,14,opt,name=ask_tickets,json=askTickets,proto3,oneof"`
 }
 
+type ToArbiter_Revocations struct {
+	// Answered by AuthoritiesSet. An older arbiter refuses it as malformed.
+	Revocations *Revocations `protobuf:"bytes,15,opt,name=revocations,proto3,oneof"`
+}
+
 func (*ToArbiter_Hello) isToArbiter_Body() {}
 
 func (*ToArbiter_Request) isToArbiter_Body() {}
@@ -249,6 +264,8 @@ func (*ToArbiter_Register) isToArbiter_Body() {}
 func (*ToArbiter_SetAuthorities) isToArbiter_Body() {}
 
 func (*ToArbiter_AskTickets) isToArbiter_Body() {}
+
+func (*ToArbiter_Revocations) isToArbiter_Body() {}
 
 // FromArbiter is a frame of an arbiter. The first one is Welcome.
 type FromArbiter struct {
@@ -1135,7 +1152,8 @@ type Registration struct {
 	// Node whose certificate was shown.
 	By string `protobuf:"bytes,4,opt,name=by,proto3" json:"by,omitempty"`
 	// Not 0: the cluster was forgotten then. Its register number and sequence stay kept.
-	Forgotten     int64 `protobuf:"varint,5,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
+	Forgotten     int64        `protobuf:"varint,5,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
+	Revocations   *Revocations `protobuf:"bytes,6,opt,name=revocations,proto3" json:"revocations,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1203,6 +1221,13 @@ func (x *Registration) GetForgotten() int64 {
 		return x.Forgotten
 	}
 	return 0
+}
+
+func (x *Registration) GetRevocations() *Revocations {
+	if x != nil {
+		return x.Revocations
+	}
+	return nil
 }
 
 // Bucket "tokens", key: SHA-256 of the secret.
@@ -2292,11 +2317,66 @@ func (*Backup) Descriptor() ([]byte, []int) {
 	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{27}
 }
 
+// Revocations say which certificates of a cluster's nodes count no more.
+type Revocations struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The lowest generation that is accepted, by "node/NAME".
+	Generations map[string]uint64 `protobuf:"bytes,1,rep,name=generations,proto3" json:"generations,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// When each node's newest certificate ends, in Unix milliseconds.
+	Newest        map[string]int64 `protobuf:"bytes,2,rep,name=newest,proto3" json:"newest,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revocations) Reset() {
+	*x = Revocations{}
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revocations) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revocations) ProtoMessage() {}
+
+func (x *Revocations) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revocations.ProtoReflect.Descriptor instead.
+func (*Revocations) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Revocations) GetGenerations() map[string]uint64 {
+	if x != nil {
+		return x.Generations
+	}
+	return nil
+}
+
+func (x *Revocations) GetNewest() map[string]int64 {
+	if x != nil {
+		return x.Newest
+	}
+	return nil
+}
+
 var File_internal_cluster_arbiter_arbiterpb_arbiter_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc = "" +
 	"\n" +
-	"0internal/cluster/arbiter/arbiterpb/arbiter.proto\x12\x13holdfast.arbiter.v1\x1a*internal/cluster/state/statepb/sites.proto\x1a0internal/cluster/witness/witnesspb/witness.proto\"\xe2\x02\n" +
+	"0internal/cluster/arbiter/arbiterpb/arbiter.proto\x12\x13holdfast.arbiter.v1\x1a*internal/cluster/state/statepb/sites.proto\x1a0internal/cluster/witness/witnesspb/witness.proto\"\xa8\x03\n" +
 	"\tToArbiter\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x122\n" +
 	"\x05hello\x18\n" +
@@ -2305,7 +2385,8 @@ const file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc = "" +
 	"\bregister\x18\f \x01(\v2\x1d.holdfast.arbiter.v1.RegisterH\x00R\bregister\x12N\n" +
 	"\x0fset_authorities\x18\r \x01(\v2#.holdfast.arbiter.v1.SetAuthoritiesH\x00R\x0esetAuthorities\x12B\n" +
 	"\vask_tickets\x18\x0e \x01(\v2\x1f.holdfast.arbiter.v1.AskTicketsH\x00R\n" +
-	"askTicketsB\x06\n" +
+	"askTickets\x12D\n" +
+	"\vrevocations\x18\x0f \x01(\v2 .holdfast.arbiter.v1.RevocationsH\x00R\vrevocationsB\x06\n" +
 	"\x04body\"\xad\x03\n" +
 	"\vFromArbiter\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x128\n" +
@@ -2387,7 +2468,7 @@ const file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc = "" +
 	"\x04born\x18\t \x01(\x03R\x04born\x12\x12\n" +
 	"\x04runs\x18\n" +
 	" \x01(\x04R\x04runs\x12\x10\n" +
-	"\x03was\x18\v \x03(\tR\x03was\"\x92\x01\n" +
+	"\x03was\x18\v \x03(\tR\x03was\"\xd6\x01\n" +
 	"\fRegistration\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vauthorities\x18\x02 \x03(\fR\vauthorities\x12\x1e\n" +
@@ -2395,7 +2476,8 @@ const file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc = "" +
 	"registered\x18\x03 \x01(\x03R\n" +
 	"registered\x12\x0e\n" +
 	"\x02by\x18\x04 \x01(\tR\x02by\x12\x1c\n" +
-	"\tforgotten\x18\x05 \x01(\x03R\tforgotten\"v\n" +
+	"\tforgotten\x18\x05 \x01(\x03R\tforgotten\x12B\n" +
+	"\vrevocations\x18\x06 \x01(\v2 .holdfast.arbiter.v1.RevocationsR\vrevocations\"v\n" +
 	"\x05Token\x12\x12\n" +
 	"\x04made\x18\x01 \x01(\x03R\x04made\x12\x18\n" +
 	"\aexpires\x18\x02 \x01(\x03R\aexpires\x12\x12\n" +
@@ -2481,7 +2563,16 @@ const file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc = "" +
 	"\brequests\x18\x0e \x01(\x04R\brequests\x12\x1d\n" +
 	"\n" +
 	"look_every\x18\x0f \x01(\rR\tlookEvery\"\b\n" +
-	"\x06BackupBDZBgithub.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpbb\x06proto3"
+	"\x06Backup\"\xa3\x02\n" +
+	"\vRevocations\x12S\n" +
+	"\vgenerations\x18\x01 \x03(\v21.holdfast.arbiter.v1.Revocations.GenerationsEntryR\vgenerations\x12D\n" +
+	"\x06newest\x18\x02 \x03(\v2,.holdfast.arbiter.v1.Revocations.NewestEntryR\x06newest\x1a>\n" +
+	"\x10GenerationsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\x1a9\n" +
+	"\vNewestEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01BDZBgithub.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpbb\x06proto3"
 
 var (
 	file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescOnce sync.Once
@@ -2496,7 +2587,7 @@ func file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDescGZIP() []byte 
 }
 
 var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_goTypes = []any{
 	(Refusal_Code)(0),             // 0: holdfast.arbiter.v1.Refusal.Code
 	(*ToArbiter)(nil),             // 1: holdfast.arbiter.v1.ToArbiter
@@ -2527,52 +2618,59 @@ var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_goTypes = []any{
 	(*Status)(nil),                // 26: holdfast.arbiter.v1.Status
 	(*ArbiterStatus)(nil),         // 27: holdfast.arbiter.v1.ArbiterStatus
 	(*Backup)(nil),                // 28: holdfast.arbiter.v1.Backup
-	(*witnesspb.Request)(nil),     // 29: holdfast.witness.v1.Request
-	(*witnesspb.Reply)(nil),       // 30: holdfast.witness.v1.Reply
-	(*statepb.TicketPoll)(nil),    // 31: holdfast.state.v1.TicketPoll
-	(*statepb.TicketRenewal)(nil), // 32: holdfast.state.v1.TicketRenewal
-	(*statepb.TicketVote)(nil),    // 33: holdfast.state.v1.TicketVote
-	(*statepb.TicketRecord)(nil),  // 34: holdfast.state.v1.TicketRecord
-	(*witnesspb.Kept)(nil),        // 35: holdfast.witness.v1.Kept
-	(*witnesspb.Seen)(nil),        // 36: holdfast.witness.v1.Seen
+	(*Revocations)(nil),           // 29: holdfast.arbiter.v1.Revocations
+	nil,                           // 30: holdfast.arbiter.v1.Revocations.GenerationsEntry
+	nil,                           // 31: holdfast.arbiter.v1.Revocations.NewestEntry
+	(*witnesspb.Request)(nil),     // 32: holdfast.witness.v1.Request
+	(*witnesspb.Reply)(nil),       // 33: holdfast.witness.v1.Reply
+	(*statepb.TicketPoll)(nil),    // 34: holdfast.state.v1.TicketPoll
+	(*statepb.TicketRenewal)(nil), // 35: holdfast.state.v1.TicketRenewal
+	(*statepb.TicketVote)(nil),    // 36: holdfast.state.v1.TicketVote
+	(*statepb.TicketRecord)(nil),  // 37: holdfast.state.v1.TicketRecord
+	(*witnesspb.Kept)(nil),        // 38: holdfast.witness.v1.Kept
+	(*witnesspb.Seen)(nil),        // 39: holdfast.witness.v1.Seen
 }
 var file_internal_cluster_arbiter_arbiterpb_arbiter_proto_depIdxs = []int32{
 	5,  // 0: holdfast.arbiter.v1.ToArbiter.hello:type_name -> holdfast.arbiter.v1.Hello
-	29, // 1: holdfast.arbiter.v1.ToArbiter.request:type_name -> holdfast.witness.v1.Request
+	32, // 1: holdfast.arbiter.v1.ToArbiter.request:type_name -> holdfast.witness.v1.Request
 	8,  // 2: holdfast.arbiter.v1.ToArbiter.register:type_name -> holdfast.arbiter.v1.Register
 	10, // 3: holdfast.arbiter.v1.ToArbiter.set_authorities:type_name -> holdfast.arbiter.v1.SetAuthorities
 	3,  // 4: holdfast.arbiter.v1.ToArbiter.ask_tickets:type_name -> holdfast.arbiter.v1.AskTickets
-	6,  // 5: holdfast.arbiter.v1.FromArbiter.welcome:type_name -> holdfast.arbiter.v1.Welcome
-	30, // 6: holdfast.arbiter.v1.FromArbiter.reply:type_name -> holdfast.witness.v1.Reply
-	9,  // 7: holdfast.arbiter.v1.FromArbiter.registered:type_name -> holdfast.arbiter.v1.Registered
-	11, // 8: holdfast.arbiter.v1.FromArbiter.authorities_set:type_name -> holdfast.arbiter.v1.AuthoritiesSet
-	7,  // 9: holdfast.arbiter.v1.FromArbiter.refusal:type_name -> holdfast.arbiter.v1.Refusal
-	4,  // 10: holdfast.arbiter.v1.FromArbiter.ticket_answers:type_name -> holdfast.arbiter.v1.TicketAnswers
-	31, // 11: holdfast.arbiter.v1.AskTickets.polls:type_name -> holdfast.state.v1.TicketPoll
-	32, // 12: holdfast.arbiter.v1.AskTickets.renewals:type_name -> holdfast.state.v1.TicketRenewal
-	33, // 13: holdfast.arbiter.v1.TicketAnswers.votes:type_name -> holdfast.state.v1.TicketVote
-	32, // 14: holdfast.arbiter.v1.TicketAnswers.acknowledged:type_name -> holdfast.state.v1.TicketRenewal
-	12, // 15: holdfast.arbiter.v1.Welcome.pass:type_name -> holdfast.arbiter.v1.Pass
-	7,  // 16: holdfast.arbiter.v1.Welcome.refused:type_name -> holdfast.arbiter.v1.Refusal
-	0,  // 17: holdfast.arbiter.v1.Refusal.code:type_name -> holdfast.arbiter.v1.Refusal.Code
-	34, // 18: holdfast.arbiter.v1.KeptTicket.record:type_name -> holdfast.state.v1.TicketRecord
-	19, // 19: holdfast.arbiter.v1.ToControl.make_token:type_name -> holdfast.arbiter.v1.MakeToken
-	21, // 20: holdfast.arbiter.v1.ToControl.list:type_name -> holdfast.arbiter.v1.List
-	24, // 21: holdfast.arbiter.v1.ToControl.forget:type_name -> holdfast.arbiter.v1.Forget
-	26, // 22: holdfast.arbiter.v1.ToControl.status:type_name -> holdfast.arbiter.v1.Status
-	28, // 23: holdfast.arbiter.v1.ToControl.backup:type_name -> holdfast.arbiter.v1.Backup
-	20, // 24: holdfast.arbiter.v1.FromControl.token_made:type_name -> holdfast.arbiter.v1.TokenMade
-	22, // 25: holdfast.arbiter.v1.FromControl.clusters:type_name -> holdfast.arbiter.v1.Clusters
-	25, // 26: holdfast.arbiter.v1.FromControl.forgotten:type_name -> holdfast.arbiter.v1.Forgotten
-	27, // 27: holdfast.arbiter.v1.FromControl.status:type_name -> holdfast.arbiter.v1.ArbiterStatus
-	23, // 28: holdfast.arbiter.v1.Clusters.clusters:type_name -> holdfast.arbiter.v1.Cluster
-	35, // 29: holdfast.arbiter.v1.Cluster.kept:type_name -> holdfast.witness.v1.Kept
-	36, // 30: holdfast.arbiter.v1.Cluster.seen:type_name -> holdfast.witness.v1.Seen
-	31, // [31:31] is the sub-list for method output_type
-	31, // [31:31] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	29, // 5: holdfast.arbiter.v1.ToArbiter.revocations:type_name -> holdfast.arbiter.v1.Revocations
+	6,  // 6: holdfast.arbiter.v1.FromArbiter.welcome:type_name -> holdfast.arbiter.v1.Welcome
+	33, // 7: holdfast.arbiter.v1.FromArbiter.reply:type_name -> holdfast.witness.v1.Reply
+	9,  // 8: holdfast.arbiter.v1.FromArbiter.registered:type_name -> holdfast.arbiter.v1.Registered
+	11, // 9: holdfast.arbiter.v1.FromArbiter.authorities_set:type_name -> holdfast.arbiter.v1.AuthoritiesSet
+	7,  // 10: holdfast.arbiter.v1.FromArbiter.refusal:type_name -> holdfast.arbiter.v1.Refusal
+	4,  // 11: holdfast.arbiter.v1.FromArbiter.ticket_answers:type_name -> holdfast.arbiter.v1.TicketAnswers
+	34, // 12: holdfast.arbiter.v1.AskTickets.polls:type_name -> holdfast.state.v1.TicketPoll
+	35, // 13: holdfast.arbiter.v1.AskTickets.renewals:type_name -> holdfast.state.v1.TicketRenewal
+	36, // 14: holdfast.arbiter.v1.TicketAnswers.votes:type_name -> holdfast.state.v1.TicketVote
+	35, // 15: holdfast.arbiter.v1.TicketAnswers.acknowledged:type_name -> holdfast.state.v1.TicketRenewal
+	12, // 16: holdfast.arbiter.v1.Welcome.pass:type_name -> holdfast.arbiter.v1.Pass
+	7,  // 17: holdfast.arbiter.v1.Welcome.refused:type_name -> holdfast.arbiter.v1.Refusal
+	0,  // 18: holdfast.arbiter.v1.Refusal.code:type_name -> holdfast.arbiter.v1.Refusal.Code
+	29, // 19: holdfast.arbiter.v1.Registration.revocations:type_name -> holdfast.arbiter.v1.Revocations
+	37, // 20: holdfast.arbiter.v1.KeptTicket.record:type_name -> holdfast.state.v1.TicketRecord
+	19, // 21: holdfast.arbiter.v1.ToControl.make_token:type_name -> holdfast.arbiter.v1.MakeToken
+	21, // 22: holdfast.arbiter.v1.ToControl.list:type_name -> holdfast.arbiter.v1.List
+	24, // 23: holdfast.arbiter.v1.ToControl.forget:type_name -> holdfast.arbiter.v1.Forget
+	26, // 24: holdfast.arbiter.v1.ToControl.status:type_name -> holdfast.arbiter.v1.Status
+	28, // 25: holdfast.arbiter.v1.ToControl.backup:type_name -> holdfast.arbiter.v1.Backup
+	20, // 26: holdfast.arbiter.v1.FromControl.token_made:type_name -> holdfast.arbiter.v1.TokenMade
+	22, // 27: holdfast.arbiter.v1.FromControl.clusters:type_name -> holdfast.arbiter.v1.Clusters
+	25, // 28: holdfast.arbiter.v1.FromControl.forgotten:type_name -> holdfast.arbiter.v1.Forgotten
+	27, // 29: holdfast.arbiter.v1.FromControl.status:type_name -> holdfast.arbiter.v1.ArbiterStatus
+	23, // 30: holdfast.arbiter.v1.Clusters.clusters:type_name -> holdfast.arbiter.v1.Cluster
+	38, // 31: holdfast.arbiter.v1.Cluster.kept:type_name -> holdfast.witness.v1.Kept
+	39, // 32: holdfast.arbiter.v1.Cluster.seen:type_name -> holdfast.witness.v1.Seen
+	30, // 33: holdfast.arbiter.v1.Revocations.generations:type_name -> holdfast.arbiter.v1.Revocations.GenerationsEntry
+	31, // 34: holdfast.arbiter.v1.Revocations.newest:type_name -> holdfast.arbiter.v1.Revocations.NewestEntry
+	35, // [35:35] is the sub-list for method output_type
+	35, // [35:35] is the sub-list for method input_type
+	35, // [35:35] is the sub-list for extension type_name
+	35, // [35:35] is the sub-list for extension extendee
+	0,  // [0:35] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_arbiter_arbiterpb_arbiter_proto_init() }
@@ -2586,6 +2684,7 @@ func file_internal_cluster_arbiter_arbiterpb_arbiter_proto_init() {
 		(*ToArbiter_Register)(nil),
 		(*ToArbiter_SetAuthorities)(nil),
 		(*ToArbiter_AskTickets)(nil),
+		(*ToArbiter_Revocations)(nil),
 	}
 	file_internal_cluster_arbiter_arbiterpb_arbiter_proto_msgTypes[1].OneofWrappers = []any{
 		(*FromArbiter_Welcome)(nil),
@@ -2616,7 +2715,7 @@ func file_internal_cluster_arbiter_arbiterpb_arbiter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc), len(file_internal_cluster_arbiter_arbiterpb_arbiter_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   28,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -809,7 +809,9 @@ type Welcome struct {
 	// No guard was committed before this one since the machine started.
 	Rebooted bool `protobuf:"varint,5,opt,name=rebooted,proto3" json:"rebooted,omitempty"`
 	// Groups that go on here without a lease since this node was detached: the cluster counts them as running here.
-	Detached      []*Protect `protobuf:"bytes,6,rep,name=detached,proto3" json:"detached,omitempty"`
+	Detached []*Protect `protobuf:"bytes,6,rep,name=detached,proto3" json:"detached,omitempty"`
+	// Names this boot of this machine, as its heartbeats do.
+	Boot          uint64 `protobuf:"fixed64,8,opt,name=boot,proto3" json:"boot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -884,6 +886,13 @@ func (x *Welcome) GetDetached() []*Protect {
 		return x.Detached
 	}
 	return nil
+}
+
+func (x *Welcome) GetBoot() uint64 {
+	if x != nil {
+		return x.Boot
+	}
+	return 0
 }
 
 // Condition of guard that people should know of.
@@ -1907,7 +1916,11 @@ type PeerState struct {
 	EngineDown       bool   `protobuf:"varint,9,opt,name=engine_down,json=engineDown,proto3" json:"engine_down,omitempty"`
 	HoldsLease       bool   `protobuf:"varint,10,opt,name=holds_lease,json=holdsLease,proto3" json:"holds_lease,omitempty"`
 	// Names of links that come and go: each is told as in trouble until it has held for a while.
-	Flapping      []string `protobuf:"bytes,11,rep,name=flapping,proto3" json:"flapping,omitempty"`
+	Flapping []string `protobuf:"bytes,11,rep,name=flapping,proto3" json:"flapping,omitempty"`
+	// The only boot that may speak for the node now. 0: any.
+	Boot uint64 `protobuf:"fixed64,12,opt,name=boot,proto3" json:"boot,omitempty"`
+	// A boot that has run beside that one, and is refused for good. 0: none.
+	Duplicate     uint64 `protobuf:"fixed64,13,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2017,6 +2030,20 @@ func (x *PeerState) GetFlapping() []string {
 		return x.Flapping
 	}
 	return nil
+}
+
+func (x *PeerState) GetBoot() uint64 {
+	if x != nil {
+		return x.Boot
+	}
+	return 0
+}
+
+func (x *PeerState) GetDuplicate() uint64 {
+	if x != nil {
+		return x.Duplicate
+	}
+	return 0
 }
 
 // Lease of this node.
@@ -2897,6 +2924,7 @@ type Saved struct {
 	// Groups of which the engine has yet to take down what is up without a process.
 	Remains       []string    `protobuf:"bytes,16,rep,name=remains,proto3" json:"remains,omitempty"`
 	Deadlines     []*Deadline `protobuf:"bytes,17,rep,name=deadlines,proto3" json:"deadlines,omitempty"`
+	Boot          uint64      `protobuf:"fixed64,18,opt,name=boot,proto3" json:"boot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3034,6 +3062,13 @@ func (x *Saved) GetDeadlines() []*Deadline {
 		return x.Deadlines
 	}
 	return nil
+}
+
+func (x *Saved) GetBoot() uint64 {
+	if x != nil {
+		return x.Boot
+	}
+	return 0
 }
 
 // Suspicion of a peer: it is not acknowledged until that has ended.
@@ -3199,7 +3234,7 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\aexpired\x18\x05 \x01(\bR\aexpired\x12\x1a\n" +
 	"\bstopping\x18\x06 \x01(\bR\bstopping\"#\n" +
 	"\rLeaveProgress\x12\x12\n" +
-	"\x04work\x18\x01 \x01(\tR\x04work\"\xc6\x02\n" +
+	"\x04work\x18\x01 \x01(\tR\x04work\"\xda\x02\n" +
 	"\aWelcome\x12+\n" +
 	"\x11guard_incarnation\x18\x01 \x01(\x04R\x10guardIncarnation\x128\n" +
 	"\tprotected\x18\x02 \x03(\v2\x1a.holdfast.guard.v1.ProtectR\tprotected\x12<\n" +
@@ -3210,7 +3245,8 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"conditions\x18\a \x03(\v2\x1c.holdfast.guard.v1.ConditionR\n" +
 	"conditions\x12\x1a\n" +
 	"\brebooted\x18\x05 \x01(\bR\brebooted\x126\n" +
-	"\bdetached\x18\x06 \x03(\v2\x1a.holdfast.guard.v1.ProtectR\bdetachedJ\x04\b\x04\x10\x05\"S\n" +
+	"\bdetached\x18\x06 \x03(\v2\x1a.holdfast.guard.v1.ProtectR\bdetached\x12\x12\n" +
+	"\x04boot\x18\b \x01(\x06R\x04bootJ\x04\b\x04\x10\x05\"S\n" +
 	"\tCondition\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x12\x18\n" +
 	"\awarning\x18\x02 \x01(\bR\awarning\x12\x18\n" +
@@ -3289,7 +3325,7 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"conditions\x18\x06 \x03(\v2\x1c.holdfast.guard.v1.ConditionR\n" +
 	"conditions\x125\n" +
 	"\bwatchdog\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\bwatchdog\x12+\n" +
-	"\x04pace\x18\a \x01(\v2\x17.holdfast.state.v1.PaceR\x04paceJ\x04\b\x04\x10\x05\"\xf7\x02\n" +
+	"\x04pace\x18\a \x01(\v2\x17.holdfast.state.v1.PaceR\x04paceJ\x04\b\x04\x10\x05\"\xa9\x03\n" +
 	"\tPeerState\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x122\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1c.holdfast.guard.v1.LinkStateR\x05state\x122\n" +
@@ -3304,7 +3340,9 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\vholds_lease\x18\n" +
 	" \x01(\bR\n" +
 	"holdsLease\x12\x1a\n" +
-	"\bflapping\x18\v \x03(\tR\bflapping\"\xb4\x01\n" +
+	"\bflapping\x18\v \x03(\tR\bflapping\x12\x12\n" +
+	"\x04boot\x18\f \x01(\x06R\x04boot\x12\x1c\n" +
+	"\tduplicate\x18\r \x01(\x06R\tduplicate\"\xb4\x01\n" +
 	"\x05Lease\x12\x12\n" +
 	"\x04held\x18\x01 \x01(\bR\x04held\x12/\n" +
 	"\x05until\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05until\x12\x18\n" +
@@ -3366,7 +3404,7 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\x05lease\x18\x01 \x01(\v2\x19.google.protobuf.DurationR\x05lease\x123\n" +
 	"\asilence\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\asilence\x12\x16\n" +
 	"\x06silent\x18\x03 \x01(\tR\x06silent\x12-\n" +
-	"\x04stop\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04stop\"\xe7\x04\n" +
+	"\x04stop\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x04stop\"\xfb\x04\n" +
 	"\x05Saved\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\x04R\vincarnation\x12<\n" +
 	"\n" +
@@ -3387,7 +3425,8 @@ const file_internal_cluster_guard_guardpb_guard_proto_rawDesc = "" +
 	"\brebooted\x18\v \x01(\bR\brebooted\x126\n" +
 	"\bdetached\x18\x0f \x03(\v2\x1a.holdfast.guard.v1.ProtectR\bdetached\x12\x18\n" +
 	"\aremains\x18\x10 \x03(\tR\aremains\x129\n" +
-	"\tdeadlines\x18\x11 \x03(\v2\x1b.holdfast.guard.v1.DeadlineR\tdeadlines\"\xcc\x02\n" +
+	"\tdeadlines\x18\x11 \x03(\v2\x1b.holdfast.guard.v1.DeadlineR\tdeadlines\x12\x12\n" +
+	"\x04boot\x18\x12 \x01(\x06R\x04boot\"\xcc\x02\n" +
 	"\tSuspicion\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x17\n" +
 	"\araft_id\x18\x02 \x01(\x04R\x06raftId\x12\x14\n" +

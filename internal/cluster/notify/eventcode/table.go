@@ -12,6 +12,11 @@ var Table = []Code{
 	{"audit.secret", one(information), "An administrator has fetched a backup, or an export with secrets in it.",
 		"If nobody meant to: change those secrets; after a backup with the key, `holdfast cluster rotate-authority`."},
 
+	{"certificate.ending", append(either(warning, failure), critical),
+		"A certificate that the cluster can't renew ends soon, or has ended. The event repeats, more and more urgent.",
+		"Replace it as the message says. `holdfast cluster security` lists all."},
+	{"certificate.renewed", one(information), "A node has a new certificate.", ""},
+
 	{"certificates.renewed", one(information), "An administrator ordered all nodes to renew their certificates.", ""},
 
 	{"cluster.destroyed", one(critical), "An administrator destroyed the cluster.", ""},
@@ -95,6 +100,8 @@ var Table = []Code{
 	{"node.detached", one(warning), "A node left the cluster and kept its groups running. No other node starts them.",
 		"Start the node when the work is done. If it dies meanwhile: `holdfast node confirm-down NODE`."},
 	{"node.detaching", one(warning), "A node is leaving, and will keep its groups running.", ""},
+	{"node.duplicate", one(critical), "Two machines run as one node. The one that has started later is refused.",
+		"Switch the copy off, or delete its state directory and give it other addresses."},
 	{"node.enrolled", one(information), "A machine used a token to become a node.", ""},
 	{"node.evacuating", one(information), "An administrator is moving a node's groups away.", ""},
 	{"node.evicted", one(failure),
@@ -177,6 +184,8 @@ var Table = []Code{
 	{"replica.failed", one(failure), "A replica can't use its log or one of its volumes. It keeps trying.",
 		"`holdfast volume show` names the disk. `holdfast replica repair` replaces what was on it."},
 	{"replica.frozen", one(information), "An in-band message has frozen a Secondary.", ""},
+	{"replica.key", one(warning), "A disk group here or at another site has replaced its key.",
+		"Check that both sites show the same fingerprint. If not, somebody else has the old key."},
 	{"replica.latency-overridden", one(warning), "A disconnected Secondary is beyond its high mark, and writes go on.",
 		""},
 	{"replica.log-filling", one(warning), "What a Secondary lacks fills 80 % of the log.",
@@ -278,6 +287,8 @@ var Table = []Code{
 	{"site.failover", one(warning), "A global group has failed on all nodes of its site, and moves to another.",
 		"Repair it, and run `holdfast group clear GROUP`. Until then it can't move back."},
 	{"site.joined", one(information), "This cluster and another one trust each other from now on.", ""},
+	{"site.key", one(warning), "This cluster or another site has replaced its key. The one before is refused.",
+		"Check that both sites show the same fingerprint. If not, somebody else has the old key."},
 	{"site.lost", one(warning), "Another site does not answer. No global group moves or stops because of that.",
 		"Find out whether it is down or only cut off. If it is down, run `holdfast site takeover GROUP`."},
 	{"site.plan-ended", one(information), "A plan has moved all its tiers, or a person has cancelled it.", ""},

@@ -413,7 +413,12 @@ type Hello struct {
 	// In the first frame only: where the sender listens, in link order. For a node that does not know it from the configuration yet.
 	Addresses []string `protobuf:"bytes,9,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// In the first frame only: the sender's lineage.
-	Lineage       string `protobuf:"bytes,40,opt,name=lineage,proto3" json:"lineage,omitempty"`
+	Lineage string `protobuf:"bytes,40,opt,name=lineage,proto3" json:"lineage,omitempty"`
+	// In the first frame only: the boot of the sender's machine, as in its heartbeats. 0: an older release.
+	Boot uint64 `protobuf:"fixed64,41,opt,name=boot,proto3" json:"boot,omitempty"`
+	// With refused: another boot speaks for the receiver's node. With duplicate, both have run at the same time.
+	NameInUse     bool `protobuf:"varint,42,opt,name=name_in_use,json=nameInUse,proto3" json:"name_in_use,omitempty"`
+	Duplicate     bool `protobuf:"varint,43,opt,name=duplicate,proto3" json:"duplicate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -516,6 +521,27 @@ func (x *Hello) GetLineage() string {
 		return x.Lineage
 	}
 	return ""
+}
+
+func (x *Hello) GetBoot() uint64 {
+	if x != nil {
+		return x.Boot
+	}
+	return 0
+}
+
+func (x *Hello) GetNameInUse() bool {
+	if x != nil {
+		return x.NameInUse
+	}
+	return false
+}
+
+func (x *Hello) GetDuplicate() bool {
+	if x != nil {
+		return x.Duplicate
+	}
+	return false
 }
 
 // SecretRequest asks a node for a secret that the log names by its fingerprint.
@@ -1845,7 +1871,7 @@ const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\bmessages\x18\x01 \x03(\v2(.holdfast.peer.v1.Troubles.MessagesEntryR\bmessages\x1a;\n" +
 	"\rMessagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb2\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x84\x03\n" +
 	"\x05Hello\x12!\n" +
 	"\fprotocol_min\x18\x01 \x01(\rR\vprotocolMin\x12!\n" +
 	"\fprotocol_max\x18\x02 \x01(\rR\vprotocolMax\x12!\n" +
@@ -1856,7 +1882,10 @@ const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\x11guard_incarnation\x18\a \x01(\x04R\x10guardIncarnation\x12\x18\n" +
 	"\arefused\x18\b \x01(\tR\arefused\x12\x1c\n" +
 	"\taddresses\x18\t \x03(\tR\taddresses\x12\x18\n" +
-	"\alineage\x18( \x01(\tR\alineage\"a\n" +
+	"\alineage\x18( \x01(\tR\alineage\x12\x12\n" +
+	"\x04boot\x18) \x01(\x06R\x04boot\x12\x1e\n" +
+	"\vname_in_use\x18* \x01(\bR\tnameInUse\x12\x1c\n" +
+	"\tduplicate\x18+ \x01(\bR\tduplicate\"a\n" +
 	"\rSecretRequest\x120\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1c.holdfast.peer.v1.SecretKindR\x04kind\x12\x1e\n" +
 	"\n" +

@@ -151,7 +151,9 @@ type Sites struct {
 	// The newest drills, oldest first. They change without a new revision.
 	Drills []*messages.SiteDrill `protobuf:"bytes,11,rep,name=drills,proto3" json:"drills,omitempty"`
 	// The newest runs of plans, oldest first. They change without a new revision.
-	Plans         []*messages.PlanRun `protobuf:"bytes,12,rep,name=plans,proto3" json:"plans,omitempty"`
+	Plans []*messages.PlanRun `protobuf:"bytes,12,rep,name=plans,proto3" json:"plans,omitempty"`
+	// Of the keys that have replaced the first one, oldest first. The first key still names the cluster.
+	LaterSeeds    [][]byte `protobuf:"bytes,13,rep,name=later_seeds,json=laterSeeds,proto3" json:"later_seeds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -270,6 +272,13 @@ func (x *Sites) GetPlans() []*messages.PlanRun {
 	return nil
 }
 
+func (x *Sites) GetLaterSeeds() [][]byte {
+	if x != nil {
+		return x.LaterSeeds
+	}
+	return nil
+}
+
 // NodeTickets is what a node's guard has of the tickets that this site holds.
 type NodeTickets struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -351,7 +360,9 @@ type Site struct {
 	ChangedMs int64                  `protobuf:"varint,5,opt,name=changed_ms,json=changedMs,proto3" json:"changed_ms,omitempty"`
 	Fault     string                 `protobuf:"bytes,6,opt,name=fault,proto3" json:"fault,omitempty"`
 	// What it has said last.
-	News          *SiteNews `protobuf:"bytes,7,opt,name=news,proto3" json:"news,omitempty"`
+	News *SiteNews `protobuf:"bytes,7,opt,name=news,proto3" json:"news,omitempty"`
+	// The highest role that its callers have here. Unset: administrator.
+	Role          messages.Role `protobuf:"varint,8,opt,name=role,proto3,enum=holdfast.v1.Role" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -435,6 +446,13 @@ func (x *Site) GetNews() *SiteNews {
 	return nil
 }
 
+func (x *Site) GetRole() messages.Role {
+	if x != nil {
+		return x.Role
+	}
+	return messages.Role(0)
+}
+
 // SiteNews is what a site tells the others about itself.
 type SiteNews struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
@@ -445,7 +463,11 @@ type SiteNews struct {
 	// The UUID of its cluster.
 	Cluster string `protobuf:"bytes,4,opt,name=cluster,proto3" json:"cluster,omitempty"`
 	// The instances of the arbiters among its coordination points, sorted.
-	Arbiters      []string `protobuf:"bytes,5,rep,name=arbiters,proto3" json:"arbiters,omitempty"`
+	Arbiters []string `protobuf:"bytes,5,rep,name=arbiters,proto3" json:"arbiters,omitempty"`
+	// Its newest public key, if it has replaced the first. The receiver refuses all before it.
+	NewestKey []byte `protobuf:"bytes,6,opt,name=newest_key,json=newestKey,proto3" json:"newest_key,omitempty"`
+	// The newest_key that it has committed of each other site, by name.
+	KnownKeys     map[string][]byte `protobuf:"bytes,7,rep,name=known_keys,json=knownKeys,proto3" json:"known_keys,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -511,6 +533,20 @@ func (x *SiteNews) GetCluster() string {
 func (x *SiteNews) GetArbiters() []string {
 	if x != nil {
 		return x.Arbiters
+	}
+	return nil
+}
+
+func (x *SiteNews) GetNewestKey() []byte {
+	if x != nil {
+		return x.NewestKey
+	}
+	return nil
+}
+
+func (x *SiteNews) GetKnownKeys() map[string][]byte {
+	if x != nil {
+		return x.KnownKeys
 	}
 	return nil
 }
@@ -1701,6 +1737,8 @@ type ChangeSites struct {
 	//	*ChangeSites_BeginPlan
 	//	*ChangeSites_ChangePlan
 	//	*ChangeSites_CancelDrill
+	//	*ChangeSites_LaterSeed
+	//	*ChangeSites_SetRole
 	What          isChangeSites_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1887,6 +1925,24 @@ func (x *ChangeSites) GetCancelDrill() string {
 	return ""
 }
 
+func (x *ChangeSites) GetLaterSeed() []byte {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_LaterSeed); ok {
+			return x.LaterSeed
+		}
+	}
+	return nil
+}
+
+func (x *ChangeSites) GetSetRole() *SiteRole {
+	if x != nil {
+		if x, ok := x.What.(*ChangeSites_SetRole); ok {
+			return x.SetRole
+		}
+	}
+	return nil
+}
+
 type isChangeSites_What interface {
 	isChangeSites_What()
 }
@@ -1964,6 +2020,15 @@ type ChangeSites_CancelDrill struct {
 	CancelDrill string `protobuf:"bytes,16,opt,name=cancel_drill,json=cancelDrill,proto3,oneof"`
 }
 
+type ChangeSites_LaterSeed struct {
+	// Replaces the cluster's key by that of this seed.
+	LaterSeed []byte `protobuf:"bytes,17,opt,name=later_seed,json=laterSeed,proto3,oneof"`
+}
+
+type ChangeSites_SetRole struct {
+	SetRole *SiteRole `protobuf:"bytes,18,opt,name=set_role,json=setRole,proto3,oneof"`
+}
+
 func (*ChangeSites_Seed) isChangeSites_What() {}
 
 func (*ChangeSites_Invite) isChangeSites_What() {}
@@ -1995,6 +2060,10 @@ func (*ChangeSites_BeginPlan) isChangeSites_What() {}
 func (*ChangeSites_ChangePlan) isChangeSites_What() {}
 
 func (*ChangeSites_CancelDrill) isChangeSites_What() {}
+
+func (*ChangeSites_LaterSeed) isChangeSites_What() {}
+
+func (*ChangeSites_SetRole) isChangeSites_What() {}
 
 // PlanChange gives the present step of a run another state.
 type PlanChange struct {
@@ -2339,11 +2408,63 @@ func (x *SitesProgress) GetBegin() []*messages.Operation {
 	return nil
 }
 
+type SiteRole struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Role          messages.Role          `protobuf:"varint,2,opt,name=role,proto3,enum=holdfast.v1.Role" json:"role,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SiteRole) Reset() {
+	*x = SiteRole{}
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SiteRole) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SiteRole) ProtoMessage() {}
+
+func (x *SiteRole) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_sites_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SiteRole.ProtoReflect.Descriptor instead.
+func (*SiteRole) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_sites_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *SiteRole) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SiteRole) GetRole() messages.Role {
+	if x != nil {
+		return x.Role
+	}
+	return messages.Role(0)
+}
+
 var File_internal_cluster_state_statepb_sites_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\x1a\x1fapi/holdfast/v1/siteplans.proto\"\xcb\x06\n" +
+	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\x1a\x1fapi/holdfast/v1/siteplans.proto\"\xf1\x06\n" +
 	"\x05Sites\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1d\n" +
 	"\n" +
@@ -2358,7 +2479,9 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x05nodes\x18\n" +
 	" \x03(\v2#.holdfast.state.v1.Sites.NodesEntryR\x05nodes\x12.\n" +
 	"\x06drills\x18\v \x03(\v2\x16.holdfast.v1.SiteDrillR\x06drills\x12*\n" +
-	"\x05plans\x18\f \x03(\v2\x14.holdfast.v1.PlanRunR\x05plans\x1a>\n" +
+	"\x05plans\x18\f \x03(\v2\x14.holdfast.v1.PlanRunR\x05plans\x12$\n" +
+	"\vlater_seeds\x18\r \x03(\fB\x03\x80\x01\x01R\n" +
+	"laterSeeds\x1a>\n" +
 	"\x10InvitationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aQ\n" +
@@ -2380,7 +2503,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\aexpired\x18\x04 \x03(\tR\aexpired\x1a<\n" +
 	"\x0eConfirmedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xd0\x01\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"\xf7\x01\n" +
 	"\x04Site\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05voter\x18\x02 \x01(\tR\x05voter\x12\x1c\n" +
@@ -2389,16 +2512,24 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\n" +
 	"changed_ms\x18\x05 \x01(\x03R\tchangedMs\x12\x14\n" +
 	"\x05fault\x18\x06 \x01(\tR\x05fault\x12/\n" +
-	"\x04news\x18\a \x01(\v2\x1b.holdfast.state.v1.SiteNewsR\x04news\"\x92\x02\n" +
+	"\x04news\x18\a \x01(\v2\x1b.holdfast.state.v1.SiteNewsR\x04news\x12%\n" +
+	"\x04role\x18\b \x01(\x0e2\x11.holdfast.v1.RoleR\x04role\"\xba\x03\n" +
 	"\bSiteNews\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12?\n" +
 	"\x06groups\x18\x03 \x03(\v2'.holdfast.state.v1.SiteNews.GroupsEntryR\x06groups\x12\x18\n" +
 	"\acluster\x18\x04 \x01(\tR\acluster\x12\x1a\n" +
-	"\barbiters\x18\x05 \x03(\tR\barbiters\x1aW\n" +
+	"\barbiters\x18\x05 \x03(\tR\barbiters\x12\x1d\n" +
+	"\n" +
+	"newest_key\x18\x06 \x01(\fR\tnewestKey\x12I\n" +
+	"\n" +
+	"known_keys\x18\a \x03(\v2*.holdfast.state.v1.SiteNews.KnownKeysEntryR\tknownKeys\x1aW\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
-	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\"\x99\x06\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\x1a<\n" +
+	"\x0eKnownKeysEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x99\x06\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -2534,7 +2665,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"BASIS_NONE\x10\x00\x12\x12\n" +
 	"\x0eBASIS_DEADLINE\x10\x01\x12\r\n" +
 	"\tBASIS_PIN\x10\x02\x12\x13\n" +
-	"\x0fBASIS_UNPINNING\x10\x03\"\x93\x06\n" +
+	"\x0fBASIS_UNPINNING\x10\x03\"\xf3\x06\n" +
 	"\vChangeSites\x12\x19\n" +
 	"\x04seed\x18\x01 \x01(\fB\x03\x80\x01\x01H\x00R\x04seed\x12;\n" +
 	"\x06invite\x18\x02 \x01(\v2!.holdfast.state.v1.SiteInvitationH\x00R\x06invite\x121\n" +
@@ -2555,7 +2686,10 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"begin_plan\x18\x0e \x01(\v2\x14.holdfast.v1.PlanRunH\x00R\tbeginPlan\x12@\n" +
 	"\vchange_plan\x18\x0f \x01(\v2\x1d.holdfast.state.v1.PlanChangeH\x00R\n" +
 	"changePlan\x12#\n" +
-	"\fcancel_drill\x18\x10 \x01(\tH\x00R\vcancelDrillB\x06\n" +
+	"\fcancel_drill\x18\x10 \x01(\tH\x00R\vcancelDrill\x12$\n" +
+	"\n" +
+	"later_seed\x18\x11 \x01(\fB\x03\x80\x01\x01H\x00R\tlaterSeed\x128\n" +
+	"\bset_role\x18\x12 \x01(\v2\x1b.holdfast.state.v1.SiteRoleH\x00R\asetRoleB\x06\n" +
 	"\x04what\"\x8d\x01\n" +
 	"\n" +
 	"PlanChange\x12\x16\n" +
@@ -2589,7 +2723,10 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x17.holdfast.state.v1.SiteR\x05value:\x028\x01\x1aU\n" +
 	"\fTicketsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12/\n" +
-	"\x05value\x18\x02 \x01(\v2\x19.holdfast.state.v1.TicketR\x05value:\x028\x01B@Z>github.com/holdfast-ha/holdfast/internal/cluster/state/statepbb\x06proto3"
+	"\x05value\x18\x02 \x01(\v2\x19.holdfast.state.v1.TicketR\x05value:\x028\x01\"E\n" +
+	"\bSiteRole\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
+	"\x04role\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x04roleB@Z>github.com/holdfast-ha/holdfast/internal/cluster/state/statepbb\x06proto3"
 
 var (
 	file_internal_cluster_state_statepb_sites_proto_rawDescOnce sync.Once
@@ -2604,7 +2741,7 @@ func file_internal_cluster_state_statepb_sites_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_sites_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
+var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	(TicketValue_State)(0),       // 0: holdfast.state.v1.TicketValue.State
 	(TicketGrant_Basis)(0),       // 1: holdfast.state.v1.TicketGrant.Basis
@@ -2630,87 +2767,94 @@ var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	(*JoinSite)(nil),             // 21: holdfast.state.v1.JoinSite
 	(*SiteAddresses)(nil),        // 22: holdfast.state.v1.SiteAddresses
 	(*SitesProgress)(nil),        // 23: holdfast.state.v1.SitesProgress
-	nil,                          // 24: holdfast.state.v1.Sites.InvitationsEntry
-	nil,                          // 25: holdfast.state.v1.Sites.PeersEntry
-	nil,                          // 26: holdfast.state.v1.Sites.TicketsEntry
-	nil,                          // 27: holdfast.state.v1.Sites.NodesEntry
-	nil,                          // 28: holdfast.state.v1.NodeTickets.ConfirmedEntry
-	nil,                          // 29: holdfast.state.v1.SiteNews.GroupsEntry
-	nil,                          // 30: holdfast.state.v1.GroupNews.BehindEntry
-	nil,                          // 31: holdfast.state.v1.Ticket.ReplicasEntry
-	nil,                          // 32: holdfast.state.v1.TicketReplica.BehindEntry
-	nil,                          // 33: holdfast.state.v1.TicketRecord.AskedEntry
-	nil,                          // 34: holdfast.state.v1.TicketRecord.ConfirmedEntry
-	nil,                          // 35: holdfast.state.v1.TicketValue.ListsEntry
-	nil,                          // 36: holdfast.state.v1.SitesProgress.PeersEntry
-	nil,                          // 37: holdfast.state.v1.SitesProgress.TicketsEntry
-	(*messages.SiteDrill)(nil),   // 38: holdfast.v1.SiteDrill
-	(*messages.PlanRun)(nil),     // 39: holdfast.v1.PlanRun
-	(messages.OperationState)(0), // 40: holdfast.v1.OperationState
-	(*messages.Operation)(nil),   // 41: holdfast.v1.Operation
+	(*SiteRole)(nil),             // 24: holdfast.state.v1.SiteRole
+	nil,                          // 25: holdfast.state.v1.Sites.InvitationsEntry
+	nil,                          // 26: holdfast.state.v1.Sites.PeersEntry
+	nil,                          // 27: holdfast.state.v1.Sites.TicketsEntry
+	nil,                          // 28: holdfast.state.v1.Sites.NodesEntry
+	nil,                          // 29: holdfast.state.v1.NodeTickets.ConfirmedEntry
+	nil,                          // 30: holdfast.state.v1.SiteNews.GroupsEntry
+	nil,                          // 31: holdfast.state.v1.SiteNews.KnownKeysEntry
+	nil,                          // 32: holdfast.state.v1.GroupNews.BehindEntry
+	nil,                          // 33: holdfast.state.v1.Ticket.ReplicasEntry
+	nil,                          // 34: holdfast.state.v1.TicketReplica.BehindEntry
+	nil,                          // 35: holdfast.state.v1.TicketRecord.AskedEntry
+	nil,                          // 36: holdfast.state.v1.TicketRecord.ConfirmedEntry
+	nil,                          // 37: holdfast.state.v1.TicketValue.ListsEntry
+	nil,                          // 38: holdfast.state.v1.SitesProgress.PeersEntry
+	nil,                          // 39: holdfast.state.v1.SitesProgress.TicketsEntry
+	(*messages.SiteDrill)(nil),   // 40: holdfast.v1.SiteDrill
+	(*messages.PlanRun)(nil),     // 41: holdfast.v1.PlanRun
+	(messages.Role)(0),           // 42: holdfast.v1.Role
+	(messages.OperationState)(0), // 43: holdfast.v1.OperationState
+	(*messages.Operation)(nil),   // 44: holdfast.v1.Operation
 }
 var file_internal_cluster_state_statepb_sites_proto_depIdxs = []int32{
-	24, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
-	25, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
-	26, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
-	27, // 3: holdfast.state.v1.Sites.nodes:type_name -> holdfast.state.v1.Sites.NodesEntry
-	38, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
-	39, // 5: holdfast.state.v1.Sites.plans:type_name -> holdfast.v1.PlanRun
-	28, // 6: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
+	25, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
+	26, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
+	27, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
+	28, // 3: holdfast.state.v1.Sites.nodes:type_name -> holdfast.state.v1.Sites.NodesEntry
+	40, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
+	41, // 5: holdfast.state.v1.Sites.plans:type_name -> holdfast.v1.PlanRun
+	29, // 6: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
 	5,  // 7: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
-	29, // 8: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
-	40, // 9: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
-	30, // 10: holdfast.state.v1.GroupNews.behind:type_name -> holdfast.state.v1.GroupNews.BehindEntry
-	9,  // 11: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
-	12, // 12: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
-	31, // 13: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
-	32, // 14: holdfast.state.v1.TicketReplica.behind:type_name -> holdfast.state.v1.TicketReplica.BehindEntry
-	11, // 15: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 16: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 17: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
-	17, // 18: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
-	33, // 19: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
-	34, // 20: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
-	11, // 21: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
-	0,  // 22: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
-	13, // 23: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
-	35, // 24: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
-	12, // 25: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
-	11, // 26: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
-	11, // 27: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 28: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 29: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
-	1,  // 30: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
-	11, // 31: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
-	13, // 32: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
-	20, // 33: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
-	21, // 34: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
-	22, // 35: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
-	23, // 36: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
-	3,  // 37: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
-	38, // 38: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
-	38, // 39: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
-	39, // 40: holdfast.state.v1.ChangeSites.begin_plan:type_name -> holdfast.v1.PlanRun
-	19, // 41: holdfast.state.v1.ChangeSites.change_plan:type_name -> holdfast.state.v1.PlanChange
-	36, // 42: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
-	37, // 43: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
-	41, // 44: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
-	41, // 45: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
-	4,  // 46: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 47: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	3,  // 48: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
-	6,  // 49: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
-	8,  // 50: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
-	10, // 51: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 52: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 53: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
-	4,  // 54: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 55: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	42, // 8: holdfast.state.v1.Site.role:type_name -> holdfast.v1.Role
+	30, // 9: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
+	31, // 10: holdfast.state.v1.SiteNews.known_keys:type_name -> holdfast.state.v1.SiteNews.KnownKeysEntry
+	43, // 11: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
+	32, // 12: holdfast.state.v1.GroupNews.behind:type_name -> holdfast.state.v1.GroupNews.BehindEntry
+	9,  // 13: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
+	12, // 14: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
+	33, // 15: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
+	34, // 16: holdfast.state.v1.TicketReplica.behind:type_name -> holdfast.state.v1.TicketReplica.BehindEntry
+	11, // 17: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 18: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 19: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
+	17, // 20: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
+	35, // 21: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
+	36, // 22: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
+	11, // 23: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
+	0,  // 24: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
+	13, // 25: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
+	37, // 26: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
+	12, // 27: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
+	11, // 28: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
+	11, // 29: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 30: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 31: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
+	1,  // 32: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
+	11, // 33: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
+	13, // 34: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
+	20, // 35: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
+	21, // 36: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
+	22, // 37: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
+	23, // 38: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
+	3,  // 39: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
+	40, // 40: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
+	40, // 41: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
+	41, // 42: holdfast.state.v1.ChangeSites.begin_plan:type_name -> holdfast.v1.PlanRun
+	19, // 43: holdfast.state.v1.ChangeSites.change_plan:type_name -> holdfast.state.v1.PlanChange
+	24, // 44: holdfast.state.v1.ChangeSites.set_role:type_name -> holdfast.state.v1.SiteRole
+	38, // 45: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
+	39, // 46: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
+	44, // 47: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
+	44, // 48: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
+	42, // 49: holdfast.state.v1.SiteRole.role:type_name -> holdfast.v1.Role
+	4,  // 50: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 51: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	3,  // 52: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
+	6,  // 53: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
+	8,  // 54: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
+	10, // 55: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 56: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 57: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
+	4,  // 58: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 59: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	60, // [60:60] is the sub-list for method output_type
+	60, // [60:60] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_sites_proto_init() }
@@ -2735,6 +2879,8 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 		(*ChangeSites_BeginPlan)(nil),
 		(*ChangeSites_ChangePlan)(nil),
 		(*ChangeSites_CancelDrill)(nil),
+		(*ChangeSites_LaterSeed)(nil),
+		(*ChangeSites_SetRole)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2742,7 +2888,7 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_sites_proto_rawDesc), len(file_internal_cluster_state_statepb_sites_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   36,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

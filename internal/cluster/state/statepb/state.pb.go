@@ -514,9 +514,13 @@ type State struct {
 	// The lockspaces of GFS2. Unset: none was ever mounted.
 	Lockspaces *messages.Lockspaces `protobuf:"bytes,96,opt,name=lockspaces,proto3" json:"lockspaces,omitempty"`
 	// Unset: the cluster has never invited or joined another.
-	Sites         *Sites `protobuf:"bytes,97,opt,name=sites,proto3" json:"sites,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Sites *Sites `protobuf:"bytes,97,opt,name=sites,proto3" json:"sites,omitempty"`
+	// Answers to Standing.certificate_request that the nodes have yet to install, by node.
+	Certified map[string]*Certify `protobuf:"bytes,110,rep,name=certified,proto3" json:"certified,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// When each user's newest certificate ends, in Unix milliseconds.
+	UserCertificates map[string]int64 `protobuf:"bytes,111,rep,name=user_certificates,json=userCertificates,proto3" json:"user_certificates,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *State) Reset() {
@@ -909,6 +913,20 @@ func (x *State) GetLockspaces() *messages.Lockspaces {
 func (x *State) GetSites() *Sites {
 	if x != nil {
 		return x.Sites
+	}
+	return nil
+}
+
+func (x *State) GetCertified() map[string]*Certify {
+	if x != nil {
+		return x.Certified
+	}
+	return nil
+}
+
+func (x *State) GetUserCertificates() map[string]int64 {
+	if x != nil {
+		return x.UserCertificates
 	}
 	return nil
 }
@@ -2387,7 +2405,9 @@ type Secret struct {
 	// SHA-256 of it (of an authority: of its certificate). Empty: made by cluster init.
 	Fingerprint []byte `protobuf:"bytes,2,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
 	// Of an authority: its certificate, DER.
-	Certificate   []byte `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	Certificate []byte `protobuf:"bytes,3,opt,name=certificate,proto3" json:"certificate,omitempty"`
+	// Of an authority: no node gets its key.
+	Offline       bool `protobuf:"varint,4,opt,name=offline,proto3" json:"offline,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2441,6 +2461,13 @@ func (x *Secret) GetCertificate() []byte {
 		return x.Certificate
 	}
 	return nil
+}
+
+func (x *Secret) GetOffline() bool {
+	if x != nil {
+		return x.Offline
+	}
+	return false
 }
 
 // Rotation of a secret that all nodes share.
@@ -2549,8 +2576,15 @@ type Standing struct {
 	// Coordination points that the node has not been able to use for a while, in their order; of the witness with this raft id.
 	Points        []*PointTrouble `protobuf:"bytes,12,rep,name=points,proto3" json:"points,omitempty"`
 	WitnessRaftId uint64          `protobuf:"varint,13,opt,name=witness_raft_id,json=witnessRaftId,proto3" json:"witness_raft_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// It has no key of the authority.
+	Keyless bool `protobuf:"varint,14,opt,name=keyless,proto3" json:"keyless,omitempty"`
+	// A public key (PKIX, DER) for which it needs a certificate, and can't sign one.
+	CertificateRequest []byte `protobuf:"bytes,15,opt,name=certificate_request,json=certificateRequest,proto3" json:"certificate_request,omitempty"`
+	// When its copy of the authority's certificate ends, and its console.pem. 0: not known, or it has none.
+	AuthorityEndsMs int64 `protobuf:"varint,16,opt,name=authority_ends_ms,json=authorityEndsMs,proto3" json:"authority_ends_ms,omitempty"`
+	ConsoleEndsMs   int64 `protobuf:"varint,17,opt,name=console_ends_ms,json=consoleEndsMs,proto3" json:"console_ends_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Standing) Reset() {
@@ -2663,6 +2697,34 @@ func (x *Standing) GetPoints() []*PointTrouble {
 func (x *Standing) GetWitnessRaftId() uint64 {
 	if x != nil {
 		return x.WitnessRaftId
+	}
+	return 0
+}
+
+func (x *Standing) GetKeyless() bool {
+	if x != nil {
+		return x.Keyless
+	}
+	return false
+}
+
+func (x *Standing) GetCertificateRequest() []byte {
+	if x != nil {
+		return x.CertificateRequest
+	}
+	return nil
+}
+
+func (x *Standing) GetAuthorityEndsMs() int64 {
+	if x != nil {
+		return x.AuthorityEndsMs
+	}
+	return 0
+}
+
+func (x *Standing) GetConsoleEndsMs() int64 {
+	if x != nil {
+		return x.ConsoleEndsMs
 	}
 	return 0
 }
@@ -4327,6 +4389,8 @@ type Command struct {
 	//	*Command_ChangeLockspace
 	//	*Command_ChangeSites
 	//	*Command_CancelOperation
+	//	*Command_Certify
+	//	*Command_NoteUserCertificate
 	Change isCommand_Change `protobuf_oneof:"change"`
 	// Who asked for it, if a person did. Becomes an event if it is applied.
 	Audit         *Audit `protobuf:"bytes,49,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -4921,6 +4985,24 @@ func (x *Command) GetCancelOperation() *CancelOperation {
 	return nil
 }
 
+func (x *Command) GetCertify() *Certify {
+	if x != nil {
+		if x, ok := x.Change.(*Command_Certify); ok {
+			return x.Certify
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetNoteUserCertificate() *NoteUserCertificate {
+	if x != nil {
+		if x, ok := x.Change.(*Command_NoteUserCertificate); ok {
+			return x.NoteUserCertificate
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *Audit {
 	if x != nil {
 		return x.Audit
@@ -5164,6 +5246,14 @@ type Command_CancelOperation struct {
 	CancelOperation *CancelOperation `protobuf:"bytes,97,opt,name=cancel_operation,json=cancelOperation,proto3,oneof"`
 }
 
+type Command_Certify struct {
+	Certify *Certify `protobuf:"bytes,110,opt,name=certify,proto3,oneof"`
+}
+
+type Command_NoteUserCertificate struct {
+	NoteUserCertificate *NoteUserCertificate `protobuf:"bytes,111,opt,name=note_user_certificate,json=noteUserCertificate,proto3,oneof"`
+}
+
 func (*Command_Configure) isCommand_Change() {}
 
 func (*Command_GuardStarted) isCommand_Change() {}
@@ -5279,6 +5369,10 @@ func (*Command_ChangeLockspace) isCommand_Change() {}
 func (*Command_ChangeSites) isCommand_Change() {}
 
 func (*Command_CancelOperation) isCommand_Change() {}
+
+func (*Command_Certify) isCommand_Change() {}
+
+func (*Command_NoteUserCertificate) isCommand_Change() {}
 
 // CancelOperation ends a switch, a migration or an evacuation early. From protocol 3 on.
 type CancelOperation struct {
@@ -9431,11 +9525,126 @@ func (x *SealedAuthority) GetBox() []byte {
 	return nil
 }
 
+// Certify answers a node's Standing.certificate_request.
+type Certify struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Node    string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Request []byte                 `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
+	// The node's certificate and that of its authority, PEM.
+	Certificates  []byte `protobuf:"bytes,3,opt,name=certificates,proto3" json:"certificates,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Certify) Reset() {
+	*x = Certify{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[101]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Certify) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Certify) ProtoMessage() {}
+
+func (x *Certify) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[101]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Certify.ProtoReflect.Descriptor instead.
+func (*Certify) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{101}
+}
+
+func (x *Certify) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Certify) GetRequest() []byte {
+	if x != nil {
+		return x.Request
+	}
+	return nil
+}
+
+func (x *Certify) GetCertificates() []byte {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+// NoteUserCertificate records one that was issued or shown, so that the cluster can warn of its end.
+type NoteUserCertificate struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	EndsMs        int64                  `protobuf:"varint,2,opt,name=ends_ms,json=endsMs,proto3" json:"ends_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteUserCertificate) Reset() {
+	*x = NoteUserCertificate{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[102]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteUserCertificate) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteUserCertificate) ProtoMessage() {}
+
+func (x *NoteUserCertificate) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[102]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteUserCertificate.ProtoReflect.Descriptor instead.
+func (*NoteUserCertificate) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{102}
+}
+
+func (x *NoteUserCertificate) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *NoteUserCertificate) GetEndsMs() int64 {
+	if x != nil {
+		return x.EndsMs
+	}
+	return 0
+}
+
 var File_internal_cluster_state_statepb_state_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a api/holdfast/v1/lockspaces.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a*internal/cluster/state/statepb/sites.proto\"\xdf\"\n" +
+	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a api/holdfast/v1/lockspaces.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a*internal/cluster/state/statepb/sites.proto\"\xa2%\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.holdfast.v1.ClusterR\acluster\x129\n" +
@@ -9499,7 +9708,9 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
 	"lockspaces\x18` \x01(\v2\x17.holdfast.v1.LockspacesR\n" +
 	"lockspaces\x12.\n" +
-	"\x05sites\x18a \x01(\v2\x18.holdfast.state.v1.SitesR\x05sites\x1aK\n" +
+	"\x05sites\x18a \x01(\v2\x18.holdfast.state.v1.SitesR\x05sites\x12E\n" +
+	"\tcertified\x18n \x03(\v2'.holdfast.state.v1.State.CertifiedEntryR\tcertified\x12[\n" +
+	"\x11user_certificates\x18o \x03(\v2..holdfast.state.v1.State.UserCertificatesEntryR\x10userCertificates\x1aK\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
@@ -9559,7 +9770,13 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x18.holdfast.state.v1.CloneR\x05value:\x028\x01\x1aR\n" +
 	"\fMountedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12,\n" +
-	"\x05value\x18\x02 \x01(\v2\x16.holdfast.v1.MountedFSR\x05value:\x028\x01\"\xad\x02\n" +
+	"\x05value\x18\x02 \x01(\v2\x16.holdfast.v1.MountedFSR\x05value:\x028\x01\x1aX\n" +
+	"\x0eCertifiedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x120\n" +
+	"\x05value\x18\x02 \x01(\v2\x1a.holdfast.state.v1.CertifyR\x05value:\x028\x01\x1aC\n" +
+	"\x15UserCertificatesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xad\x02\n" +
 	"\x0eNodeAttributes\x12H\n" +
 	"\aforever\x18\x01 \x03(\v2..holdfast.state.v1.NodeAttributes.ForeverEntryR\aforever\x12U\n" +
 	"\funtil_reboot\x18\x02 \x03(\v22.holdfast.state.v1.NodeAttributes.UntilRebootEntryR\vuntilReboot\x1a:\n" +
@@ -9705,13 +9922,14 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
 	"expires_ms\x18\x04 \x01(\x03R\texpiresMs\x12\x17\n" +
 	"\aused_by\x18\x05 \x01(\fR\x06usedBy\x12 \n" +
-	"\vcertificate\x18\x06 \x01(\x04R\vcertificate\"l\n" +
+	"\vcertificate\x18\x06 \x01(\x04R\vcertificate\"\x86\x01\n" +
 	"\x06Secret\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x01 \x01(\x04R\n" +
 	"generation\x12 \n" +
 	"\vfingerprint\x18\x02 \x01(\fR\vfingerprint\x12 \n" +
-	"\vcertificate\x18\x03 \x01(\fR\vcertificate\"\x90\x02\n" +
+	"\vcertificate\x18\x03 \x01(\fR\vcertificate\x12\x18\n" +
+	"\aoffline\x18\x04 \x01(\bR\aoffline\"\x90\x02\n" +
 	"\bRotation\x126\n" +
 	"\x05phase\x18\x01 \x01(\x0e2 .holdfast.state.v1.RotationPhaseR\x05phase\x123\n" +
 	"\acurrent\x18\x02 \x01(\v2\x19.holdfast.state.v1.SecretR\acurrent\x12-\n" +
@@ -9719,7 +9937,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\bprevious\x18\x04 \x01(\v2\x19.holdfast.state.v1.SecretR\bprevious\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x1d\n" +
 	"\n" +
-	"started_ms\x18\x06 \x01(\x03R\tstartedMs\"\xe9\x03\n" +
+	"started_ms\x18\x06 \x01(\x03R\tstartedMs\"\x88\x05\n" +
 	"\bStanding\x12\x17\n" +
 	"\araft_id\x18\x01 \x01(\x04R\x06raftId\x12!\n" +
 	"\fprotocol_min\x18\x02 \x01(\rR\vprotocolMin\x12!\n" +
@@ -9733,7 +9951,11 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	" \x01(\x04R\x10certificateRound\x12.\n" +
 	"\x13certificate_ends_ms\x18\v \x01(\x03R\x11certificateEndsMs\x127\n" +
 	"\x06points\x18\f \x03(\v2\x1f.holdfast.state.v1.PointTroubleR\x06points\x12&\n" +
-	"\x0fwitness_raft_id\x18\r \x01(\x04R\rwitnessRaftId\"\xcc\x01\n" +
+	"\x0fwitness_raft_id\x18\r \x01(\x04R\rwitnessRaftId\x12\x18\n" +
+	"\akeyless\x18\x0e \x01(\bR\akeyless\x12/\n" +
+	"\x13certificate_request\x18\x0f \x01(\fR\x12certificateRequest\x12*\n" +
+	"\x11authority_ends_ms\x18\x10 \x01(\x03R\x0fauthorityEndsMs\x12&\n" +
+	"\x0fconsole_ends_ms\x18\x11 \x01(\x03R\rconsoleEndsMs\"\xcc\x01\n" +
 	"\fPointTrouble\x12\x14\n" +
 	"\x05point\x18\x01 \x01(\tR\x05point\x128\n" +
 	"\x04kind\x18\x02 \x01(\x0e2$.holdfast.state.v1.PointTrouble.KindR\x04kind\x12\x10\n" +
@@ -9928,7 +10150,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x05value:\x028\x01\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xdf\x1d\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xf5\x1e\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x1a\n" +
@@ -10001,7 +10223,9 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x0echange_mounted\x18^ \x01(\v2#.holdfast.v1.ChangeMountedFSRequestH\x00R\rchangeMounted\x12P\n" +
 	"\x10change_lockspace\x18_ \x01(\v2#.holdfast.v1.ChangeLockspaceRequestH\x00R\x0fchangeLockspace\x12C\n" +
 	"\fchange_sites\x18` \x01(\v2\x1e.holdfast.state.v1.ChangeSitesH\x00R\vchangeSites\x12O\n" +
-	"\x10cancel_operation\x18a \x01(\v2\".holdfast.state.v1.CancelOperationH\x00R\x0fcancelOperation\x12.\n" +
+	"\x10cancel_operation\x18a \x01(\v2\".holdfast.state.v1.CancelOperationH\x00R\x0fcancelOperation\x126\n" +
+	"\acertify\x18n \x01(\v2\x1a.holdfast.state.v1.CertifyH\x00R\acertify\x12\\\n" +
+	"\x15note_user_certificate\x18o \x01(\v2&.holdfast.state.v1.NoteUserCertificateH\x00R\x13noteUserCertificate\x12.\n" +
 	"\x05audit\x181 \x01(\v2\x18.holdfast.state.v1.AuditR\x05auditB\b\n" +
 	"\x06change\"!\n" +
 	"\x0fCancelOperation\x12\x0e\n" +
@@ -10330,7 +10554,14 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
 	"iterations\x18\x02 \x01(\rR\n" +
 	"iterations\x12\x10\n" +
-	"\x03box\x18\x03 \x01(\fR\x03box*k\n" +
+	"\x03box\x18\x03 \x01(\fR\x03box\"[\n" +
+	"\aCertify\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
+	"\arequest\x18\x02 \x01(\fR\arequest\x12\"\n" +
+	"\fcertificates\x18\x03 \x01(\fR\fcertificates\"B\n" +
+	"\x13NoteUserCertificate\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x17\n" +
+	"\aends_ms\x18\x02 \x01(\x03R\x06endsMs*k\n" +
 	"\rRotationPhase\x12\x1e\n" +
 	"\x1aROTATION_PHASE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18ROTATION_PHASE_SPREADING\x10\x01\x12\x1c\n" +
@@ -10371,7 +10602,7 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 140)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 144)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(RotationPhase)(0),                      // 0: holdfast.state.v1.RotationPhase
 	(NodePhase)(0),                          // 1: holdfast.state.v1.NodePhase
@@ -10481,293 +10712,302 @@ var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(*ConfirmDown)(nil),                     // 105: holdfast.state.v1.ConfirmDown
 	(*Backup)(nil),                          // 106: holdfast.state.v1.Backup
 	(*SealedAuthority)(nil),                 // 107: holdfast.state.v1.SealedAuthority
-	nil,                                     // 108: holdfast.state.v1.State.NodesEntry
-	nil,                                     // 109: holdfast.state.v1.State.TypesEntry
-	nil,                                     // 110: holdfast.state.v1.State.GroupsEntry
-	nil,                                     // 111: holdfast.state.v1.State.LearnersEntry
-	nil,                                     // 112: holdfast.state.v1.State.NodeStatusEntry
-	nil,                                     // 113: holdfast.state.v1.State.GroupStatusEntry
-	nil,                                     // 114: holdfast.state.v1.State.RequestsEntry
-	nil,                                     // 115: holdfast.state.v1.State.CertificatesEntry
-	nil,                                     // 116: holdfast.state.v1.State.InvitationsEntry
-	nil,                                     // 117: holdfast.state.v1.State.UsersEntry
-	nil,                                     // 118: holdfast.state.v1.State.StandingsEntry
-	nil,                                     // 119: holdfast.state.v1.State.NotifiedEntry
-	nil,                                     // 120: holdfast.state.v1.State.SignalsEntry
-	nil,                                     // 121: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                                     // 122: holdfast.state.v1.State.PasswordsEntry
-	nil,                                     // 123: holdfast.state.v1.State.EndedSessionsEntry
-	nil,                                     // 124: holdfast.state.v1.State.NodeAttributesEntry
-	nil,                                     // 125: holdfast.state.v1.State.ClonesEntry
-	nil,                                     // 126: holdfast.state.v1.State.MountedEntry
-	nil,                                     // 127: holdfast.state.v1.NodeAttributes.ForeverEntry
-	nil,                                     // 128: holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	nil,                                     // 129: holdfast.state.v1.Clone.CopiesEntry
-	nil,                                     // 130: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                                     // 131: holdfast.state.v1.Signal.NodesEntry
-	nil,                                     // 132: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                                     // 133: holdfast.state.v1.Witness.TroublesEntry
-	nil,                                     // 134: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                                     // 135: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                                     // 136: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                                     // 137: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                                     // 138: holdfast.state.v1.Instance.VetoesEntry
-	nil,                                     // 139: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                                     // 140: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                                     // 141: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                                     // 142: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                                     // 143: holdfast.state.v1.Plan.ResetsEntry
-	nil,                                     // 144: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                                     // 145: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                                     // 146: holdfast.state.v1.SetLoad.LoadEntry
-	(*messages.Cluster)(nil),                // 147: holdfast.v1.Cluster
-	(*messages.Operation)(nil),              // 148: holdfast.v1.Operation
-	(*messages.Event)(nil),                  // 149: holdfast.v1.Event
-	(*messages.Decision)(nil),               // 150: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),             // 151: google.protobuf.Duration
-	(*messages.FenceOperation)(nil),         // 152: holdfast.v1.FenceOperation
-	(*messages.Lockspaces)(nil),             // 153: holdfast.v1.Lockspaces
-	(*Sites)(nil),                           // 154: holdfast.state.v1.Sites
-	(messages.SignalState)(0),               // 155: holdfast.v1.SignalState
-	(*messages.CoordinationPoint)(nil),      // 156: holdfast.v1.CoordinationPoint
-	(*messages.Node)(nil),                   // 157: holdfast.v1.Node
-	(messages.Replication)(0),               // 158: holdfast.v1.Replication
-	(*messages.Follower)(nil),               // 159: holdfast.v1.Follower
-	(messages.Want)(0),                      // 160: holdfast.v1.Want
-	(*messages.ChangeMountedFSRequest)(nil), // 161: holdfast.v1.ChangeMountedFSRequest
-	(*messages.ChangeLockspaceRequest)(nil), // 162: holdfast.v1.ChangeLockspaceRequest
-	(*ChangeSites)(nil),                     // 163: holdfast.state.v1.ChangeSites
-	(*messages.Configuration)(nil),          // 164: holdfast.v1.Configuration
-	(messages.OperationState)(0),            // 165: holdfast.v1.OperationState
-	(*messages.User)(nil),                   // 166: holdfast.v1.User
-	(messages.FenceResult)(0),               // 167: holdfast.v1.FenceResult
-	(*messages.ResourceType)(nil),           // 168: holdfast.v1.ResourceType
-	(*messages.Group)(nil),                  // 169: holdfast.v1.Group
-	(*messages.MountedFS)(nil),              // 170: holdfast.v1.MountedFS
-	(*messages.ResourceStatus)(nil),         // 171: holdfast.v1.ResourceStatus
+	(*Certify)(nil),                         // 108: holdfast.state.v1.Certify
+	(*NoteUserCertificate)(nil),             // 109: holdfast.state.v1.NoteUserCertificate
+	nil,                                     // 110: holdfast.state.v1.State.NodesEntry
+	nil,                                     // 111: holdfast.state.v1.State.TypesEntry
+	nil,                                     // 112: holdfast.state.v1.State.GroupsEntry
+	nil,                                     // 113: holdfast.state.v1.State.LearnersEntry
+	nil,                                     // 114: holdfast.state.v1.State.NodeStatusEntry
+	nil,                                     // 115: holdfast.state.v1.State.GroupStatusEntry
+	nil,                                     // 116: holdfast.state.v1.State.RequestsEntry
+	nil,                                     // 117: holdfast.state.v1.State.CertificatesEntry
+	nil,                                     // 118: holdfast.state.v1.State.InvitationsEntry
+	nil,                                     // 119: holdfast.state.v1.State.UsersEntry
+	nil,                                     // 120: holdfast.state.v1.State.StandingsEntry
+	nil,                                     // 121: holdfast.state.v1.State.NotifiedEntry
+	nil,                                     // 122: holdfast.state.v1.State.SignalsEntry
+	nil,                                     // 123: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                                     // 124: holdfast.state.v1.State.PasswordsEntry
+	nil,                                     // 125: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                                     // 126: holdfast.state.v1.State.NodeAttributesEntry
+	nil,                                     // 127: holdfast.state.v1.State.ClonesEntry
+	nil,                                     // 128: holdfast.state.v1.State.MountedEntry
+	nil,                                     // 129: holdfast.state.v1.State.CertifiedEntry
+	nil,                                     // 130: holdfast.state.v1.State.UserCertificatesEntry
+	nil,                                     // 131: holdfast.state.v1.NodeAttributes.ForeverEntry
+	nil,                                     // 132: holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	nil,                                     // 133: holdfast.state.v1.Clone.CopiesEntry
+	nil,                                     // 134: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                                     // 135: holdfast.state.v1.Signal.NodesEntry
+	nil,                                     // 136: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                                     // 137: holdfast.state.v1.Witness.TroublesEntry
+	nil,                                     // 138: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                                     // 139: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                                     // 140: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                                     // 141: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                                     // 142: holdfast.state.v1.Instance.VetoesEntry
+	nil,                                     // 143: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                                     // 144: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                                     // 145: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                                     // 146: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                                     // 147: holdfast.state.v1.Plan.ResetsEntry
+	nil,                                     // 148: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                                     // 149: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                                     // 150: holdfast.state.v1.SetLoad.LoadEntry
+	(*messages.Cluster)(nil),                // 151: holdfast.v1.Cluster
+	(*messages.Operation)(nil),              // 152: holdfast.v1.Operation
+	(*messages.Event)(nil),                  // 153: holdfast.v1.Event
+	(*messages.Decision)(nil),               // 154: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),             // 155: google.protobuf.Duration
+	(*messages.FenceOperation)(nil),         // 156: holdfast.v1.FenceOperation
+	(*messages.Lockspaces)(nil),             // 157: holdfast.v1.Lockspaces
+	(*Sites)(nil),                           // 158: holdfast.state.v1.Sites
+	(messages.SignalState)(0),               // 159: holdfast.v1.SignalState
+	(*messages.CoordinationPoint)(nil),      // 160: holdfast.v1.CoordinationPoint
+	(*messages.Node)(nil),                   // 161: holdfast.v1.Node
+	(messages.Replication)(0),               // 162: holdfast.v1.Replication
+	(*messages.Follower)(nil),               // 163: holdfast.v1.Follower
+	(messages.Want)(0),                      // 164: holdfast.v1.Want
+	(*messages.ChangeMountedFSRequest)(nil), // 165: holdfast.v1.ChangeMountedFSRequest
+	(*messages.ChangeLockspaceRequest)(nil), // 166: holdfast.v1.ChangeLockspaceRequest
+	(*ChangeSites)(nil),                     // 167: holdfast.state.v1.ChangeSites
+	(*messages.Configuration)(nil),          // 168: holdfast.v1.Configuration
+	(messages.OperationState)(0),            // 169: holdfast.v1.OperationState
+	(*messages.User)(nil),                   // 170: holdfast.v1.User
+	(messages.FenceResult)(0),               // 171: holdfast.v1.FenceResult
+	(*messages.ResourceType)(nil),           // 172: holdfast.v1.ResourceType
+	(*messages.Group)(nil),                  // 173: holdfast.v1.Group
+	(*messages.MountedFS)(nil),              // 174: holdfast.v1.MountedFS
+	(*messages.ResourceStatus)(nil),         // 175: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	147, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
-	108, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
-	109, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
-	110, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
+	151, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	110, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
+	111, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
+	112, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
 	9,   // 4: holdfast.state.v1.State.config_history:type_name -> holdfast.state.v1.ConfigVersion
 	32,  // 5: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
-	111, // 6: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
-	112, // 7: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
-	113, // 8: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	148, // 9: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	149, // 10: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	150, // 11: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	151, // 12: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	113, // 6: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
+	114, // 7: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
+	115, // 8: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
+	152, // 9: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	153, // 10: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	154, // 11: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	155, // 12: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
 	33,  // 13: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
-	114, // 14: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
+	116, // 14: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
 	23,  // 15: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
-	115, // 16: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
-	116, // 17: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
-	117, // 18: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
+	117, // 16: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
+	118, // 17: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
+	119, // 18: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
 	28,  // 19: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
 	28,  // 20: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
-	118, // 21: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	152, // 22: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	120, // 21: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
+	156, // 22: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
 	21,  // 23: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
-	119, // 24: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
-	120, // 25: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
-	121, // 26: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
-	122, // 27: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
-	123, // 28: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
-	124, // 29: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
-	125, // 30: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
-	126, // 31: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
-	153, // 32: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
-	154, // 33: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
-	127, // 34: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
-	128, // 35: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	92,  // 36: holdfast.state.v1.ConfigVersion.by:type_name -> holdfast.state.v1.Audit
-	129, // 37: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
-	13,  // 38: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 39: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
-	13,  // 40: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 41: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
-	15,  // 42: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
-	130, // 43: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	131, // 44: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	155, // 45: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	151, // 46: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	132, // 47: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	151, // 48: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	156, // 49: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
-	25,  // 50: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
-	24,  // 51: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	133, // 52: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	156, // 53: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	156, // 54: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	157, // 55: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
-	0,   // 56: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
-	27,  // 57: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
-	27,  // 58: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
-	27,  // 59: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
-	30,  // 60: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
-	5,   // 61: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
-	33,  // 62: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	151, // 63: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
-	1,   // 64: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
-	36,  // 65: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
-	37,  // 66: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	134, // 67: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	22,  // 68: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	35,  // 69: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	151, // 70: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	151, // 71: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
-	2,   // 72: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	151, // 73: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	135, // 74: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	136, // 75: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
-	22,  // 76: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	137, // 77: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	138, // 78: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
-	40,  // 79: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
-	41,  // 80: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
-	158, // 81: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
-	159, // 82: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
-	160, // 83: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	139, // 84: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	140, // 85: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	65,  // 86: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	50,  // 87: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	51,  // 88: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	53,  // 89: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	55,  // 90: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	56,  // 91: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	57,  // 92: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	58,  // 93: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	59,  // 94: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	60,  // 95: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	62,  // 96: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	70,  // 97: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	71,  // 98: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	82,  // 99: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	85,  // 100: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	86,  // 101: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	87,  // 102: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	91,  // 103: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	83,  // 104: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	84,  // 105: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	90,  // 106: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	49,  // 107: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	47,  // 108: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	48,  // 109: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	88,  // 110: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	89,  // 111: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	45,  // 112: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	46,  // 113: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	93,  // 114: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	94,  // 115: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	95,  // 116: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	96,  // 117: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	97,  // 118: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	98,  // 119: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	99,  // 120: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	100, // 121: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	101, // 122: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	102, // 123: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	103, // 124: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	105, // 125: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	104, // 126: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	72,  // 127: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	73,  // 128: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	74,  // 129: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	76,  // 130: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	77,  // 131: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	78,  // 132: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	79,  // 133: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	80,  // 134: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	81,  // 135: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	75,  // 136: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	16,  // 137: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
-	17,  // 138: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
-	10,  // 139: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
-	14,  // 140: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
-	161, // 141: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
-	162, // 142: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
-	163, // 143: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
-	44,  // 144: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
-	92,  // 145: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	156, // 146: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	141, // 147: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	164, // 148: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	151, // 149: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	151, // 150: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	54,  // 151: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	52,  // 152: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	151, // 153: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	151, // 154: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 155: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	61,  // 156: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	142, // 157: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	64,  // 158: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	66,  // 159: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	150, // 160: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	69,  // 161: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	149, // 162: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	21,  // 163: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	67,  // 164: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	68,  // 165: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	143, // 166: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	82,  // 167: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	63,  // 168: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	160, // 169: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	144, // 170: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	65,  // 171: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 172: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	39,  // 173: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	165, // 174: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	148, // 175: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	22,  // 176: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	20,  // 177: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	145, // 178: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	146, // 179: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	151, // 180: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	35,  // 181: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	151, // 182: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	149, // 183: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	26,  // 184: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	166, // 185: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	29,  // 186: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	6,   // 187: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	27,  // 188: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	167, // 189: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	107, // 190: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	157, // 191: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	168, // 192: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	169, // 193: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	33,  // 194: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	34,  // 195: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	38,  // 196: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	31,  // 197: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	26,  // 198: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	166, // 199: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	29,  // 200: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	19,  // 201: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	18,  // 202: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	15,  // 203: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
-	8,   // 204: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
-	11,  // 205: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
-	170, // 206: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
-	12,  // 207: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
-	20,  // 208: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	5,   // 209: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	42,  // 210: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	39,  // 211: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	171, // 212: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	160, // 213: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	171, // 214: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	160, // 215: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	216, // [216:216] is the sub-list for method output_type
-	216, // [216:216] is the sub-list for method input_type
-	216, // [216:216] is the sub-list for extension type_name
-	216, // [216:216] is the sub-list for extension extendee
-	0,   // [0:216] is the sub-list for field type_name
+	121, // 24: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
+	122, // 25: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
+	123, // 26: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
+	124, // 27: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
+	125, // 28: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
+	126, // 29: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
+	127, // 30: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
+	128, // 31: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
+	157, // 32: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
+	158, // 33: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
+	129, // 34: holdfast.state.v1.State.certified:type_name -> holdfast.state.v1.State.CertifiedEntry
+	130, // 35: holdfast.state.v1.State.user_certificates:type_name -> holdfast.state.v1.State.UserCertificatesEntry
+	131, // 36: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
+	132, // 37: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	92,  // 38: holdfast.state.v1.ConfigVersion.by:type_name -> holdfast.state.v1.Audit
+	133, // 39: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
+	13,  // 40: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 41: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
+	13,  // 42: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 43: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
+	15,  // 44: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
+	134, // 45: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	135, // 46: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	159, // 47: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	155, // 48: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	136, // 49: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	155, // 50: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	160, // 51: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	25,  // 52: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
+	24,  // 53: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
+	137, // 54: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	160, // 55: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	160, // 56: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	161, // 57: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	0,   // 58: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
+	27,  // 59: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
+	27,  // 60: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
+	27,  // 61: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
+	30,  // 62: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
+	5,   // 63: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
+	33,  // 64: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
+	155, // 65: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	1,   // 66: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
+	36,  // 67: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
+	37,  // 68: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
+	138, // 69: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	22,  // 70: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	35,  // 71: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
+	155, // 72: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	155, // 73: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	2,   // 74: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
+	155, // 75: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	139, // 76: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	140, // 77: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	22,  // 78: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	141, // 79: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	142, // 80: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	40,  // 81: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
+	41,  // 82: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
+	162, // 83: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
+	163, // 84: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
+	164, // 85: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	143, // 86: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	144, // 87: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	65,  // 88: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	50,  // 89: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	51,  // 90: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	53,  // 91: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	55,  // 92: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	56,  // 93: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	57,  // 94: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	58,  // 95: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	59,  // 96: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	60,  // 97: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	62,  // 98: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	70,  // 99: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	71,  // 100: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	82,  // 101: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	85,  // 102: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	86,  // 103: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	87,  // 104: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	91,  // 105: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	83,  // 106: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	84,  // 107: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	90,  // 108: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	49,  // 109: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	47,  // 110: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	48,  // 111: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	88,  // 112: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	89,  // 113: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	45,  // 114: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	46,  // 115: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	93,  // 116: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	94,  // 117: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	95,  // 118: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	96,  // 119: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	97,  // 120: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	98,  // 121: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	99,  // 122: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	100, // 123: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	101, // 124: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	102, // 125: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	103, // 126: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	105, // 127: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	104, // 128: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	72,  // 129: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	73,  // 130: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	74,  // 131: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	76,  // 132: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	77,  // 133: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	78,  // 134: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	79,  // 135: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	80,  // 136: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	81,  // 137: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	75,  // 138: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	16,  // 139: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
+	17,  // 140: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
+	10,  // 141: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
+	14,  // 142: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
+	165, // 143: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
+	166, // 144: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
+	167, // 145: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
+	44,  // 146: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
+	108, // 147: holdfast.state.v1.Command.certify:type_name -> holdfast.state.v1.Certify
+	109, // 148: holdfast.state.v1.Command.note_user_certificate:type_name -> holdfast.state.v1.NoteUserCertificate
+	92,  // 149: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	160, // 150: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	145, // 151: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	168, // 152: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	155, // 153: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	155, // 154: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	54,  // 155: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	52,  // 156: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	155, // 157: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	155, // 158: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 159: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	61,  // 160: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	146, // 161: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	64,  // 162: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	66,  // 163: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	154, // 164: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	69,  // 165: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	153, // 166: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	21,  // 167: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	67,  // 168: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	68,  // 169: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	147, // 170: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	82,  // 171: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	63,  // 172: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	164, // 173: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	148, // 174: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	65,  // 175: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 176: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	39,  // 177: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	169, // 178: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	152, // 179: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	22,  // 180: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	20,  // 181: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	149, // 182: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	150, // 183: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	155, // 184: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	35,  // 185: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	155, // 186: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	153, // 187: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	26,  // 188: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	170, // 189: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	29,  // 190: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	6,   // 191: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	27,  // 192: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	171, // 193: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	107, // 194: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	161, // 195: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	172, // 196: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	173, // 197: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	33,  // 198: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	34,  // 199: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	38,  // 200: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	31,  // 201: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	26,  // 202: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	170, // 203: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	29,  // 204: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	19,  // 205: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	18,  // 206: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	15,  // 207: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	8,   // 208: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
+	11,  // 209: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
+	174, // 210: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
+	108, // 211: holdfast.state.v1.State.CertifiedEntry.value:type_name -> holdfast.state.v1.Certify
+	12,  // 212: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
+	20,  // 213: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	5,   // 214: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	42,  // 215: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	39,  // 216: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	175, // 217: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	164, // 218: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	175, // 219: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	164, // 220: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	221, // [221:221] is the sub-list for method output_type
+	221, // [221:221] is the sub-list for method input_type
+	221, // [221:221] is the sub-list for extension type_name
+	221, // [221:221] is the sub-list for extension extendee
+	0,   // [0:221] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -10840,6 +11080,8 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		(*Command_ChangeLockspace)(nil),
 		(*Command_ChangeSites)(nil),
 		(*Command_CancelOperation)(nil),
+		(*Command_Certify)(nil),
+		(*Command_NoteUserCertificate)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -10847,7 +11089,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   140,
+			NumMessages:   144,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,0 +1,188 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/secret"
+	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/config"
+)
+
+func rotateAllCommand(a *kit.App) *cobra.Command {
+	t := &afterTheft{a: a}
+	c := a.WithOutput(&cobra.Command{
+		Use: "rotate-all [--stolen NODE]", Short: "Replace every secret after a machine was stolen",
+		Args: kit.Args(0, 0),
+		Long: `Remove a stolen node, and replace every secret of Holdfast that it had: the authority,
+all certificates, the heartbeat key, and the keys towards other sites and replicas. Arbiters
+and sites are told. Services go on. At the end the command lists what you must replace yourself.
+
+Run it on a node. It fails if anybody may still accept an old key. You can repeat it.`,
+		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
+			t.c = c
+			return t.run(ctx)
+		}),
+	})
+	c.Flags().StringSliceVar(&t.stolen, "stolen", nil, "remove these `nodes` first, also from their groups")
+	c.Flags().StringVar(&t.dir, "authority", "", nextAuthorityHelp)
+	c.Flags().DurationVar(&t.timeout, "timeout", time.Minute, "how long to wait for each step")
+	return c
+}
+
+// afterTheft is one run of rotate-all.
+type afterTheft struct {
+	a       *kit.App
+	c       *kit.Client
+	stolen  []string
+	dir     string
+	timeout time.Duration
+	// done and open are the lines of the report.
+	done, open []string
+}
+
+func (t *afterTheft) run(ctx context.Context) error {
+	volumes, err := t.a.DialVolumes() // it refuses another machine, whose certificate would end halfway
+	if err != nil {
+		return err
+	}
+	before, err := kit.Call(ctx, t.c, t.c.Cluster.Security, &v1.SecurityRequest{})
+	if err != nil {
+		return err
+	}
+	byHand, err := t.leftToPeople(ctx, before)
+	if err != nil {
+		return err
+	}
+	if err := t.shutOut(ctx, before); err != nil {
+		return err
+	}
+	// The authority goes first: with its key, a thief could join, and read each other new secret.
+	if err := t.rotate(ctx, v1.Rotatable_ROTATABLE_AUTHORITY); err != nil {
+		t.open = append(t.open, "the authority, and so all other keys: "+err.Error())
+		return t.report(byHand)
+	}
+	t.note("the authority and the nodes' certificates", nil)
+	t.note("the heartbeat key and the console's sessions", t.rotate(ctx, v1.Rotatable_ROTATABLE_HEARTBEAT_KEY))
+	t.rotateReplicaKeys(ctx, volumes)
+	if before.GetSiteKey() != nil {
+		t.note("the key towards other sites", t.rotate(ctx, v1.Rotatable_ROTATABLE_SITE_KEY))
+	}
+	return t.report(byHand)
+}
+
+// shutOut removes the stolen nodes, and withdraws all tokens: one may lie on such a machine.
+func (t *afterTheft) shutOut(ctx context.Context, s *v1.SecurityResponse) error {
+	for _, node := range t.stolen {
+		if !slices.ContainsFunc(s.GetNodes(), func(n *v1.NodeSecurity) bool { return n.GetNode() == node }) {
+			return &kit.Failure{Code: errcode.NotFound, Message: "there is no node " + node,
+				Next: "if it is removed already, leave out --stolen"}
+		}
+	}
+	for _, node := range t.stolen {
+		q := &v1.RemoveNodeRequest{Node: node, FromGroups: true}
+		if _, err := kit.Call(ctx, t.c, t.c.Nodes.Remove, q); err != nil {
+			return err
+		}
+		t.done = append(t.done, "removed "+node)
+	}
+	tokens, err := kit.Call(ctx, t.c, t.c.Nodes.ListInvitations, &v1.ListInvitationsRequest{})
+	if err != nil {
+		return err
+	}
+	for _, token := range tokens.GetInvitations() {
+		q := &v1.WithdrawInvitationRequest{Id: token.GetId()}
+		if _, err := kit.Call(ctx, t.c, t.c.Nodes.Withdraw, q); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *afterTheft) rotate(ctx context.Context, what v1.Rotatable) error {
+	r := &rotation{a: t.a, c: t.c, what: what, timeout: t.timeout}
+	if what == v1.Rotatable_ROTATABLE_AUTHORITY {
+		r.dir = t.dir
+	}
+	// The stolen machine may have the next secret of a rotation that is under way. So that one ends first.
+	if r.dir == "" && what != v1.Rotatable_ROTATABLE_SITE_KEY {
+		if err := r.await(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.begin(ctx); err != nil {
+		return err
+	}
+	return r.await(ctx)
+}
+
+func (t *afterTheft) rotateReplicaKeys(ctx context.Context, v *kit.VolumeClient) {
+	if !t.a.HasVolumes() {
+		return
+	}
+	groups, err := kit.Call(ctx, v.Client, v.Groups.List, &v1.ListDiskGroupsRequest{})
+	if err != nil {
+		t.note("the keys of disk groups", err)
+	}
+	for _, g := range groups.GetGroups() {
+		what := "the key of disk group " + g.GetName()
+		// A group that is not imported can't say whether it has one, and that is an error here.
+		sites, err := kit.Call(ctx, v.Client, v.Sites.List, &v1.ListSitesRequest{Group: g.GetName()})
+		switch {
+		case err != nil:
+			t.note(what+", if it has replicas", err)
+		case len(sites.GetSites()) > 0:
+			t.note(what, v.RotateSiteKey(ctx, g.GetName()))
+		}
+	}
+}
+
+func (t *afterTheft) note(what string, err error) {
+	if err != nil {
+		t.open = append(t.open, what+": "+err.Error())
+		return
+	}
+	t.done = append(t.done, "replaced "+what)
+}
+
+// leftToPeople lists what a node knows, and Holdfast can't replace.
+func (t *afterTheft) leftToPeople(ctx context.Context, s *v1.SecurityResponse) (list []string, _ error) {
+	m, err := kit.Call(ctx, t.c, t.c.Config.Export, &v1.ExportRequest{})
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range secret.Find(m.GetConfiguration()) {
+		list = append(list, "the secret at "+path)
+	}
+	for _, path := range config.SecretFiles(m.GetConfiguration().GetCluster()) {
+		list = append(list, "the secret in "+path)
+	}
+	if slices.ContainsFunc(s.GetCredentials(), func(c *v1.Credential) bool { return c.GetKind() == "console" }) {
+		list = append(list, "console.pem; have its issuer revoke it")
+	}
+	users, err := kit.Call(ctx, t.c, t.c.Users.List, &v1.ListUsersRequest{})
+	for _, u := range users.GetUsers() {
+		list = append(list, fmt.Sprintf("any certificate and password of user %s: holdfast user cert, and password",
+			u.GetName()))
+	}
+	return append(list,
+		"the passwords and keys of services, fence devices and SSH that were on that machine or its volumes",
+		"the keys of disk groups that this node does not see: holdfast replica rotate-key, or unpair at their peers",
+		"the authority in browsers, and your backup of the cluster"), err
+}
+
+func (t *afterTheft) report(byHand []string) error {
+	text := strings.Join(t.done, "\n") + "\n\nReplace these yourself:\n  " + strings.Join(byHand, "\n  ")
+	if len(t.open) > 0 {
+		return &kit.Failure{Code: errcode.WaitedTooLong, Next: "remove the cause, and repeat without --stolen",
+			Message: "these may still let a thief in:\n  " + strings.Join(t.open, "\n  ") + "\n\n" + text}
+	}
+	return t.a.Did("cluster", text)
+}

@@ -1,0 +1,45 @@
+package guard
+
+import (
+	"testing"
+	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
+)
+
+// A copy of b boots, and takes b's packets away, as one with the same addresses does. The original dies at some time,
+// or never. From the moment at which a peer hears the copy as b, the cluster believes that b runs nothing.
+func TestCopyIsNotHeardWhileTheOriginalMayRun(t *testing.T) {
+	const never = time.Hour
+	for _, diesAfter := range []time.Duration{0, 300 * time.Millisecond, 5 * time.Second, never} {
+		w := newWorld()
+		w.add([]string{"a", "b", "c"})
+		for i, name := range w.names {
+			w.nodes[name].boot = uint64(i + 1)
+			w.nodes[name].start(true)
+		}
+		w.configureAll()
+		w.run(2 * time.Second)
+		original := w.nodes["b"]
+		if !original.core.LeaseHeld(w.now) {
+			t.Fatal("b has no lease")
+		}
+		stopped := original.core.LeaseUntil() + timers.Stop(timers.DefaultPeerinact)
+		clone := &node{name: "b", w: w, engine: true, incarnation: 1, conf: original.conf, boot: 9}
+		w.nodes["b"] = clone
+		clone.start(true)
+		w.after(diesAfter, func() { original.up = false })
+
+		b := w.nodes["a"].core.byName["b"]
+		for w.now < 10*time.Second && b.info.Boot != clone.boot {
+			w.run(w.now + time.Millisecond)
+		}
+		heard, isReboot := b.info.Boot == clone.boot, diesAfter < timers.DefaultPeerinact
+		if heard && w.now < stopped {
+			t.Errorf("UNSAFE: the copy is heard at %v, and the original may run until %v", w.now, stopped)
+		}
+		if named := b.boots.duplicate == clone.boot; heard != isReboot || named == isReboot {
+			t.Errorf("the original dies after %v: the copy is heard: %v, and named: %v", diesAfter, heard, named)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package lab
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
+)
+
+// startAt boots a node that is off with other addresses: format takes the number of a link.
+func (s *site) startAt(node, format string) {
+	s.t.Helper()
+	file := s.stateFile(node, identity.FileIdentity)
+	s.must(os.Rename(file, file+".later")) // guard waits for it
+	s.must(s.Start(node))
+	for i := range 2 {
+		script := fmt.Sprintf("ip addr flush dev eth%d; ip addr add %s/24 dev eth%[1]d", i, fmt.Sprintf(format, i+1))
+		_, err := s.Output(s.ctx, node, "sh", "-ec", script)
+		s.must(err)
+	}
+	s.must(os.Rename(file+".later", file))
+}
+
+// The site's watcher fails the test if the service is ever on two machines.
+func TestCopyOfANode(t *testing.T) {
+	s := fsSite{site: newSite(t, Options{Arbiters: 1})}
+	original := s.steady()
+	witness, spare := s.others(original)[0], s.others(original)[1]
+	s.switchOff(spare)
+	s.awaitWords(witness, "status", "node "+spare+" has failed")
+	const clone = `rm -rf "$1"/*; cp -a "$0/." "$1"`
+	s.must(exec.Command("sh", "-ec", clone, s.stateFile(original, ""), s.stateFile(spare, "")).Run())
+	s.startAt(spare, "10.77.%d."+strings.TrimPrefix(original, "n"))
+	s.awaitWords(witness, "status", "two machines have run as node "+original)
+	p, _ := s.rec.Plan.node(spare)
+	s.eventually("the copy gives up", func() bool {
+		log, _ := os.ReadFile(p.LogFile())
+		return strings.Contains(string(log), "this one is a copy")
+	})
+	s.switchOff(spare)
+	s.steady()
+}
+
+func TestAllNodesBootWithNewAddresses(t *testing.T) {
+	s := fsSite{site: newStorageSite(t, Options{Nodes: 2})}
+	const readdress = "cluster readdress n1=10.88.1.1,10.88.2.1 n2=10.88.1.2,10.88.2.2"
+	s.refused("n1", "one link at a time", s.rec.Binary+" "+readdress)
+	s.switchOff("n1", "n2")
+	s.startAt("n1", "10.88.%d.1")
+	s.awaitWords("n1", "status", "no quorum")
+	s.refused("n1", "does not have the address", s.rec.Binary+" cluster readdress n1=10.99.1.1,10.99.2.1")
+	s.holdfast("n1", readdress)
+	s.switchOff("n1") // it must remember
+	s.startAt("n1", "10.88.%d.1")
+	s.startAt("n2", "10.88.%d.2")
+	s.awaitWords("n2", "status", "no quorum")
+	s.holdfast("n2", readdress)
+	s.awaitWords("n2", "export", "address: 10.88.2.1")
+	s.awaitWords("n1", "status", "all 2 nodes up")
+}
