@@ -30,8 +30,14 @@ func (n *node) renewAtStart() {
 func (n *node) certificateStep(s *statepb.State) fileStep {
 	_, signer := n.id.Authorities()
 	round := s.GetCertificateRound()
-	wanted := n.life.round < round || signer < n.id.AuthorityGeneration() || n.id.RenewalDue()
-	renewed := func() { n.life.round, n.life.request = round, nil }
+	due := n.id.RenewalDue() && n.now() >= n.life.renewAfter
+	wanted := due || n.life.round < round || signer < n.id.AuthorityGeneration()
+	renewed := func() {
+		n.life.round, n.life.request = round, nil
+		if n.id.RenewalDue() { // the signer's clock is years behind this one, and its next answer would be no better
+			n.life.renewAfter = n.now() + time.Hour
+		}
+	}
 	if wanted {
 		n.life.keyless = n.id.Keyless()
 	}
@@ -55,7 +61,10 @@ func (n *node) certificateStep(s *statepb.State) fileStep {
 			if err := n.id.Install(request, answer); err != nil {
 				return nil, err
 			}
-			return func() { n.life.round, n.life.tell = round, true }, nil
+			return func() {
+				renewed()
+				n.life.tell = true // the answer may have extended the authority
+			}, nil
 		}
 	}
 	return nil

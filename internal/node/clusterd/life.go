@@ -58,6 +58,8 @@ type life struct {
 	consoleEndsMs int64
 	// request for this node's next certificate; nil: it waits for none.
 	request *identity.Request
+	// renewAfter ends a pause of the renewals by date.
+	renewAfter time.Duration
 	// answered has the requests of others whose answers are on their way into the log.
 	answered  map[string]bool
 	reminders map[string]reminder
