@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -263,6 +264,25 @@ func (b *bench) guardComes() *fakeGuard {
 	return g
 }
 
+func identityOfN1(t *testing.T, nodes []*v1.Node) *identity.Identity {
+	n1 := &v1.Node{Name: "n1", Links: []*v1.Link{{Name: "a", Address: "10.0.0.1"}}}
+	cfg := &v1.Configuration{Cluster: &v1.Cluster{Name: "bench"}, Nodes: []*v1.Node{n1}}
+	plan, err := identity.Init(identity.Spec{Configuration: cfg})
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := filepath.Join(t.TempDir(), "nodes")
+	if err := plan.WriteNodeDirs(dir); err != nil {
+		t.Fatal(err)
+	}
+	id, err := identity.Load(filepath.Join(dir, "n1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	id.Nodes = nodes
+	return id
+}
+
 func newBench(t *testing.T) *bench {
 	ctx, cancel := context.WithCancel(context.Background())
 	b := &bench{t: t, cancel: cancel, result: make(chan error, 1), conns: make(chan *fakeGuard), running: map[uint64]func(agent.Result){}}
@@ -270,7 +290,7 @@ func newBench(t *testing.T) *bench {
 		{Name: "n1", Links: []*v1.Link{{Address: "10.0.0.1"}}},
 		{Name: "n2", Links: []*v1.Link{{Address: "10.0.0.2:99"}}},
 	}
-	b.node = newNode(Options{Log: slog.New(slog.DiscardHandler)}, &identity.Identity{Node: "n1", Nodes: nodes})
+	b.node = newNode(Options{Log: slog.New(slog.DiscardHandler)}, identityOfN1(t, nodes))
 	start := time.Now()
 	b.now = func() time.Duration { return time.Since(start) + time.Hour }
 	b.dial = func() (guardConn, error) {
