@@ -81,9 +81,17 @@ func handleAt(dir int, name string) (fs.Handle, error) {
 	return makeHandle(order.Uint64(b), order.Uint32(b[8:]))
 }
 
-// identify returns an inode's whole generation and its type (XFS_IOC_FSBULKSTAT_SINGLE).
-func (d *Disk) identify(inode uint64) (generation, kind uint32, _ error) {
-	const request, size, modeAt, generationAt = 0xC0205866, 136, 8, 108
+// identity is what XFS tells of a file that is not open.
+type identity struct {
+	// generation is the whole one, of which a handle has a part.
+	generation, kind uint32
+	named            bool
+}
+
+// identify finds the inode of a handle (XFS_IOC_FSBULKSTAT_SINGLE).
+func (d *Disk) identify(h fs.Handle) (identity, error) {
+	const request, size, modeAt, linksAt, generationAt = 0xC0205866, 136, 8, 10, 108
+	inode := fs.Inode(h)
 	stat := new([size]byte)
 	ask := struct {
 		inode *uint64
@@ -97,7 +105,15 @@ func (d *Disk) identify(inode uint64) (generation, kind uint32, _ error) {
 		err = unix.ESTALE
 	}
 	order := binary.NativeEndian
-	return order.Uint32(stat[generationAt:]), uint32(order.Uint16(stat[modeAt:])) & unix.S_IFMT, err
+	id := identity{
+		generation: order.Uint32(stat[generationAt:]),
+		kind:       uint32(order.Uint16(stat[modeAt:])) & unix.S_IFMT,
+		named:      order.Uint16(stat[linksAt:]) > 0,
+	}
+	if now, _ := makeHandle(fs.Inode(h), id.generation); err == nil && now != h {
+		err = unix.ESTALE
+	}
+	return id, err
 }
 
 func ioctl(fd int, request uintptr, argument unsafe.Pointer) error {
@@ -112,17 +128,26 @@ func (d *Disk) openHandle(h fs.Handle) (*openFile, error) {
 		fd, err := unix.Openat(d.root, ".", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 		return &openFile{fd: fd, kind: unix.S_IFDIR}, err
 	}
-	inode := fs.Inode(h)
-	generation, kind, err := d.identify(inode)
-	if err != nil {
-		return nil, err
+	// Linux also says ESTALE if it can't read the directories on the way. The clients would take the file for deleted,
+	// and drop its changes. A deletion or a move that races with one try does not explain the next.
+	const tries = 3
+	for range tries {
+		id, err := d.identify(h)
+		if err != nil {
+			return nil, err
+		}
+		f, err := d.openInode(fs.Inode(h), id)
+		if !errors.Is(err, unix.ESTALE) || !id.named {
+			return f, err
+		}
 	}
-	if now, _ := makeHandle(inode, generation); now != h {
-		return nil, unix.ESTALE
-	}
+	return nil, unix.EUCLEAN
+}
+
+func (d *Disk) openInode(inode uint64, id identity) (*openFile, error) {
 	order := binary.NativeEndian
-	handle := unix.NewFileHandle(handle64, order.AppendUint32(order.AppendUint64(nil, inode), generation))
-	flags := map[uint32]int{unix.S_IFREG: unix.O_RDWR, unix.S_IFDIR: unix.O_RDONLY | unix.O_DIRECTORY}[kind]
+	handle := unix.NewFileHandle(handle64, order.AppendUint32(order.AppendUint64(nil, inode), id.generation))
+	flags := map[uint32]int{unix.S_IFREG: unix.O_RDWR, unix.S_IFDIR: unix.O_RDONLY | unix.O_DIRECTORY}[id.kind]
 	if flags == 0 {
 		flags = unix.O_PATH
 	}
@@ -130,7 +155,7 @@ func (d *Disk) openHandle(h fs.Handle) (*openFile, error) {
 	if errors.Is(err, unix.EPERM) || errors.Is(err, unix.EROFS) { // it is immutable, or in a checkpoint
 		fd, err = unix.OpenByHandleAt(d.root, handle, unix.O_RDONLY|unix.O_CLOEXEC)
 	}
-	return &openFile{fd: fd, kind: kind}, err
+	return &openFile{fd: fd, kind: id.kind}, err
 }
 
 // use calls do with a file's descriptor.
