@@ -110,6 +110,8 @@ const (
 	Waiting = "waiting"
 	// Lost names the last file that has lost writes.
 	Lost = "lost"
+	// Damaged says that a request of this node has failed on a damaged part of XFS.
+	Damaged = "damaged"
 	// Reserved says that locks wait for an export which no node runs.
 	Reserved = "reserved"
 	// Exports names the resource that exports this mount by NFS. This one the agent leaves for the client.

@@ -117,6 +117,17 @@ func (c *clientDaemon) broken(h fs.Handle, errno fs.Errno) {
 	go c.note(mountdir.Lost, text)
 }
 
+// noteDamage tells the agent of a reply that only a repair can change. It comes only after another server has failed.
+func (c *clientDaemon) noteDamage(errno fs.Errno) {
+	damaged := errno == fs.EUCLEAN || errno == fs.EBADMSG
+	if !damaged || c.dir.Noted(mountdir.Damaged) != "" {
+		return
+	}
+	text := "XFS is damaged, and programs get errors: unmount it, and run holdfast fs check " + c.Volume
+	c.Log.Error(text)
+	c.note(mountdir.Damaged, text)
+}
+
 func (c *clientDaemon) note(name, text string) {
 	if err := c.dir.Note(name, text); err != nil {
 		c.Log.Warn("the agent can't be told", "note", name, "error", err)
@@ -174,6 +185,7 @@ func (c *clientDaemon) talk(ctx context.Context, conn net.Conn, server uint64) {
 	var end *client.Conn
 	c.rt.Do(func() { end = c.core.Connect(link.New[*fspb.Request](conn), server) })
 	err := link.Receive(conn, func() *fspb.Reply { return &fspb.Reply{} }, func(r *fspb.Reply) {
+		c.noteDamage(r.GetErrno())
 		c.rt.Do(func() { c.core.Receive(end, r) })
 	})
 	conn.Close() // before the data that it still has to send are given to other changes

@@ -37,11 +37,13 @@ var cfsMountKind = host.Kind{
 				Description: "Options, separated by commas: ro, nosuid, nodev, noexec, nosymfollow, sync, dirsync, " +
 					"and context=LABEL, which is the SELinux label of all its files."},
 		},
-		Limits: &v1.Limits{CleanTimeout: attr.Seconds(60), RestartLimit: proto.Uint32(2)},
+		Limits:           &v1.Limits{CleanTimeout: attr.Seconds(60), RestartLimit: proto.Uint32(2)},
+		SupportedActions: []string{acknowledgeAction},
 	}),
 	Notes: "`holdfast fs create` makes it, in a parallel group. Let the groups of applications depend on that group " +
 		"locally. A node mounts each file system once; use bind mounts for further places. When the mount ends, " +
-		"the agent kills all processes that still have a file of it open, since their locks end.",
+		"the agent kills all processes that still have a file of it open, since their locks end. The action " +
+		"`acknowledge` ends a node's warning of lost writes.",
 	Check: checkCFSMount,
 	Run:   runCFSMount,
 	Drill: drillCFSMount,
@@ -96,6 +98,9 @@ func cfsMountOf(p host.Place, a map[string]string) cfsMount {
 
 func runCFSMount(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 	m := cfsMountOf(h.Place(host.KeyOf(c)), c.Attributes)
+	if c.Entry == agent.Action && c.Name == acknowledgeAction {
+		return m.acknowledge()
+	}
 	return m.run(ctx, c, m)
 }
 
@@ -245,35 +250,11 @@ func (m cfsMount) monitor(ctx context.Context, watch bool) agent.Result {
 	}
 	m.Watch(watch, []host.Process{m.Record().Main})
 	r := host.Found(true, false, "")
-	if waiting := m.dir.Noted(mountdir.Waiting); waiting != "" {
-		r.Confidence, r.Message = 50, "programs wait: "+cmp.Or(state.FSTrouble(record), waiting)
+	if why := m.whyImpaired(f.stack[f.own], record); why != "" {
+		r.Confidence, r.Message = 50, why
 	}
-	if cover := coveredBy(f.stack[f.own]); cover != "" {
-		r.Confidence, r.Message = 50, fmt.Sprintf("a later mount at %s hides it from programs", cover)
-	}
-	r.Warning = m.dir.Noted(mountdir.Lost)
-	if record.GetServer() == state.SessionOf(record, m.Host.Node).GetId() { // else the note is a former server's
-		r.Warning = cmp.Or(m.dir.Noted(mountdir.Reserved), r.Warning)
-	}
+	r.Warning = m.warning(record)
 	return r
-}
-
-// coveredBy returns the point of a mount that hides another one; empty: none does.
-func coveredBy(own mounts.Mount) string {
-	all, _ := mounts.Read(mounts.Own) // the monitor has just read it
-	below := map[int]bool{own.ID: true}
-	for parent := own.Parent; !below[parent]; {
-		below[parent] = true
-		if i := slices.IndexFunc(all, func(x mounts.Mount) bool { return x.ID == parent }); i >= 0 {
-			parent = all[i].Parent
-		}
-	}
-	for _, x := range all {
-		if !below[x.ID] && below[x.Parent] && strings.HasPrefix(own.Point+"/", x.Point+"/") {
-			return x.Point
-		}
-	}
-	return ""
 }
 
 // offline ends the mount without losing a write, unless another site has taken the volume over. Then no server here
