@@ -71,6 +71,10 @@ func raceOnBothKernels(n1, n2 *directed) {
 		d.run("sort /srv/home/pieces | uniq -c | awk '{print $1, length($2)}'", strings.Repeat("20 4096\n", 4))
 		d.run("/test load overfill /srv/home/full", "msync: no space left")
 	}
+	n1.await("holdfast fs list", "impaired on n1 n2")
+	n1.run("holdfast resource action fs-data-home acknowledge --node n1", "has lost writes")
+	n1.run("holdfast resource action fs-data-home acknowledge --node n2", "has lost writes")
+	n1.await("holdfast fs list", "served")
 }
 
 func shareDirectory(n1, n2 *directed) {
@@ -148,7 +152,7 @@ func killShareDaemons(n1, n2 *directed) {
 
 func killExporter(n1, n2 *directed) {
 	n1.run("holdfast dg master data --to n1")
-	n1.await("holdfast fs show data/home | grep '^Server: *n1'")
+	n1.await("holdfast fs list | grep 'served  *n1 '")
 	n1.await("holdfast volume list | grep home", "healthy")
 	n2.run("mkdir /mnt/last; for i in $(seq 20); do touch /mnt/last/$i; done; rm /mnt/last/1; chmod 751 /mnt/last/20")
 	n1.powerOff()

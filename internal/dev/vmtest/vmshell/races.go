@@ -93,7 +93,11 @@ func overfill(f *os.File) error {
 			end += step
 		}
 	}
+	// With an open descriptor, timing would decide whether the cluster warns.
+	if err := f.Close(); err != nil {
+		return err
+	}
 	copy(pages, strings.Repeat("x", len(pages)))
 	fmt.Println("msync:", unix.Msync(pages, unix.MS_SYNC))
-	return f.Truncate(0)
+	return os.Truncate(f.Name(), 0)
 }
