@@ -33,7 +33,7 @@ type tally struct {
 	// timed are the failed tests against which nothing speaks but their time.
 	timed []failure
 	took  []timing // of the tests that have passed, without their subtests
-	// causes has an excerpt of what each failed test has said first.
+	// causes has an excerpt of what each failed test has said.
 	causes map[string]string
 	// processor is the time that the processes have computed.
 	processor time.Duration
@@ -157,22 +157,24 @@ func (t *tally) failuresWithCauses() []string {
 // messageStart finds the first line of what a test has logged or failed with.
 var messageStart = regexp.MustCompile(`(?m)^ +\S+\.go:\d+: `)
 
-// firstMessage of a test, with a line break before each line. Of a long one it keeps the beginning and the end.
-func firstMessage(said string) string {
-	const headLines, tailLines = 2, 10
-	starts := messageStart.FindAllStringIndex(said, 2)
-	if len(starts) == 0 {
-		return ""
+// excerpt of a test's messages, with a line break before each line. The first is the likeliest cause, and gets the
+// most room. But go test does not mark errors, and a test may have named its steps before it failed.
+func excerpt(said string) string {
+	const mostMessages, headLines, tailLinesOfFirst = 20, 2, 10
+	said, _, _ = strings.Cut(said, "--- FAIL")
+	starts := append(messageStart.FindAllStringIndex(said, -1), []int{len(said)})
+	text := ""
+	tailLines := tailLinesOfFirst
+	for i := range min(len(starts)-1, mostMessages) {
+		message := said[starts[i][0]:starts[i+1][0]]
+		lines := strings.Split(strings.TrimRight(message, " \n"), "\n")
+		if len(lines) > headLines+tailLines {
+			lines = slices.Replace(lines, headLines, len(lines)-tailLines, "        ...")
+		}
+		text += "\n" + strings.Join(lines, "\n")
+		tailLines = 0
 	}
-	if len(starts) == 2 {
-		said = said[:starts[1][0]]
-	}
-	message, _, _ := strings.Cut(said[starts[0][0]:], "--- FAIL")
-	lines := strings.Split(strings.TrimRight(message, " \n"), "\n")
-	if len(lines) > headLines+tailLines {
-		lines = slices.Replace(lines, headLines, len(lines)-tailLines, "        ...")
-	}
-	return "\n" + strings.Join(lines, "\n")
+	return text
 }
 
 // A reader follows the events of a test program.
@@ -253,7 +255,7 @@ func (r *reader) failure(e event, name string) {
 	if e.Test != "" && !isSubtest && !r.harmed[name] {
 		r.timed = append(r.timed, failure{e.Package, e.Test, began, e.Time})
 	}
-	r.fail(name, firstMessage(text))
+	r.fail(name, excerpt(text))
 }
 
 // show what a test that has ended has said, and return it.

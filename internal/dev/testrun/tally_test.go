@@ -48,7 +48,9 @@ func TestRead(t *testing.T) {
 func TestVerdictRepeatsTheCause(t *testing.T) {
 	said := "=== RUN   TestDemo\n    demo_test.go:26: the demo has failed\n" +
 		strings.Repeat("        a step\n", 100) + "        the disk is full\n" +
-		"    demo_test.go:21: n1:\n        a line of its log\n--- FAIL: TestDemo (1.00s)\n"
+		"    demo_test.go:30: a later step has failed too\n" +
+		"    demo_test.go:21: n1:\n" + strings.Repeat("        a line of its log\n", 100) +
+		"--- FAIL: TestDemo (1.00s)\n"
 	run := fmt.Sprintf(`{"Action":"output","Package":"a","Test":"TestDemo","Output":%q}
 {"Action":"fail","Package":"a","Test":"TestDemo"}
 `, said)
@@ -60,8 +62,9 @@ func TestVerdictRepeatsTheCause(t *testing.T) {
 	if !strings.Contains(verdict, "a: TestDemo\n    demo_test.go:26: the demo has failed") {
 		t.Errorf("the beginning of the cause is missing:\n%s", verdict)
 	}
-	if !strings.HasSuffix(verdict, "the disk is full") || strings.Count(verdict, "\n") > 15 {
-		t.Errorf("the verdict is long, or does not end with the cause:\n%s", verdict)
+	const causes = "the disk is full\n    demo_test.go:30: a later step has failed too"
+	if !strings.Contains(verdict, causes) || strings.Count(verdict, "\n") > 20 {
+		t.Errorf("the verdict is long, or lacks a cause:\n%s", verdict)
 	}
 }
 
