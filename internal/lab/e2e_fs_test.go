@@ -282,6 +282,12 @@ func TestClusterFSCommands(t *testing.T) {
 	}
 	s.refused("n1", "without the cluster", s.rec.Binary+" node stop n1 --detach")
 
+	t.Log("commands wait for a server that moves")
+	next := s.others(s.whole())[0]
+	s.holdfast("n1", "dg master data --to "+next)
+	s.eventually("the server moves", func() bool { server, _ := s.server("n2"); return server == next })
+	s.holdfast("n2", "fs grow data/home +0")
+
 	t.Log("a full file system says so, lets an open file be deleted, and grows")
 	s.sh("n2", "echo kept > kept; echo x > open; fallocate -l 380M large")
 	s.refused("n2", "No space left", "cat /dev/zero > "+point+"/full")

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
@@ -102,8 +103,25 @@ func (r run) requireUnmounted() error {
 	return nil
 }
 
-// ask the server through this node's mount.
+// ask the server, and wait for it if it is moving. It does that by itself, such as soon after the first mount.
 func (r run) ask(ctx context.Context, q *fspb.Request) (*fspb.Reply, error) {
+	const patience = 15 * time.Second
+	began := time.Now()
+	err := r.Wait(ctx, func(p *kit.Progress) (bool, error) {
+		if err := r.find(ctx, r.fs.GetVolume()); err != nil || r.fs.GetTrouble() == "" {
+			return true, err
+		}
+		p.Show(fmt.Sprintf("waiting for %s: %s", r.fs.GetVolume(), r.fs.GetTrouble()))
+		return time.Since(began) > patience, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return r.askNow(ctx, q)
+}
+
+// askNow asks the server through this node's mount. It fails at once if there is no server.
+func (r run) askNow(ctx context.Context, q *fspb.Request) (*fspb.Reply, error) {
 	volume, mounting := r.fs.GetVolume(), nodes(r.fs, (*v1.ClusterFSMount).GetMounted)
 	if len(mounting) == 0 {
 		return nil, conflict("no node mounts %s", volume).Then("mount it first: holdfast fs mount " + volume)

@@ -94,14 +94,14 @@ func (r run) show(ctx context.Context) error {
 }
 
 func (r run) addDetails(ctx context.Context, d *v1.ClusterFSDetails) error {
-	reply, err := r.ask(ctx, &fspb.Request{Op: &fspb.Request_Space{Space: &fspb.Empty{}}})
+	reply, err := r.askNow(ctx, &fspb.Request{Op: &fspb.Request_Space{Space: &fspb.Empty{}}})
 	if err != nil {
 		return err
 	}
 	space, block := reply.GetSpace(), uint64(reply.GetSpace().GetBlockSize())
 	d.Size, d.Free = space.GetBlocks()*block, space.GetAvailableBlocks()*block
 	d.Files = space.GetFiles() - space.GetFreeFiles()
-	if reply, err = r.ask(ctx, &fspb.Request{Op: &fspb.Request_Inspect{Inspect: &fspb.Empty{}}}); err != nil {
+	if reply, err = r.askNow(ctx, &fspb.Request{Op: &fspb.Request_Inspect{Inspect: &fspb.Empty{}}}); err != nil {
 		return err
 	}
 	d.MoreLocks = reply.GetInspection().GetMore()
