@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 )
 
 // The releases from which clusters upgrade. The second one brought protocol 2, snapshots and replicas.
@@ -56,6 +58,7 @@ func program(t *testing.T, commit string) string {
 func upgradeFrom(t *testing.T, commit string) {
 	old := program(t, commit)
 	s := newSite(t, debian12)
+	s.addCertificateClock()
 	s.setUpByHand(old)
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
 	load := s.startLoad()
@@ -97,11 +100,38 @@ func upgradeFrom(t *testing.T, commit string) {
 	s.n1.await("./old status", "healthy: …")
 	check(t, kept("events", events(t, history), events(t, s.n1.run("holdfast events --limit 1000 -o json"))))
 
+	s.outlivesItsCertificates()
+	goesOn()
+
 	if data != nil {
 		data.swapRoles()
 	}
 	s.follow("database.md", "Cut the power")
 	load.verify()
+}
+
+const certificateClock = "/etc/certificate-clock"
+
+// addCertificateClock to all of Holdfast's units. The releases ignore it.
+func (s *site) addCertificateClock() {
+	s.onAll(`cd /etc/systemd/system; mkdir -p holdfast.service.d holdfast-.service.d
+		printf '[Service]\nEnvironment=` + identity.ClockVariable + "=" + certificateClock + `\n' |
+			tee holdfast.service.d/clock.conf holdfast-.service.d/clock.conf`)
+}
+
+// outlivesItsCertificates passes the ends of all that the release has signed. The failover that follows needs new
+// connections, also to the arbiter.
+func (s *site) outlivesItsCertificates() {
+	const elevenYears = "96360h"
+	nodes := []*machine{s.n1, s.n2}
+	for _, m := range nodes {
+		m.run("mkdir signed; cp /var/lib/holdfast/{ca,node}.pem signed")
+	}
+	s.onAll("echo " + elevenYears + " >" + certificateClock)
+	for _, m := range nodes {
+		m.await("diff -q signed /var/lib/holdfast || true", "…ca.pem differ", "…node.pem differ")
+	}
+	s.n1.await("holdfast status", "healthy: …")
 }
 
 // setUpByHand makes the cluster of first-cluster.md with the means of the first release.
