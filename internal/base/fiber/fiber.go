@@ -80,6 +80,7 @@ func (s *Scheduler) Run() (wake time.Duration) {
 		moved = false
 		for len(s.timers) > 0 && s.timers[0].at <= s.Now() {
 			t := s.timers[0]
+			s.timers[0] = nil // or the array would keep all that the timer refers to
 			s.timers = s.timers[1:]
 			t.fire()
 		}

@@ -3,6 +3,7 @@ package snapshot
 import (
 	"bytes"
 	"encoding/binary"
+	"maps"
 	"sort"
 )
 
@@ -98,6 +99,13 @@ func (c *nodeCache) put(name nodeName, n node) {
 func (c *nodeCache) drop(name nodeName) {
 	delete(c.young, name)
 	delete(c.old, name)
+}
+
+// dropAll nodes of a closed cache. Their names would keep its volume and all its disks in memory.
+func (c *nodeCache) dropAll(closed *cache) {
+	its := func(name nodeName, _ node) bool { return name.cache == closed }
+	maps.DeleteFunc(c.young, its)
+	maps.DeleteFunc(c.old, its)
 }
 
 // fetch nodes, all at once.

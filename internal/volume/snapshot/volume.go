@@ -243,6 +243,9 @@ func (v *Volume) Close(err error) {
 	if v.source != nil {
 		v.source.close(err)
 	}
+	if v.cache != nil {
+		v.set.nodes.dropAll(v.cache)
+	}
 	if v.view != nil || v.cache != nil {
 		v.set.Wake()
 	}
