@@ -49,8 +49,7 @@ func createClusterFS(n1, _ *directed) {
 	// An emulated processor would mirror the usual log of 64 MiB for minutes. Nodes need this size to write behind.
 	n1.run("holdfast volume create data/home --size 96M --mirrors 2; holdfast volume attach data/home")
 	n1.run("mkfs.xfs -q -K --unsupported /dev/holdfast/data/home; holdfast volume detach data/home")
-	n1.run("holdfast fs create data/home --adopt --mount /srv/home --nodes n1") // so the server need not move
-	n1.run("holdfast fs mount data/home --nodes n2")
+	n1.run("holdfast fs create data/home --adopt --mount /srv/home")
 }
 
 func raceOnBothKernels(n1, n2 *directed) {
