@@ -51,6 +51,6 @@ func TestScrub(t *testing.T) {
 	h.until("it has ended", func() bool { return len(scrubs()) == 0 })
 	h.until("the history says so", func() bool {
 		all := do(h, h.groups.History, &v1.DiskGroupHistoryRequest{Name: "data"}).Changes
-		return all[len(all)-1].Action == "scrub of v has ended: 0 blocks were wrong"
+		return all[len(all)-1].Action == "scrub of v has ended: 0 blocks were wrong since it was resumed"
 	})
 }

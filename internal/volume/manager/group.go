@@ -76,6 +76,8 @@ type group struct {
 	noSpare map[layout.PlexKey]error
 	// nextScrubRecord is when the progress of scrubs is recorded next.
 	nextScrubRecord time.Duration
+	// scrubRuns by the names of their volumes.
+	scrubRuns map[string]*scrubRun
 	// nextMapRetry is when maps that have failed are tried again.
 	nextMapRetry time.Duration
 }

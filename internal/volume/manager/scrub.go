@@ -59,6 +59,15 @@ func (s scrubProgress) doubt(c *recordpb.Group, v *recordpb.Volume) string {
 		"holdfast volume scrub %s/%s again", s.undecided, s.first, c.Name, v.Name)
 }
 
+// checkpoint is where the scrub may go on after an interruption; 0: no later than is recorded. Only iod's memory has
+// the undecided blocks, so the scrub must meet them again.
+func (s scrubProgress) checkpoint() int64 {
+	if s.undecided > 0 {
+		return 0
+	}
+	return s.behind
+}
+
 func scrubState(v *recordpb.Volume, live *iodpb.VolumeState) (s scrubProgress) {
 	s.ended = true
 	for i, part := range layout.Parts(v) {
@@ -139,6 +148,7 @@ func (g *group) tendScrubs(ctx context.Context) error {
 	defer g.m.Lock(&g.scrubbing)()
 	config := g.Config()
 	if len(config.Tasks) == 0 {
+		g.scrubRuns = nil
 		return nil
 	}
 	state, err := g.m.iod.state(ctx)
@@ -152,16 +162,19 @@ func (g *group) tendScrubs(ctx context.Context) error {
 		if live == nil {
 			continue // it waits for its volume
 		}
-		switch s := scrubState(v, live); {
+		s := scrubState(v, live)
+		g.reportEarly(t, v, s)
+		switch {
 		case s.ended && !t.Paused && g.replicas.mendsAfterScrub(ctx, v, state):
 		case s.ended && !t.Paused:
 			g.m.Log.Info("a scrub has ended", "volume", config.Name+"/"+v.Name, "mismatches", s.mismatches)
-			err = g.recordScrub(ctx, v, s)
+			err = g.recordScrub(ctx, t, v, s)
 		case s.running && t.Paused:
 			err = tell(ctx, g.m.iod, &iodpb.ScrubRequest{Volume: v.Id, Stop: true})
 		case s.running:
-			far[v.Name] = s.behind
+			far[v.Name] = s.checkpoint()
 		case !t.Paused:
+			g.scrubRun(t).resumed = true
 			err = tell(ctx, g.m.iod, &iodpb.ScrubRequest{Volume: v.Id, From: t.Checkpoint, Rate: scrubRate(t)})
 		}
 		if err != nil {
@@ -183,17 +196,15 @@ func (g *group) tendScrubs(ctx context.Context) error {
 }
 
 // recordScrub that has ended.
-func (g *group) recordScrub(ctx context.Context, v *recordpb.Volume, s scrubProgress) error {
-	c := g.Config()
+func (g *group) recordScrub(ctx context.Context, t *recordpb.Task, v *recordpb.Volume, s scrubProgress) error {
 	action := fmt.Sprintf("scrub of %s has ended: %d blocks were wrong", v.Name, s.mismatches)
+	if g.scrubRun(t).resumed {
+		action += " since it was resumed"
+	}
 	if s.undecided > 0 {
 		action += fmt.Sprintf(", and %d of them still differ", s.undecided)
-		g.m.announce("volume.copies-differ", "volume %s/%s: %s", c.Name, v.Name, s.doubt(c, v))
 	}
-	if s.mismatches > s.undecided {
-		g.m.announce("volume.bad-blocks", "a scrub of volume %s/%s has found %d bad blocks", c.Name, v.Name,
-			s.mismatches-s.undecided)
-	}
+	g.reportFindings(v, s, "")
 	return g.edit(ctx, cause{"vold", action}, false, func(next *recordpb.Group) error {
 		endScrub(next, v.Name)
 		if v := volumeByID(next, v.Id); v != nil {
@@ -215,6 +226,9 @@ func (m *Manager) setScrub(ctx context.Context, volume string, q *v1.SetTaskRequ
 		return err
 	}
 	at := scrubState(x, volumeState(state, x.Id))
+	if t := scrubOf(g.Config(), x.Name); t != nil {
+		g.reportEarly(t, x, at)
+	}
 	err = g.edit(ctx, byCaller(ctx, "task scrub "+x.Name), false, func(next *recordpb.Group) error {
 		t := scrubOf(next, x.Name)
 		switch {
@@ -225,7 +239,7 @@ func (m *Manager) setScrub(ctx context.Context, volume string, q *v1.SetTaskRequ
 		case q.Paused != nil:
 			t.Paused = *q.Paused
 			if at.running {
-				t.Checkpoint = max(t.Checkpoint, at.behind)
+				t.Checkpoint = max(t.Checkpoint, at.checkpoint())
 			}
 		}
 		return nil

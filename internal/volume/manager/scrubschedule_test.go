@@ -107,3 +107,38 @@ func TestScheduledScrubYieldsToPeople(t *testing.T) {
 		}
 	}
 }
+
+func TestInterruptedScrubTellsWhatItHasFound(t *testing.T) {
+	for event, checksums := range map[string]bool{"volume.bad-blocks": true, "volume.copies-differ": false} {
+		for _, how := range []string{"failover", "pause"} {
+			t.Run(event+" "+how, func(t *testing.T) {
+				s := newCountry(t).site("east", true, 2)
+				s.do(&v1.CreateVolumeRequest{
+					Group: "data", Name: "v", Size: 16 * mib, NoChecksums: !checksums, Rules: &v1.VolumeRules{Mirrors: 2},
+				})
+				s.put("v", 1, 1, 'a')
+				s.idles()
+				s.rot("v", 0)
+				s.do(&v1.SetVolumeRequest{Volume: "v", CopyRate: new(int64(mib / 8))})
+				s.do(&v1.ScrubVolumeRequest{Volume: "v"})
+				s.c.runFor(checkpointEvery+3*lookEvery, nil)
+				if how == "failover" {
+					s.failOver()
+				} else {
+					s.do(&v1.SetTaskRequest{Id: "scrub:data/v", Paused: new(true)})
+					s.c.eventually("it rests", func() bool { return !s.scrubProgress().running })
+					s.do(&v1.SetTaskRequest{Id: "scrub:data/v", Paused: new(false)})
+				}
+				s.do(&v1.SetVolumeRequest{Volume: "v", CopyRate: new(int64(0))})
+				s.c.eventually("it ends", func() bool { return len(s.scrubs()) == 0 })
+				if !slices.Contains(s.events, event) {
+					t.Errorf("events: %v", s.events)
+				}
+				info := s.do(&v1.ShowVolumeRequest{Volume: "v"}).(*v1.ShowVolumeResponse).Volume
+				if healthy := info.State == v1.VolumeState_VOLUME_STATE_HEALTHY; healthy != checksums {
+					t.Errorf("the volume is %v", info.State)
+				}
+			})
+		}
+	}
+}
