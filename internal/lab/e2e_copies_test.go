@@ -38,10 +38,24 @@ func TestCopyOfANode(t *testing.T) {
 	p, _ := s.rec.Plan.node(spare)
 	s.eventually("the copy gives up", func() bool {
 		log, _ := os.ReadFile(p.LogFile())
-		return strings.Contains(string(log), "this one is a copy")
+		return strings.Contains(string(log), "switch the copy off")
 	})
 	s.switchOff(spare)
 	s.steady()
+}
+
+// A copy has run as the node meanwhile, or the machine's disk was set back.
+func TestNodeWhoseIncarnationWasUsed(t *testing.T) {
+	s := fsSite{site: newSite(t, Options{})}
+	witness := s.steady()
+	node := s.others(witness)[0]
+	for _, last := range []string{"100", "1"} {
+		s.switchOff(node)
+		s.awaitWords(witness, "status", "node "+node+" has failed")
+		s.must(os.WriteFile(s.stateFile(node, "guard.incarnation"), []byte(last), 0o600))
+		s.must(s.Start(node))
+		s.awaitWords(witness, "status", "healthy: all 3 nodes up")
+	}
 }
 
 func TestAllNodesBootWithNewAddresses(t *testing.T) {

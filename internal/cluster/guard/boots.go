@@ -63,3 +63,21 @@ func (c *Core) watchBoots(p *peer) {
 		c.peersDirty = true
 	}
 }
+
+// noteEcho of a heartbeat that this guard has never sent. Peers of older releases don't count: only the numbers keep
+// an old copy away from them.
+func (c *Core) noteEcho(hb *Heartbeat) {
+	echo := stamp{hb.EchoIncarnation, hb.EchoSequence}
+	if hb.Boot != 0 && echo.newer(stamp{c.cfg.Incarnation, c.seq}) {
+		c.usedElsewhere = max(c.usedElsewhere, echo.incarnation)
+	}
+}
+
+// Outnumbered returns an incarnation above which this guard must start again, or 0. A copy has used it, or this machine
+// before its disk was set back, so peers take this guard's heartbeats for replays. It is 0 while anything may run here.
+func (c *Core) Outnumbered() uint64 {
+	if c.LeaseHeld(c.now) || len(c.protected) > 0 {
+		return 0
+	}
+	return c.usedElsewhere
+}

@@ -43,3 +43,25 @@ func TestCopyIsNotHeardWhileTheOriginalMayRun(t *testing.T) {
 		}
 	}
 }
+
+func TestGuardLearnsThatItsNumbersWereUsed(t *testing.T) {
+	for setBack, want := range []uint64{0, 5, 5} {
+		w := newWorld()
+		w.add([]string{"a", "b", "c"})
+		b := w.nodes["b"]
+		b.incarnation = 4
+		for i, name := range w.names {
+			w.nodes[name].boot = uint64(i + 1)
+			w.nodes[name].start(true)
+		}
+		w.configureAll()
+		w.run(time.Minute)
+		b.incarnation -= uint64(setBack)
+		b.boot = 9
+		b.start(true)
+		w.run(w.now + 5*time.Second)
+		if got := b.core.Outnumbered(); got != want {
+			t.Errorf("set back by %d: it starts again above %d, not %d", setBack, got, want)
+		}
+	}
+}

@@ -149,6 +149,9 @@ type Core struct {
 	leader      string
 	leaveWanted bool // this guard is to end, but the engine has time to leave the cluster first
 
+	// usedElsewhere is the newest incarnation of this node that peers know and its disk does not; 0: none.
+	usedElsewhere uint64
+
 	seeded, cold bool
 	rebooted     bool               // and no guard has been committed since
 	protected    []*guardpb.Protect // sorted by group

@@ -141,6 +141,7 @@ func (l *link) told() guardpb.LinkState {
 // Replays are found here.
 func (c *Core) Receive(now time.Duration, linkIndex int, from string, hb Heartbeat) {
 	c.begin(now)
+	c.noteEcho(&hb)
 	p := c.byName[from]
 	if p == nil || p == c.self || linkIndex < 0 || linkIndex >= len(p.links) {
 		c.Dropped(linkIndex, from, DropForeign)

@@ -213,7 +213,8 @@ func (l *look) securityConditions() (all []*v1.Condition, grave []finding) {
 	for _, p := range l.local.Peers.GetPeers() {
 		if p.GetDuplicate() != 0 {
 			text := "two machines have run as node " + p.GetNode()
-			add("duplicate", p.GetNode(), text+": the later one is refused; switch that copy off")
+			add("duplicate", p.GetNode(), text+": the later one is refused; switch the copy off, "+
+				"and reboot the original if it was refused")
 			grave = append(grave, finding{text: text})
 		}
 	}

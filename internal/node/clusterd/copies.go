@@ -54,8 +54,8 @@ func (f fromPeers) NameInUse(peer string, duplicate bool) {
 	n.post(func() {
 		n.copies.nameInUseUntil = n.now() + nameInUseFor
 		if duplicate && n.copies.newcomer {
-			n.giveUp(fmt.Sprintf("another machine runs as node %s already, says %s: this one is a copy, "+
-				"so switch it off, or delete %s", n.id.Node, peer, n.id.Dir))
+			n.giveUp(fmt.Sprintf("another machine runs as node %s already, says %s: switch the copy off; "+
+				"if this machine is the original, reboot it afterwards", n.id.Node, peer))
 		}
 	})
 }

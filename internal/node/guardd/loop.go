@@ -34,6 +34,9 @@ const (
 	inboxToken = -2
 )
 
+var errOutnumbered = errors.New("guard must start again with a higher incarnation: " +
+	"a copy of this machine has run as this node, or its disk was set back")
+
 // loop owns the core.
 type loop struct {
 	o          Options
@@ -198,6 +201,9 @@ func (l *loop) run() error {
 	l.carryOut()
 	var drain [8]byte
 	for !l.exit && l.fatal == nil {
+		if l.core.Outnumbered() != 0 {
+			return errOutnumbered
+		}
 		events, err := wait()
 		if err != nil {
 			return err

@@ -130,6 +130,11 @@ func Run(ctx context.Context, o Options) error {
 		l.endInOrder(manager, ended)
 	}()
 	err = l.run()
+	if errors.Is(err, errOutnumbered) && ctx.Err() == nil {
+		l.supervisor.Leave() // the next guard adopts clusterd, as after a crash
+		_, failed := nextIncarnation(o.StateDir, l.core.Outnumbered())
+		return errors.Join(err, failed)
+	}
 	l.feeder.end(l.exit) // clusterd may take longer to end than the time-out
 	alone := endAlone
 	if ctx.Err() != nil {

@@ -101,7 +101,7 @@ var Table = []Code{
 		"Start the node when the work is done. If it dies meanwhile: `holdfast node confirm-down NODE`."},
 	{"node.detaching", one(warning), "A node is leaving, and will keep its groups running.", ""},
 	{"node.duplicate", one(critical), "Two machines run as one node. The one that has started later is refused.",
-		"Switch the copy off, or delete its state directory and give it other addresses."},
+		"Switch the copy off. If the original was refused, reboot it afterwards."},
 	{"node.enrolled", one(information), "A machine used a token to become a node.", ""},
 	{"node.evacuating", one(information), "An administrator is moving a node's groups away.", ""},
 	{"node.evicted", one(failure),
