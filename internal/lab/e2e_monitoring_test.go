@@ -32,6 +32,9 @@ func TestMonitoring(t *testing.T) {
 	has(s.awaitCLI("n1", "VolumeService/Stop volume data/none failed: ", "events"),
 		"from n1: VolumeService/Create group data, name db, size 1048576")
 
+	inside, failed := s.Output(s.ctx, "n1", s.rec.Binary, "metrics")
+	s.must(failed)
+	has(string(inside), `holdfast_daemon_threads{daemon="guard"}`, `holdfast_daemon_open_files{daemon="volumed"}`)
 	has(s.cli("n1", "metrics"), `holdfast_up{daemon="iod"} 1`, `holdfast_group_state{group="cvm",state="online"} 1`,
 		`holdfast_daemon_goroutines{daemon="vold"}`, `holdfast_daemon_threads{daemon="iod"}`,
 		`holdfast_daemon_open_files{daemon="clusterd"}`,

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/monitoring"
+	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 )
 
 // daemons that this command line reaches. Over https that is clusterd alone.
@@ -27,6 +29,11 @@ func daemons(a *kit.App) (m monitoring.Machine, err error) {
 	for name, e := range map[string]*monitoring.Endpoint{"vold.sock": &m.Vold, "iod.sock": &m.Iod} {
 		if socket, remote := a.Beside(name); remote == nil && err == nil {
 			e.Client, e.URL, err = a.Transport("unix:" + socket)
+		}
+	}
+	if socket, remote := a.Beside("vold.sock"); remote == nil {
+		m.Process = func(daemon string) int {
+			return supervise.Holder(filepath.Join(filepath.Dir(socket), daemon+".lock"))
 		}
 	}
 	return m, err

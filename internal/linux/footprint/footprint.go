@@ -21,18 +21,32 @@ func (Service) Get(context.Context, *connect.Request[v1.GetFootprintRequest]) (*
 	if err != nil {
 		return nil, err
 	}
-	stat, err := self.Stat()
-	if err != nil {
-		return nil, err
-	}
-	files, err := self.FileDescriptorsLen()
+	f, err := Of(self.PID)
 	if err != nil {
 		return nil, err
 	}
 	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(heap)
-	return connect.NewResponse(&v1.Footprint{
-		Goroutines: int64(runtime.NumGoroutine()), Threads: int64(stat.NumThreads), OpenFiles: int64(files),
-		ResidentBytes: int64(stat.ResidentMemory()), HeapBytes: int64(heap[0].Value.Uint64()),
-	}), nil
+	f.Goroutines = int64(runtime.NumGoroutine())
+	f.HeapBytes = int64(heap[0].Value.Uint64())
+	return connect.NewResponse(f), nil
+}
+
+// Of returns what the kernel knows of a process: all but its goroutines and its heap.
+func Of(pid int) (*v1.Footprint, error) {
+	p, err := procfs.NewProc(pid)
+	if err != nil {
+		return nil, err
+	}
+	stat, err := p.Stat()
+	if err != nil {
+		return nil, err
+	}
+	files, err := p.FileDescriptorsLen()
+	if err != nil {
+		return nil, err
+	}
+	return &v1.Footprint{
+		Threads: int64(stat.NumThreads), OpenFiles: int64(files), ResidentBytes: int64(stat.ResidentMemory()),
+	}, nil
 }

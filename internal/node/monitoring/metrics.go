@@ -83,11 +83,13 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	}
 	for daemon, f := range s.footprints {
 		one := all.of(daemon)
-		one.add("daemon_goroutines", float64(f.Goroutines))
 		one.add("daemon_threads", float64(f.Threads))
 		one.add("daemon_open_files", float64(f.OpenFiles))
 		one.add("daemon_resident_bytes", float64(f.ResidentBytes))
-		one.add("daemon_heap_bytes", float64(f.HeapBytes))
+		if f.Goroutines > 0 { // the daemon itself has answered
+			one.add("daemon_goroutines", float64(f.Goroutines))
+			one.add("daemon_heap_bytes", float64(f.HeapBytes))
+		}
 	}
 	if s.status != nil && s.daemons["clusterd"] == nil {
 		s.clusterMetrics(all)

@@ -6,14 +6,18 @@ package monitoring
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/http"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/linux/footprint"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
@@ -27,7 +31,11 @@ type Endpoint struct {
 }
 
 // A Machine is the daemons to ask.
-type Machine struct{ Clusterd, Vold, Iod Endpoint }
+type Machine struct {
+	Clusterd, Vold, Iod Endpoint
+	// Process finds a daemon that has no API; 0: it does not run. It may be nil.
+	Process func(daemon string) int
+}
 
 // A survey is what they have answered.
 type survey struct {
@@ -98,6 +106,9 @@ func (m Machine) survey(ctx context.Context) *survey {
 		s.dataPath = ask(c, apiclient.Simple(iodpb.NewIodServiceClient(h, url).State), &iodpb.StateRequest{})
 	})
 	wg.Wait()
+	if m.Process != nil {
+		s.measureSupervisors(m.Process)
+	}
 	// Nodes without volumes and machines without a cluster lack sockets, and only root may ask about volumes.
 	for daemon, one := range sessions {
 		if one.footprint != nil {
@@ -141,5 +152,19 @@ func (s *survey) askVold(c *session, h *http.Client, url string) {
 	if s.snapshots != nil { // both need level 2
 		s.replicas = ask(c, apiclient.NewReplicaService(h, url).List,
 			&v1.ListReplicasRequest{Imported: true}).GetReplicas()
+	}
+}
+
+func (s *survey) measureSupervisors(process func(daemon string) int) {
+	for _, daemon := range []string{"guard", "volumed"} {
+		pid := process(daemon)
+		// Outside the daemon's container, that number is another process's.
+		command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
+		if !slices.Contains(strings.Split(string(command), "\x00"), daemon) {
+			continue
+		}
+		if f, err := footprint.Of(pid); err == nil {
+			s.footprints[daemon] = f
+		}
 	}
 }

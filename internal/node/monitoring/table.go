@@ -25,7 +25,8 @@ var table = []section{
 		{"info cluster node version", "Always 1; names the cluster, this node and clusterd's version."},
 		{"certificate_expiry_timestamp_seconds certificate", "When the certificate of the node or the authority ends."},
 	}},
-	{"Daemons", "Of clusterd, vold and iod. None of these should grow for days under the same load.", "daemon",
+	{"Daemons", "None of these should grow for days under the same load. " +
+		"guard and volumed tell neither goroutines nor heap.", "daemon",
 		[]metric{
 			{"daemon_goroutines", "Goroutines."},
 			{"daemon_threads", "Threads."},
