@@ -34,6 +34,8 @@ var dangers = []danger{
 	{"guest revert", "", "stops guest $1 for good; what it has written is not copied back"},
 	{"guest state reset-variables", "", "deletes the UEFI variables and boot entries in $1"},
 	{"lockdisk format", "force", "overwrites what is on $1"},
+	{"lockdisk free", "", "takes lock disk $1 from a cluster for good"},
+	{"node leave", "remove", "removes node $1 from the cluster, and revokes its certificate"},
 	{"node remove", "", "removes node $1 from the cluster, and revokes its certificate"},
 	{"plex remove", "", "deletes copy $2 of volume $1"},
 	{"replica add", "existing", "overwrites the volumes of the same names at the other site"},

@@ -34,6 +34,7 @@ func TestOnlyPeopleAreAsked(t *testing.T) {
 		{"volume delete data/web", "yes\n", true, true, true},
 		{"volume delete data/web --yes", "", true, false, true},
 		{"snapshot delete data/web.a --dry-run", "", true, false, true},
+		{"node leave n2 --remove", "", true, true, false},
 		{"disk clear /x", "", true, false, true},
 		{"disk clear /x --force", "\n", true, true, false},
 	} {

@@ -18,7 +18,8 @@ func readdressCommand(a *kit.App) *cobra.Command {
 that has moved, with an address for each link, in the order of its links. Run the same command
 on each node. It needs no quorum; once there is one, the configuration gets the addresses.
 
-To correct a mistake, repeat the whole command.`,
+To correct a mistake, repeat the whole command. Once the nodes have found each other over
+one link, correct the others with holdfast apply.`,
 		Example: "  holdfast cluster readdress n1=10.8.1.1,10.8.2.1 n2=10.8.1.2,10.8.2.2",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
 			q := &v1.ReaddressRequest{}

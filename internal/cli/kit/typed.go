@@ -26,17 +26,23 @@ type process struct {
 	parent int
 	args   []string
 	input  string
+	// forked: it still runs its parent's program. So does a shell for a script without "#!".
+	forked bool
 }
+
+// forkNoExec is the kernel's PF_FORKNOEXEC.
+const forkNoExec = 0x40
 
 func readProcess(pid int) process {
 	stat, _ := proc.ReadStat(pid)
 	args, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 	input, _ := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", pid))
-	return process{stat.PPID, strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00"), input}
+	words := strings.Split(strings.TrimSuffix(string(args), "\x00"), "\x00")
+	return process{stat.PPID, words, input, stat.Flags&forkNoExec != 0}
 }
 
 var (
-	interpreter = regexp.MustCompile(`^-?((a|ba|da|k|mk|z|c|tc|fi)?sh|python|perl|ruby)[\d.]*$`)
+	interpreter = regexp.MustCompile(`^-?((a|ba|da|k|mk|z|c|tc|fi)?sh|python|perl|ruby|node|php|lua|tclsh|[gm]?awk)[\d.]*$`)
 	commandFlag = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
 )
 
@@ -55,7 +61,7 @@ func inScript(pid int, read func(pid int) process) bool {
 			return true
 		case interpreter.MatchString(name):
 			if file, command := interpreted(p.args[1:]); !command {
-				return file
+				return file || p.forked
 			}
 		}
 	}

@@ -7,7 +7,8 @@ import (
 )
 
 func TestScriptsAreToldFromPeople(t *testing.T) {
-	// The processes above the command, nearest first. Those with a star have another terminal.
+	// The processes above the command, nearest first. Those with a star have another terminal, and those with a plus
+	// have only forked.
 	for chain, want := range map[string]bool{
 		"-bash, *sshd":                       false,
 		"*sshd":                              false,
@@ -20,11 +21,14 @@ func TestScriptsAreToldFromPeople(t *testing.T) {
 		"sh -c x, python3.13 clean.py, bash": true,
 		"/bin/sh -ec x, make clean, bash":    true,
 		"*sudo x, *sudo x, *bash clean.sh":   true,
+		"+-bash, -bash":                      true,
+		"node clean.js, -bash":               true,
 	} {
 		lines := strings.Split("holdfast, "+chain, ", ")
 		read := func(pid int) process {
 			line, other := strings.CutPrefix(lines[len(lines)-pid], "*")
-			return process{pid - 1, strings.Fields(line), fmt.Sprint(other)}
+			line, forked := strings.CutPrefix(line, "+")
+			return process{pid - 1, strings.Fields(line), fmt.Sprint(other), forked}
 		}
 		if got := inScript(len(lines), read); got != want {
 			t.Errorf("%s: %v", chain, got)
