@@ -121,15 +121,17 @@ func (v siteCall) learnKey(ctx context.Context) error {
 		return nil
 	}
 	why := byCaller(ctx, "replica rotate-key")
+	var isNews bool
 	err := v.g.edit(ctx, why, false, func(next *recordpb.Group) error {
 		if err := v.checkKey(next); err != nil { // another call may have come first
 			return err
 		}
+		isNews = !bytes.Equal(newest, replicapb.NewestKey(next.Site.Replaced, v.key))
 		forgetKey(next.Site, v.key)
 		next.Site.Replaced = append(next.Site.Replaced, &replicapb.ReplacedKey{First: v.key, Newest: newest})
 		return nil
 	})
-	if err == nil {
+	if err == nil && isNews {
 		v.g.m.announce("replica.key", "%s has the new key %s", why.actor, fingerprint(newest))
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
@@ -110,6 +111,23 @@ func TestReplacedSiteKey(t *testing.T) {
 		if err := greet(keysOf(localSite(east.config().Site))); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+func TestNewSiteKeyIsAnnouncedOnce(t *testing.T) {
+	_, east, west := twoSites(t)
+	keys := append(keysOf(localSite(east.config().Site)), make([]byte, ed25519.PublicKeySize))
+	site := publicKey(west.config().Site)
+	west.events = nil
+	west.inFiber(func() {
+		fiber.Each(west.m.Scheduler, []*sitepb.GreetRequest{{}, {}}, atOnce, func(q *sitepb.GreetRequest) {
+			if _, err := west.m.DoForSite(context.Background(), site, keys, q); err != nil {
+				t.Error(err)
+			}
+		})
+	})
+	if len(west.events) != 1 {
+		t.Errorf("events: %v", west.events)
 	}
 }
 
