@@ -32,8 +32,6 @@ const (
 
 	authorityLife   = 10 * year
 	certificateLife = 5 * year
-	// Certificates begin in the past: clocks of other machines are never quite the same.
-	backdate = time.Hour
 )
 
 // Authority signs the certificates of one cluster.
@@ -81,7 +79,8 @@ func template(now time.Time, life time.Duration) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &x509.Certificate{SerialNumber: serial, NotBefore: now.Add(-backdate), NotAfter: now.Add(life)}, nil
+	// The beginning owes nothing to the clock, which may be ahead now, and be set back later.
+	return &x509.Certificate{SerialNumber: serial, NotBefore: time.Unix(0, 0), NotAfter: now.Add(life)}, nil
 }
 
 func (a *Authority) issue(p Principal) (pair, error) {
@@ -121,7 +120,7 @@ func (a *Authority) sign(p Principal, public crypto.PublicKey, outlast time.Time
 	if err != nil {
 		return nil, err
 	}
-	t.NotBefore = a.cert.NotBefore // the clock may be ahead now, and be set back later
+	t.NotBefore = a.cert.NotBefore
 	if least := outlast.Add(time.Second); t.NotAfter.Before(least) {
 		t.NotAfter = least
 	}
@@ -183,7 +182,7 @@ func signingAuthority(c tls.Certificate, from string, now func() time.Time) (*Au
 	if err != nil {
 		return nil, err
 	}
-	return a.extended()
+	return a.extended(now().Add(authorityAhead))
 }
 
 func authorityOf(c tls.Certificate, from string, now func() time.Time) (*Authority, error) {

@@ -43,11 +43,11 @@ func (id *Identity) Keyless() bool {
 	return os.IsNotExist(err) || err == nil && info.Size() == 0
 }
 
-// extended returns the authority with a certificate that lasts long enough. The key stays, so whoever has trusted the
+// extended returns the authority with a certificate that lasts until then. The key stays, so whoever has trusted the
 // authority still does, after any time away. All nodes arrive at the same bytes.
-func (a *Authority) extended() (*Authority, error) {
+func (a *Authority) extended(until time.Time) (*Authority, error) {
 	longer := *a.cert
-	for longer.NotAfter.Sub(a.now()) < authorityAhead {
+	for longer.NotAfter.Before(until) {
 		longer.NotAfter = longer.NotAfter.Add(authorityLife - certificateLife)
 	}
 	if longer.NotAfter.Equal(a.cert.NotAfter) {

@@ -63,7 +63,7 @@ func TestReplacedCertificateEnds(t *testing.T) {
 	first := n1.own().Leaf
 	check(t, n1.Renew())
 	n1.Revoke(Revocations{Newest: map[string]int64{"n1": n1.Expires().UnixMilli()}})
-	for years, want := range map[int]error{-1: ErrExpired, 1: nil, 6: ErrExpired} {
+	for years, want := range map[int]error{-200: ErrExpired, 1: nil, 6: ErrExpired} {
 		if _, err := n1.Judge().Admit(first, time.Now().AddDate(years, 0, 0)); !errors.Is(err, want) {
 			t.Errorf("in %d years: %v", years, err)
 		}
@@ -136,4 +136,35 @@ func TestGateEndsOnlyWhatIsRevoked(t *testing.T) {
 	}
 	check(t, n1.ForgetAuthorities())
 	<-ended
+}
+
+func TestAuthorityOfAWrongClock(t *testing.T) {
+	_, out := made(t, nil, "n1")
+	n1 := load(t, filepath.Join(out, "n1"))
+	for i, years := range []int{10, 0, -30} {
+		former := n1.Expires()
+		n1.SetClock(func() time.Time { return time.Now().AddDate(years, 0, 0) })
+		next, err := n1.NextAuthority(uint64(i + 2))
+		check(t, err)
+		check(t, errors.Join(n1.KeepAuthority(next), n1.UseAuthority(), n1.ForgetAuthorities()))
+		if !n1.Expires().After(former) {
+			t.Errorf("%+d years: the new certificate ends %v, the former one %v", years, n1.Expires(), former)
+		}
+		if _, err := n1.own().Leaf.Verify(x509.VerifyOptions{Roots: n1.pool()}); err != nil {
+			t.Errorf("%+d years: a client with the right time: %v", years, err)
+		}
+	}
+}
+
+func TestAuthorityReplacesAnUnfinishedOne(t *testing.T) {
+	_, out := made(t, nil, "n1")
+	for _, generation := range []uint64{2, 4} {
+		n1 := load(t, filepath.Join(out, "n1"))
+		next, err := n1.NextAuthority(generation)
+		check(t, err)
+		check(t, errors.Join(n1.TrustAuthority(next.Certificate()), n1.UseAuthority()))
+	}
+	if n1 := load(t, filepath.Join(out, "n1")); n1.Trusts() != 3 {
+		t.Errorf("it trusts %d authorities", n1.Trusts())
+	}
 }

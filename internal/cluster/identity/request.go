@@ -39,6 +39,9 @@ func (a *Authority) Answer(node string, generation uint64, request []byte, forme
 	if err != nil {
 		return nil, fmt.Errorf("the request of node %s: %w", node, err)
 	}
+	if a, err = a.extended(formerEnd.Add(time.Second)); err != nil {
+		return nil, err
+	}
 	own, err := a.sign(Principal{Kind: KindNode, Name: node, Generation: generation}, public, formerEnd)
 	if err != nil {
 		return nil, err

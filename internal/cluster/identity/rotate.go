@@ -308,11 +308,8 @@ func (id *Identity) promoteAuthority() error {
 	}
 	certificate := firstPEM(both)
 	key := both[len(certificate):]
-	old, err := os.ReadFile(filepath.Join(id.Dir, FileAuthority))
-	if err != nil {
-		return err
-	}
-	if !bytes.Equal(old, certificate) {
+	// After a rotation that has not ended, certificates of more than one former authority are in use.
+	if old := bytes.ReplaceAll(id.AuthoritiesPEM(), certificate, nil); len(old) > 0 {
 		if err := atomicfile.Write(filepath.Join(id.Dir, fileOldAuthority), old, 0o600); err != nil {
 			return err
 		}
