@@ -123,7 +123,7 @@ func (n *node) isOtherMachine() bool {
 // acceptedAsNode: this machine has a lease.
 func (n *node) acceptedAsNode() {
 	n.copies.newcomer, n.copies.otherMachine = false, false
-	if n.copies.machineNoted || n.id.Dir == "" {
+	if n.copies.machineNoted {
 		return
 	}
 	n.copies.machineNoted = true
