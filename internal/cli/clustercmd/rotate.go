@@ -29,7 +29,9 @@ func rotateCertsCommand(a *kit.App) *cobra.Command {
 	r := &rotation{a: a, what: v1.Rotatable_ROTATABLE_CERTIFICATES}
 	c := r.command("rotate-certs", "Renew the certificates of all nodes",
 		`Renew the certificate and the key of each node now, while it runs. The nodes also do that
-by themselves, years before the end, unless none of them has the authority's key.`)
+by themselves, years before the end, unless none of them has the authority's key.
+
+The old certificates count until they end. If a key has leaked, use rotate-all.`)
 	c.Flags().StringVar(&r.dir, "authority", "", "sign with the offline authority in this `directory`")
 	return c
 }
@@ -42,7 +44,7 @@ then their certificates are issued anew; then the one before is dropped. It wait
 for every node that has ever joined: remove those that will not come back.
 
 A node without ca.key gets no new one. If the command is interrupted with --authority,
-repeat it with the same directory.
+repeat it with the same directory, or with a new one if that is lost.
 
 Certificates of users end with the authority that has signed them: issue new ones.`)
 	c.Flags().StringVar(&r.dir, "authority", "", nextAuthorityHelp)
@@ -80,7 +82,7 @@ func (r *rotation) command(use, short, long string) *cobra.Command {
 			if err := r.await(ctx); err != nil {
 				return err
 			}
-			return r.a.Did("cluster", "done on all nodes"+r.whereTheKeyIs())
+			return r.a.Did("cluster", "done on all nodes"+r.remark())
 		}),
 	})
 	c.Flags().BoolVar(&noWait, "no-wait", false, "only begin")
@@ -88,9 +90,12 @@ func (r *rotation) command(use, short, long string) *cobra.Command {
 	return c
 }
 
-func (r *rotation) whereTheKeyIs() string {
+// remark is what the administrator must know afterwards.
+func (r *rotation) remark() string {
 	keyless := nodesWhere(r.last, (*v1.NodeSecurity).GetKeyless)
 	switch {
+	case r.what == v1.Rotatable_ROTATABLE_CERTIFICATES:
+		return "; the old certificates count until they end, or until rotate-authority"
 	case r.what != v1.Rotatable_ROTATABLE_AUTHORITY || keyless == "":
 		return ""
 	case r.dir != "":
@@ -111,8 +116,7 @@ func (r *rotation) begin(ctx context.Context) error {
 	r.before = r.last
 	q := &v1.RotateRequest{What: r.what}
 	if r.dir != "" {
-		resumes, err := r.openAuthority(ctx)
-		if err != nil || resumes {
+		if err := r.openAuthority(ctx); err != nil {
 			return err
 		}
 		q.OfflineAuthority = r.authority.Certificate()
@@ -121,23 +125,27 @@ func (r *rotation) begin(ctx context.Context) error {
 	return err
 }
 
-// openAuthority reads the directory, or makes the next authority there. It resumes a rotation that waits for that one.
-func (r *rotation) openAuthority(ctx context.Context) (resumes bool, err error) {
+// openAuthority reads the directory, or makes the next authority there.
+func (r *rotation) openAuthority(ctx context.Context) (err error) {
 	if len(r.last.GetCredentials()) == 0 { // it would ignore the offline authority
-		return false, &kit.Failure{Code: errcode.Conflict, Message: "that node runs an older release: upgrade it first"}
+		return &kit.Failure{Code: errcode.Conflict, Message: "that node runs an older release: upgrade it first"}
 	}
 	replaces, present := r.what == v1.Rotatable_ROTATABLE_AUTHORITY, r.last.GetAuthority()
 	underWay := replaces && present.GetProgress() != ""
-	if _, err := os.Stat(r.dir); errors.Is(err, fs.ErrNotExist) && replaces && !underWay {
-		return false, r.makeAuthority(ctx, present.GetGeneration()+1)
+	if _, err := os.Stat(r.dir); errors.Is(err, fs.ErrNotExist) && replaces {
+		generation := present.GetGeneration() + 1
+		if underWay {
+			generation++ // it overtakes the one that may be on its way to the nodes
+		}
+		return r.makeAuthority(ctx, generation)
 	}
 	if r.authority, err = identity.LoadAuthority(r.dir); err != nil {
-		return false, kit.Usage("%s has no authority that can be used: %v", r.dir, err)
+		return kit.Usage("%s has no authority that can be used: %v", r.dir, err)
 	}
 	if replaces && !underWay && r.authority.Generation <= present.GetGeneration() {
-		return false, kit.Usage("%s has an authority that was in use: name a new directory for the next one", r.dir)
+		return kit.Usage("%s has an authority that was in use: name a new directory for the next one", r.dir)
 	}
-	return underWay, nil
+	return nil
 }
 
 // makeAuthority stores its key before any node depends on it.
@@ -154,6 +162,7 @@ func (r *rotation) makeAuthority(ctx context.Context, generation uint64) error {
 
 func (r *rotation) await(ctx context.Context) error {
 	end := time.Now().Add(r.timeout)
+	var unsigned error
 	return r.a.Wait(ctx, func(p *kit.Progress) (bool, error) {
 		if err := r.look(ctx); err != nil {
 			return false, err
@@ -163,13 +172,14 @@ func (r *rotation) await(ctx context.Context) error {
 			return true, nil
 		}
 		// A node may have made another request meanwhile, so a refusal counts only if it lasts.
-		if err := r.sign(ctx); err != nil {
-			open += "; " + err.Error()
+		if unsigned != nil {
+			open += "; " + unsigned.Error()
 		}
 		p.Show(open)
 		if time.Now().After(end) {
 			return false, &kit.Failure{Code: errcode.WaitedTooLong, Message: "not done yet: " + open, Next: r.next()}
 		}
+		unsigned = r.sign(ctx)
 		return false, nil
 	})
 }
@@ -178,7 +188,7 @@ func (r *rotation) next() string {
 	if r.authority != nil {
 		return "repeat the command when those nodes are up"
 	}
-	return "the rotation continues; holdfast cluster security shows its progress"
+	return "the rotation continues; holdfast status on a node that it waits for says why"
 }
 
 // sign what the nodes ask for, with the offline authority.

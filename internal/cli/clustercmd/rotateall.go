@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -25,7 +26,8 @@ func rotateAllCommand(a *kit.App) *cobra.Command {
 all certificates, the heartbeat key, and the keys towards other sites and replicas. Arbiters
 and sites are told. Services go on. At the end the command lists what you must replace yourself.
 
-Run it on a node. It fails if anybody may still accept an old key. You can repeat it.`,
+Run it on a node. It fails if anybody may still accept an old key. You can repeat it
+without --stolen.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
 			t.c = c
 			return t.run(ctx)
@@ -70,6 +72,7 @@ func (t *afterTheft) run(ctx context.Context) error {
 		return t.report(byHand)
 	}
 	t.note("the authority and the nodes' certificates", nil)
+	t.checkArbiters(ctx)
 	t.note("the heartbeat key and the console's sessions", t.rotate(ctx, v1.Rotatable_ROTATABLE_HEARTBEAT_KEY))
 	t.rotateReplicaKeys(ctx, volumes)
 	if before.GetSiteKey() != nil {
@@ -111,7 +114,8 @@ func (t *afterTheft) rotate(ctx context.Context, what v1.Rotatable) error {
 	if what == v1.Rotatable_ROTATABLE_AUTHORITY {
 		r.dir = t.dir
 	}
-	// The stolen machine may have the next secret of a rotation that is under way. So that one ends first.
+	// The stolen machine may have the next secret of a rotation that is under way. So that one ends first,
+	// unless an offline authority overtakes it.
 	if r.dir == "" && what != v1.Rotatable_ROTATABLE_SITE_KEY {
 		if err := r.await(ctx); err != nil {
 			return err
@@ -121,6 +125,27 @@ func (t *afterTheft) rotate(ctx context.Context, what v1.Rotatable) error {
 		return err
 	}
 	return r.await(ctx)
+}
+
+// checkArbiters names those that the nodes can't tell to drop the old authority.
+func (t *afterTheft) checkArbiters(ctx context.Context) {
+	quorum, err := kit.Call(ctx, t.c, t.c.Quorum.Show, &v1.ShowQuorumRequest{})
+	if err != nil {
+		t.note("the old authority at arbiters", err)
+	}
+	for _, p := range quorum.GetPoints() {
+		if p.GetPoint().GetArbiter() == nil {
+			continue
+		}
+		q := &v1.TryPointRequest{Point: p.GetPoint(), Register: quorum.GetRegister()}
+		tried, err := kit.Call(ctx, t.c, t.c.Quorum.TryPoint, q)
+		if tried.GetProblem() != "" {
+			err = errors.New(tried.GetProblem())
+		}
+		if err != nil {
+			t.note("the old authority at arbiter "+p.GetPoint().GetName(), err)
+		}
+	}
 }
 
 func (t *afterTheft) rotateReplicaKeys(ctx context.Context, v *kit.VolumeClient) {
@@ -182,7 +207,8 @@ func (t *afterTheft) report(byHand []string) error {
 	text := strings.Join(t.done, "\n") + "\n\nReplace these yourself:\n  " + strings.Join(byHand, "\n  ")
 	if len(t.open) > 0 {
 		return &kit.Failure{Code: errcode.WaitedTooLong, Next: "remove the cause, and repeat without --stolen",
-			Message: "these may still let a thief in:\n  " + strings.Join(t.open, "\n  ") + "\n\n" + text}
+			Message: "these may still let a thief in:\n  " + strings.Join(t.open, "\n  ") + "\n\n" +
+				strings.TrimSpace(text)}
 	}
 	return t.a.Did("cluster", text)
 }

@@ -44,12 +44,14 @@ func (a *applier) rotate(c *pb.Rotate) *Refused {
 	}
 	name := rotated(c.GetWhat())
 	switch {
+	case len(c.GetNext().GetFingerprint()) != sha256.Size ||
+		c.GetWhat() == pb.Rotate_WHAT_AUTHORITY && len(c.GetNext().GetCertificate()) == 0:
+		return refuse(CodeInvalid, "the next generation of %s is incomplete", name)
+	case a.overtakes(c.GetNext(), *r):
 	case (*r).GetPhase() != pb.RotationPhase_ROTATION_PHASE_UNSPECIFIED:
 		return refuse(CodeConflict, "%s is being rotated already: holdfast cluster security shows its progress", name)
 	case c.GetNext().GetGeneration() != Generation(*r)+1:
 		return refuse(CodeStale, "%s is at generation %d by now", name, Generation(*r))
-	case len(c.GetNext().GetFingerprint()) != sha256.Size || c.GetWhat() == pb.Rotate_WHAT_AUTHORITY && len(c.GetNext().GetCertificate()) == 0:
-		return refuse(CodeInvalid, "the next generation of %s is incomplete", name)
 	}
 	current := (*r).GetCurrent()
 	if current == nil {
@@ -58,6 +60,29 @@ func (a *applier) rotate(c *pb.Rotate) *Refused {
 	*r = &pb.Rotation{Phase: pb.RotationPhase_ROTATION_PHASE_SPREADING, Current: current, Next: proto.CloneOf(c.GetNext()), Node: c.GetNode(), StartedMs: a.c.GetTimeMs()}
 	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "rotation.started", Node: c.GetNode(), Message: fmt.Sprintf("generation %d of %s is being handed out", c.GetNext().GetGeneration(), name)})
 	return nil
+}
+
+// overtakes says whether an authority may begin whatever is under way: the key of that rotation may be lost. It must be
+// an offline one, since a node has room for only one next key. A higher generation voids what the nodes have confirmed.
+func (a *applier) overtakes(next *pb.Secret, r *pb.Rotation) bool {
+	isLater := next.GetGeneration() > max(Generation(r), r.GetNext().GetGeneration())
+	return next.GetOffline() && isLater && a.s.GetProtocol() >= CredentialsProtocol
+}
+
+// dropLostKey gives up a next heartbeat key that only a removed node has.
+func (a *applier) dropLostKey() {
+	r := a.s.GetHeartbeatKey()
+	if r.GetNext() == nil || a.s.GetNodes()[r.GetNode()] != nil || a.s.GetProtocol() < CredentialsProtocol {
+		return
+	}
+	for _, node := range SortedKeys(a.s.GetNodes()) {
+		if a.s.GetStandings()[node].GetHeartbeatAccepts() >= r.GetNext().GetGeneration() {
+			return
+		}
+	}
+	a.s.HeartbeatKey = &pb.Rotation{Current: r.GetCurrent()}
+	a.nodeEvent(v1.Severity_SEVERITY_WARNING, "rotation.dropped", r.GetNode(),
+		"the heartbeat key is not replaced: only %s had the next one", r.GetNode())
 }
 
 func rotated(what pb.Rotate_What) string {
@@ -89,6 +114,7 @@ func (a *applier) stand(c *pb.Stand) *Refused {
 
 // advance what was waiting for somebody's word, or for somebody to leave.
 func (a *applier) advance() {
+	a.dropLostKey()
 	a.advanceRotation(pb.Rotate_WHAT_HEARTBEAT_KEY)
 	a.advanceRotation(pb.Rotate_WHAT_AUTHORITY)
 	if a.out.ViewChanged {

@@ -2,12 +2,14 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -18,6 +20,9 @@ import (
 )
 
 // Keys and certificates: showing them, and replacing them.
+
+// rotationPatience is how long a rotation may wait, such as for a node that reboots, until the cluster is degraded.
+const rotationPatience = time.Hour
 
 func (s *clusterServer) Rotate(
 	ctx context.Context, req *connect.Request[v1.RotateRequest],
@@ -34,6 +39,9 @@ func (s *clusterServer) Rotate(
 		rotate.What = statepb.Rotate_WHAT_HEARTBEAT_KEY
 		rotate.Next, err = s.nextSecret(ctx, l, rotate.What)
 	case v1.Rotatable_ROTATABLE_AUTHORITY:
+		if l.rotatesTo(offline) {
+			return connect.NewResponse(&v1.RotateResponse{}), nil
+		}
 		rotate.What = statepb.Rotate_WHAT_AUTHORITY
 		rotate.Next, err = s.nextAuthority(ctx, l, offline)
 	case v1.Rotatable_ROTATABLE_CERTIFICATES:
@@ -79,8 +87,23 @@ func (s *server) nextAuthority(ctx context.Context, l *look, offline []byte) (*s
 	if err != nil {
 		return nil, fail(CodeBadRequest, "", "the next authority: %v", err)
 	}
+	if generation <= state.Generation(l.GetAuthority()) {
+		return nil, fail(CodeConflict, "", "that authority is not a new one: name a new directory for the next one")
+	}
 	sum := sha256.Sum256(offline)
 	return &statepb.Secret{Generation: generation, Fingerprint: sum[:], Certificate: offline, Offline: true}, nil
+}
+
+// rotatesTo says whether the rotation under way is the one to this offline authority.
+func (l *look) rotatesTo(offline []byte) bool {
+	r, uuid := l.GetAuthority(), l.GetCluster().GetUuid()
+	goal := cmp.Or(r.GetNext(), r.GetCurrent())
+	if r.GetPhase() == statepb.RotationPhase_ROTATION_PHASE_UNSPECIFIED || !goal.GetOffline() {
+		return false
+	}
+	_, wanted, _ := identity.InspectAuthority(uuid, goal.GetCertificate()) // checked when the rotation began
+	_, shown, err := identity.InspectAuthority(uuid, offline)
+	return err == nil && bytes.Equal(shown, wanted)
 }
 
 // mayAnswerRequests: only newer releases carry the certificates of keyless nodes.
@@ -228,6 +251,18 @@ func (l *look) securityConditions() (all []*v1.Condition, grave []finding) {
 			grave = append(grave, finding{text: e.What})
 		}
 	}
+	unfinished := func(what statepb.Rotate_What, text string) {
+		progress := l.rotation(what).GetProgress()
+		if progress == "" {
+			return
+		}
+		add("rotation-open", "", text+": "+progress)
+		if l.now.Sub(time.UnixMilli(rotationOf(l.State, what).GetStartedMs())).Abs() > rotationPatience {
+			grave = append(grave, finding{text: text})
+		}
+	}
+	unfinished(statepb.Rotate_WHAT_AUTHORITY, "the old authority still counts")
+	unfinished(statepb.Rotate_WHAT_HEARTBEAT_KEY, "the old heartbeat key still counts")
 	if progress := l.siteKey().GetProgress(); progress != "" {
 		add("site-key", "", "this site's new key is "+progress)
 	}

@@ -104,18 +104,18 @@ func (s *userServer) Certificate(ctx context.Context, req *connect.Request[v1.Us
 	if err != nil {
 		return nil, fail(CodeBadRequest, "", "the public key can't be read: %v", err)
 	}
-	// Signed only after it is known that it was asked for.
 	audit, _ := ctx.Value(auditKey{}).(*statepb.Audit)
 	note := &v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "user.certificate", Message: "a certificate is issued for user " + name}
 	if audit == nil {
 		return nil, fail(CodeInternal, "", "nobody has asked for this certificate")
 	}
-	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_Note{Note: &statepb.Note{Events: []*v1.Event{note}}}}); err != nil {
-		return nil, err
-	}
 	cert, authorities, err := s.b.Sign(ctx, name, l.GetCertificates()[state.ClientCertificateOf(name)], public)
 	if err != nil {
 		return nil, Answered(err)
+	}
+	// It leaves this node only after the log says who has asked for it.
+	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_Note{Note: &statepb.Note{Events: []*v1.Event{note}}}}); err != nil {
+		return nil, err
 	}
 	return connect.NewResponse(&v1.UserCertificateResponse{Certificate: cert, Authority: authorities}), nil
 }

@@ -109,6 +109,10 @@ func (n *node) tellArbiter(client *arbiter.Client, told *toldArbiter, news *arbi
 	n.post(func() {
 		switch {
 		case err == nil:
+			// The arbiter may have missed the end of a rotation, and the nodes forget that when they restart.
+			if told.revocations == nil && n.id.AuthorityGeneration() > 1 {
+				n.life.tell = true
+			}
 			told.revocations, told.notBefore = news, 0
 		case errors.Is(err, arbiter.ErrProtocol):
 			told.notBefore = n.now() + olderArbiterPause

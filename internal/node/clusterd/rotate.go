@@ -204,12 +204,10 @@ func (n *node) secret(r *peerpb.SecretReply) {
 			n.change(func() (func(), error) { return n.keysChanged, n.id.KeepKey(k) })
 		}
 	case peerpb.SecretKind_SECRET_KIND_AUTHORITY:
-		sum := sha256.Sum256(r.GetCertificate())
-		if !fitsSecret(want, sum[:]) {
-			return
-		}
+		// The key must fit the log's certificate. The sender may have extended its own copy.
+		certificate := want.GetCertificate()
 		n.change(func() (func(), error) {
-			a, err := n.id.ParseAuthority(r.GetCertificate(), r.GetSecret())
+			a, err := n.id.ParseAuthority(certificate, r.GetSecret())
 			if err != nil {
 				return nil, err
 			}

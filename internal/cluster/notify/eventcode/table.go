@@ -273,6 +273,8 @@ var Table = []Code{
 
 	{"rotation.done", one(information),
 		"All nodes use the next generation of a key or of the authority; the one before is refused.", ""},
+	{"rotation.dropped", one(warning), "The only node with the next heartbeat key was removed; the old key stays.",
+		"Run holdfast cluster rotate-key again."},
 	{"rotation.started", one(information), "The next generation of a key or of the authority is handed out.", ""},
 	{"rotation.switching", one(information), "All nodes have the next generation and begin to use it.", ""},
 
