@@ -149,6 +149,7 @@ func TestOfflineAuthority(t *testing.T) {
 	s := fsSite{site: newSite(t, Options{Nodes: 2, Arbiters: 1})}
 	s.must(os.Remove(s.stateFile("n2", identity.FileAuthorityKey)))
 	s.holdfast("n1", "cluster rotate-authority")
+	s.awaitOneAuthority()
 	setClock(4 * year)
 	s.awaitRenewal("n1", "n2")
 	if s.papers("n1").Keyless() || !s.papers("n2").Keyless() {

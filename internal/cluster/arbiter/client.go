@@ -158,7 +158,22 @@ func (c *Client) SetAuthorities(ctx context.Context, authorities []byte) error {
 	if err != nil {
 		return err
 	}
-	answer, err := c.ask(ctx, &arbiterpb.ToArbiter{Body: &arbiterpb.ToArbiter_SetAuthorities{SetAuthorities: &arbiterpb.SetAuthorities{Authorities: der}}}, true)
+	if err := c.setAuthorities(ctx, der); !errors.Is(err, ErrCertificate) {
+		return err
+	}
+	// The arbiter keeps the authority of the connection's certificate, which this node may have replaced since.
+	c.mu.Lock()
+	k := c.conn
+	c.mu.Unlock()
+	if k != nil {
+		k.fail(c.unreachable(errors.New("connecting again with the present certificate")))
+	}
+	return c.setAuthorities(ctx, der)
+}
+
+func (c *Client) setAuthorities(ctx context.Context, der [][]byte) error {
+	body := &arbiterpb.ToArbiter_SetAuthorities{SetAuthorities: &arbiterpb.SetAuthorities{Authorities: der}}
+	answer, err := c.ask(ctx, &arbiterpb.ToArbiter{Body: body}, true)
 	if err != nil {
 		return err
 	}
