@@ -15,13 +15,28 @@ import (
 // TestClusterFSTellsItsHealth wants a report whenever programs fail on a mount that works, and a way to end each.
 func TestClusterFSTellsItsHealth(t *testing.T) {
 	s := newFSSite(t)
-	for _, check := range []func(){s.tellsOfDamage, s.tellsOfReadOnly, s.tellsOfLostWrites} {
+	for _, check := range []func(){s.tellsOfWaits, s.tellsOfDamage, s.tellsOfReadOnly, s.tellsOfLostWrites} {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		s.ctx = ctx
 		check()
 		s.awaitWords("n1", "fs list", "served")
 		cancel()
 	}
+}
+
+// tellsOfWaits blocks the server's XFS, while all daemons and connections work.
+func (s fsSite) tellsOfWaits() {
+	server := s.whole()
+	s.sh(server, "mkdir /run/xfs; mount /dev/holdfast/data/home /run/xfs; fsfreeze -f /run/xfs")
+	made := make(chan error, 1)
+	dir := s.on("n3", "late")
+	go func() { made <- unix.Mkdir(dir, 0o755) }()
+	defer func() {
+		_, err := s.Output(s.t.Context(), server, "sh", "-ec", "fsfreeze -u /run/xfs; umount /run/xfs")
+		s.must(err)
+		s.must(<-made)
+	}()
+	s.awaitWords("n1", "status", "programs wait: a call has had no answer")
 }
 
 func (s fsSite) tellsOfDamage() {

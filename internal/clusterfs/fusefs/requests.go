@@ -74,6 +74,8 @@ type request struct {
 	interrupted, answered bool
 	// seen: it has already run at the last look for killed programs.
 	seen bool
+	// age is how long [Session.Judge] has seen it run.
+	age time.Duration
 	// writeFlags outlast its bytes.
 	writeFlags uint32
 }

@@ -59,6 +59,7 @@ type Session struct {
 	watching bool
 	// abandonedLocks are the requests of killed programs that may still get a lock.
 	abandonedLocks []abandonedLock
+	lastFault      fault
 }
 
 // Open a session on the kernel's device, with a file of [Size] bytes for its requests.
@@ -208,6 +209,7 @@ func (s *Session) dispatch(slot int) {
 func (s *Session) answer(r *request) {
 	s.noteRunning(r)
 	errno := s.commitForNFS(r, s.handle(r))
+	s.noteAnswer(errno)
 	if errno != fs.OK {
 		r.out, r.data = nil, nil
 	}

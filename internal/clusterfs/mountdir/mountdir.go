@@ -112,6 +112,8 @@ const (
 	Lost = "lost"
 	// Damaged says that a request of this node has failed on a damaged part of XFS.
 	Damaged = "damaged"
+	// Failing says that programs get errors or no answers, for whatever reason.
+	Failing = "failing"
 	// Reserved says that locks wait for an export which no node runs.
 	Reserved = "reserved"
 	// Exports names the resource that exports this mount by NFS. This one the agent leaves for the client.

@@ -96,6 +96,7 @@ func Answer(ctx context.Context, o Options) error {
 	session.Client = c.core
 	c.exports, session.IsNFSServer = d.dir.Noted(mountdir.Exports) != "", c.isNFSServer
 	go c.keepConnected(ctx)
+	go c.tellHealth(ctx, session)
 	go accept(questions, c.answerQuestion)
 	failed := make(chan error, 1)
 	go func() {
@@ -131,6 +132,17 @@ func (c *clientDaemon) noteDamage(errno fs.Errno) {
 func (c *clientDaemon) note(name, text string) {
 	if err := c.dir.Note(name, text); err != nil {
 		c.Log.Warn("the agent can't be told", "note", name, "error", err)
+	}
+}
+
+// tellHealth tells the agent while programs get errors or no answers.
+func (c *clientDaemon) tellHealth(ctx context.Context, session *fusefs.Session) {
+	for pause(ctx, fusefs.JudgeEvery) {
+		var verdict string
+		c.rt.Do(func() { verdict = session.Judge() })
+		if verdict != c.dir.Noted(mountdir.Failing) {
+			c.note(mountdir.Failing, verdict)
+		}
 	}
 }
 

@@ -31,7 +31,7 @@ func (m cfsMount) whyImpaired(own mounts.Mount, record *v1.MountedFS) string {
 	if o, err := m.dir.Order(); err == nil && o.Flags&unix.MS_RDONLY == 0 && spoiled(own) != "" {
 		return "somebody has made it read-only: run mount -i -o remount,rw " + own.Point
 	}
-	return m.dir.Noted(mountdir.Damaged)
+	return cmp.Or(m.dir.Noted(mountdir.Damaged), m.dir.Noted(mountdir.Failing))
 }
 
 func (m cfsMount) warning(record *v1.MountedFS) string {
