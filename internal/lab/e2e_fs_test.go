@@ -351,9 +351,10 @@ func TestClusterFSCommands(t *testing.T) {
 	}
 
 	t.Log("a forced restore ends all mounts, since their caches are of a later state")
-	s.sh("n2", "echo before > restored; sync restored")
+	writer := s.others(server)[0] // the former server mounts it read-only
+	s.sh(writer, "echo before > restored; sync restored")
 	s.holdfast("n1", "snapshot create data/home --name before")
-	s.sh("n2", "echo after > restored; sync restored")
+	s.sh(writer, "echo after > restored; sync restored")
 	s.sh("n3", "grep after restored")
 	s.holdfast("n1", "snapshot restore data/home.before --wait --force --yes")
 	s.eventually("n3 mounts again, although nobody uses the file system", func() bool { return session() > before })
