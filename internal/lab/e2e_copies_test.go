@@ -10,14 +10,17 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 )
 
-// startAt boots a node that is off with other addresses: format takes the number of a link.
-func (s *site) startAt(node, format string) {
+// startAt boots a node that is off with other addresses: format takes the number of a link. The scripts run first.
+func (s *site) startAt(node, format string, scripts ...string) {
 	s.t.Helper()
 	file := s.stateFile(node, identity.FileIdentity)
 	s.must(os.Rename(file, file+".later")) // guard waits for it
 	s.must(s.Start(node))
 	for i := range 2 {
 		script := fmt.Sprintf("ip addr flush dev eth%d; ip addr add %s/24 dev eth%[1]d", i, fmt.Sprintf(format, i+1))
+		scripts = append(scripts, script)
+	}
+	for _, script := range scripts {
 		_, err := s.Output(s.ctx, node, "sh", "-ec", script)
 		s.must(err)
 	}
@@ -42,6 +45,32 @@ func TestCopyOfANode(t *testing.T) {
 	})
 	s.switchOff(spare)
 	s.steady()
+}
+
+// startAsOtherMachine boots a node that is off with a UUID other than the one that has last run it.
+func (s *site) startAsOtherMachine(node string) {
+	s.t.Helper()
+	const firmware = `mount -t tmpfs none /sys/class; mkdir -p /sys/class/dmi/id
+		echo new >/sys/class/dmi/id/product_uuid`
+	s.must(os.WriteFile(s.stateFile(node, identity.FileMachine), []byte("old\n"), 0o600))
+	s.startAt(node, "10.77.%d."+strings.TrimPrefix(node, "n"), firmware)
+}
+
+// If n2 is a copy, its original may have gone on with n3, and n1 would not know.
+func TestOtherMachineJoinsAQuorumButMakesNone(t *testing.T) {
+	s := fsSite{site: newSite(t, Options{})}
+	s.steady()
+	s.switchOff("n1", "n2", "n3")
+	s.must(s.Start("n1"))
+	s.startAsOtherMachine("n2")
+	p, _ := s.rec.Plan.node("n2")
+	s.eventually("n2 turns n1 away", func() bool {
+		log, _ := os.ReadFile(p.LogFile())
+		return strings.Contains(string(log), `error="this node has last run on another machine`)
+	})
+	s.awaitWords("n1", "status", "no quorum")
+	s.must(s.Start("n3"))
+	s.awaitWords("n1", "status", "all 3 nodes up")
 }
 
 // A copy has run as the node meanwhile, or the machine's disk was set back.

@@ -145,6 +145,9 @@ func (t *Transport) meet(c *tls.Conn, r *bufio.Reader, want string) (*peerpb.Hel
 		t.refuse(c, err)
 		return nil, err
 	}
+	if t.o.Boots != nil && !t.o.Boots.MayMeet(name) { // after the Hello, which may tell that this is a duplicate
+		return nil, errMayBeCopy
+	}
 	if want == "" {
 		// The one who was called answers last, so that its Hello is a welcome.
 		err = wire.WriteFrame(c, t.hello())

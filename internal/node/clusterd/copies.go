@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -32,9 +33,9 @@ type copies struct {
 	peers atomic.Pointer[guardpb.Peers]
 
 	// newcomer: this boot has not had a lease yet.
-	newcomer bool
+	newcomer atomic.Bool
 	// otherMachine: the node has last run on a machine with another UUID.
-	otherMachine bool
+	otherMachine atomic.Bool
 	// nameInUseUntil: a peer hears another boot of this node.
 	nameInUseUntil time.Duration
 	machineNoted   bool
@@ -48,12 +49,24 @@ func (f fromPeers) Of(node string) (speaker, duplicate uint64) {
 	return bootsOf(f.n.copies.peers.Load(), node)
 }
 
+// MayMeet implements peer.Boots. A machine that may be a copy joins a quorum, but never helps to make one: the original
+// may have gone on without this peer.
+func (f fromPeers) MayMeet(node string) bool {
+	c := &f.n.copies
+	if !c.newcomer.Load() || !c.otherMachine.Load() {
+		return true
+	}
+	return slices.ContainsFunc(c.peers.Load().GetPeers(), func(p *guardpb.PeerState) bool {
+		return p.GetNode() == node && heard(p.GetState()) && p.GetHoldsLease()
+	})
+}
+
 // NameInUse implements peer.Boots.
 func (f fromPeers) NameInUse(peer string, duplicate bool) {
 	n := f.n
 	n.post(func() {
 		n.copies.nameInUseUntil = n.now() + nameInUseFor
-		if duplicate && n.copies.newcomer {
+		if duplicate && n.copies.newcomer.Load() {
 			n.giveUp(fmt.Sprintf("another machine runs as node %s already, says %s: switch the copy off; "+
 				"if this machine is the original, reboot it afterwards", n.id.Node, peer))
 		}
@@ -70,9 +83,9 @@ func bootsOf(table *guardpb.Peers, node string) (speaker, duplicate uint64) {
 }
 
 func (n *node) bootIs(w *guardpb.Welcome) {
+	n.copies.newcomer.Store(w.GetRebooted()) // first: the transport meets peers once it has a boot
 	// A guard of an older release names no boot, also not in its heartbeats. So peers accept any.
 	n.copies.own.Store(max(w.GetBoot(), 1))
-	n.copies.newcomer = w.GetRebooted()
 }
 
 // bootsOn ends the connections of boots that guard no longer hears as their nodes.
@@ -95,11 +108,11 @@ func (n *node) bootsOn(now *guardpb.Peers) {
 // mayBeCopy says why this machine must not ask the coordination points; empty: it may.
 func (n *node) mayBeCopy() string {
 	switch c := &n.copies; {
-	case !c.newcomer:
+	case !c.newcomer.Load():
 	case n.now() < c.nameInUseUntil:
 		return "other nodes still hear this node from before its reboot, or from another machine"
-	case c.otherMachine:
-		return fmt.Sprintf("this node has last run on another machine, so it waits for another node; "+
+	case c.otherMachine.Load():
+		return fmt.Sprintf("this node has last run on another machine, so it waits for a node with a quorum; "+
 			"if that machine is off for good, delete %s", n.machineFile())
 	}
 	return ""
@@ -122,7 +135,8 @@ func (n *node) isOtherMachine() bool {
 
 // acceptedAsNode: this machine has a lease.
 func (n *node) acceptedAsNode() {
-	n.copies.newcomer, n.copies.otherMachine = false, false
+	n.copies.newcomer.Store(false)
+	n.copies.otherMachine.Store(false)
 	if n.copies.machineNoted {
 		return
 	}

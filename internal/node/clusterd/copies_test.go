@@ -40,7 +40,7 @@ func TestAnotherMachineDoesNotAskThePoints(t *testing.T) {
 			n.askPoint(request)
 			return strings.Contains(n.local[len(n.local)-1].(engine.FromPoint).Err, "another machine")
 		}
-		n.copies.otherMachine = n.isOtherMachine()
+		n.copies.otherMachine.Store(n.isOtherMachine())
 		n.bootIs(&guardpb.Welcome{Rebooted: true})
 		if got := waits(); got != boot.waits {
 			t.Errorf("%s waits: %v", boot.what, got)

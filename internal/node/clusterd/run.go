@@ -143,7 +143,7 @@ func (n *node) prepare() error {
 	}
 	n.renewAtStart()
 	n.life.keyless, n.life.consoleEndsMs = n.id.Keyless(), n.id.ConsoleEndsMs()
-	n.copies.otherMachine = n.isOtherMachine()
+	n.copies.otherMachine.Store(n.isOtherMachine())
 	n.loadMoves()
 	saved, err := store.Load()
 	if err != nil {
