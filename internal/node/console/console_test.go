@@ -303,3 +303,14 @@ func FuzzUnseal(f *testing.F) {
 		equal(t, err == nil, token == good || tokenPrefix+token == good)
 	})
 }
+
+func TestTicketEndsWithTheKey(t *testing.T) {
+	r := newRig(t, 2)
+	before := r.ticket(root)
+	next, err := identity.NewKey(2)
+	must(t, err)
+	must(t, r.n1.id.KeepKey(next))
+	must(t, r.n1.id.UseKey())
+	equal(t, r.visitor().signIn(r.n1, before), badTicket)
+	equal(t, r.visitor().signIn(r.n1, r.ticket(root)), "")
+}

@@ -132,6 +132,8 @@ type ticket struct {
 	session
 	way     string
 	expires time.Time
+	// key of the sessions at its issue. A rotation ends tickets as it ends sessions.
+	key []byte
 }
 
 // Ticket implements [api.ConsoleBackend].
@@ -145,6 +147,7 @@ func (c *Console) Ticket(ctx context.Context, caller api.Caller) (string, time.T
 }
 
 func (c *Console) issue(s session, way string) (secret string, expires time.Time) {
+	key, _ := c.Key() // the sign-in reports a missing one
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.Now()
@@ -162,16 +165,17 @@ func (c *Console) issue(s session, way string) (secret string, expires time.Time
 		delete(c.tickets, oldest)
 	}
 	secret, expires = rand.Text(), now.Add(ticketFor)
-	c.tickets[secret] = ticket{s, way, expires}
+	c.tickets[secret] = ticket{s, way, expires, key}
 	return secret, expires
 }
 
 func (c *Console) redeem(secret string) (ticket, bool) {
+	key, _ := c.Key() // the sign-in reports a missing one
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	t, ok := c.tickets[secret]
 	delete(c.tickets, secret)
-	return t, ok && c.Now().Before(t.expires)
+	return t, ok && c.Now().Before(t.expires) && hmac.Equal(t.key, key)
 }
 
 // end a session here at once, and on all nodes if the cluster can agree on it.
