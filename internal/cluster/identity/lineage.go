@@ -62,6 +62,7 @@ func Reseed(dir string, now time.Time) (*Reseeded, error) {
 	if err != nil {
 		return nil, err
 	}
+	state.RefuseFormerNodes(n, id.Node, now.UnixMilli())
 	raftID := state.MemberOf(n, id.Node).GetRaftId()
 	term := saved.HardState.GetTerm() + 1
 	next := filepath.Join(dir, FileLog+".reseed")
@@ -221,10 +222,8 @@ func Restore(backup *statepb.State, node string, a *Authority, now func() time.T
 		}
 		key.Generation = state.Generation(s.HeartbeatKey) + 1
 		s.Authority, s.Destroyed = rotated(a), false
-		if s.Certificates == nil {
-			s.Certificates = map[string]uint64{}
-		}
-		s.Certificates[state.CertificateOf(node)]++
+		lowest := state.RefuseFormerNodes(s, node, now().UnixMilli())
+		s.Certificates[state.CertificateOf(node)] = lowest
 	}
 	if key, err = NewKey(key.Generation); err != nil {
 		return nil, err

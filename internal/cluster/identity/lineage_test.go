@@ -210,3 +210,58 @@ func TestRestoreWithAuthority(t *testing.T) {
 		t.Errorf("the authority of another cluster: %v", err)
 	}
 }
+
+// A backup, or the log of a node that was cut off, knows nothing of the machines that have joined since.
+func TestNewLineageRefusesLaterNodes(t *testing.T) {
+	p, out := made(t, nil, "n1", "n2")
+	n1 := load(t, filepath.Join(out, "n1"))
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	stateOf := func(id *Identity) *statepb.State {
+		s, err := state.Unmarshal(logOf(t, id).Snapshot.GetData())
+		must(err)
+		return s
+	}
+	start := func(dir string) *Identity {
+		id := load(t, dir)
+		id.Revoke(RevocationsOf(stateOf(id)))
+		return id
+	}
+	restore := func(at time.Time) *Identity {
+		plan, err := Restore(stateOf(n1), "n1", p.Authority, func() time.Time { return at })
+		must(err)
+		dir := filepath.Join(t.TempDir(), "n1")
+		must(plan.WriteNodeDir("n1", dir))
+		return start(dir)
+	}
+	first, second := restore(time.Now()), restore(time.Now().Add(time.Minute))
+	if _, err := second.Judge().Keep(first.own().Leaf); !errors.Is(err, ErrRevoked) {
+		t.Errorf("the node of an earlier restore: %v", err)
+	}
+	_, err := Reseed(n1.Dir, time.Now())
+	must(err)
+
+	for how, id := range map[string]*Identity{"restored": second, "reseeded": start(n1.Dir)} {
+		_, err := id.Judge().Keep(id.own().Leaf)
+		must(err)
+		s := stateOf(id)
+		s.Protocol = state.CredentialsProtocol
+		for _, name := range []string{"n2", "n3"} {
+			lowest := id.Judge().Revocations.lowest(Principal{Kind: KindNode, Name: name})
+			if lowest <= 3 {
+				t.Errorf("%s: the third machine that has joined as %s counts", how, name)
+			}
+			node := &v1.Node{Name: name}
+			token := &statepb.Invitation{Id: name, Node: node, SecretHash: make([]byte, 32), ExpiresMs: 1}
+			invite := &statepb.Command_Invite{Invite: &statepb.Invite{Invitation: token}}
+			refused := state.Apply(s, &statepb.Command{Change: invite}).Refused
+			if next := s.GetInvitations()[name].GetCertificate(); next <= lowest {
+				t.Errorf("%s: a new %s gets generation %d, not above %d: %v", how, name, next, lowest, refused)
+			}
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -51,7 +52,13 @@ func (r Revocations) Equal(other Revocations) bool {
 	return maps.Equal(r.Generations, other.Generations) && maps.Equal(r.Newest, other.Newest)
 }
 
-func (r Revocations) lowest(p Principal) uint64 { return r.Generations[string(p.Kind)+"/"+p.Name] }
+func (r Revocations) lowest(p Principal) uint64 {
+	generation, known := r.Generations[string(p.Kind)+"/"+p.Name]
+	if !known && p.Kind == KindNode {
+		return r.Generations[state.OtherNodes]
+	}
+	return generation
+}
 
 // isNewest says whether a certificate is that of a known node, and nothing has replaced it.
 func (r Revocations) isNewest(p Principal, c *x509.Certificate) bool {

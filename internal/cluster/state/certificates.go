@@ -105,7 +105,7 @@ func (a *applier) revokeNode(name string) {
 			delete(a.s.Invitations, id)
 		}
 	}
-	a.refuseBefore(CertificateOf(name), a.s.GetCertificates()[CertificateOf(name)]+1)
+	a.refuseBefore(CertificateOf(name), a.nextGeneration(name))
 }
 
 func day(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.DateOnly) }

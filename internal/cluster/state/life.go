@@ -98,7 +98,7 @@ func (a *applier) invite(c *pb.Invite) *Refused {
 	if a.s.Invitations == nil {
 		a.s.Invitations = map[string]*pb.Invitation{}
 	}
-	inv.Certificate, inv.UsedBy = a.s.GetCertificates()[CertificateOf(name)]+1, nil
+	inv.Certificate, inv.UsedBy = a.nextGeneration(name), nil
 	a.s.Invitations[inv.GetId()] = inv
 	a.nodeEvent(v1.Severity_SEVERITY_INFORMATION, "node.invited", name, "a machine may join as %s with token %s", name, inv.GetId())
 	return nil
