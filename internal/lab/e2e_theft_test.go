@@ -82,3 +82,42 @@ func TestInterruptedRotation(t *testing.T) {
 	}
 	s.awaitOneAuthority()
 }
+
+// Every node has the keys of shared disk groups in its log, but only vold can replace them.
+func TestRotateAllWithoutVolumes(t *testing.T) {
+	s := fsSite{site: newSite(t, Options{Nodes: 2, Sample: "volumes"})}
+	sh := func(node, script string) {
+		_, err := s.Output(s.ctx, node, "sh", "-c", script)
+		s.must(err)
+	}
+	disk := filepath.Join(s.Dir(), "disk")
+	sh("n1", "truncate -s 100M "+disk)
+	s.holdfast("n1", "dg create data --shared --init "+disk)
+	s.holdfast("n1", "replica pair data")
+	report := s.holdfast("n2", "cluster rotate-all")
+	if !strings.Contains(report, "replaced the key of disk group data") {
+		t.Error(report)
+	}
+	// The command looks for vold beside the socket of the API.
+	sh("n2", "mkdir /run/holdfast/alone && ln /run/holdfast/api.sock /run/holdfast/alone/")
+	rotateAll := s.rec.Binary + " cluster rotate-all --api /run/holdfast/alone/api.sock"
+	s.refused("n2", "the key of shared disk group", rotateAll)
+}
+
+// A thief is an administrator until the old authority ends, and may make a token meanwhile.
+func TestTokenDuringRotateAll(t *testing.T) {
+	s := fsSite{site: newSite(t, Options{Nodes: 2, Arbiters: 1})}
+	s.switchOff("a1")
+	ended := make(chan error, 1)
+	go func() {
+		_, err := s.Output(s.ctx, "n1", s.rec.Binary, "cluster", "rotate-all")
+		ended <- err
+	}()
+	s.awaitWords("n1", "cluster security", "generation 2 takes the place")
+	s.holdfast("n1", "node token late --link link0=10.77.1.9 --link link1=10.77.2.9")
+	s.must(s.Start("a1"))
+	s.must(<-ended)
+	if tokens := s.holdfast("n1", "node tokens"); strings.Contains(tokens, "late") {
+		t.Error(tokens)
+	}
+}

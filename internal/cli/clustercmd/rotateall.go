@@ -72,9 +72,13 @@ func (t *afterTheft) run(ctx context.Context) error {
 		return t.report(byHand)
 	}
 	t.note("the authority and the nodes' certificates", nil)
+	if err := t.withdrawTokens(ctx); err != nil { // until now, a thief could make more
+		t.note("the tokens for new nodes", err)
+	}
 	t.checkArbiters(ctx)
 	t.note("the heartbeat key and the console's sessions", t.rotate(ctx, v1.Rotatable_ROTATABLE_HEARTBEAT_KEY))
-	t.rotateReplicaKeys(ctx, volumes)
+	seen := t.rotateReplicaKeys(ctx, volumes)
+	t.checkSharedGroups(ctx, seen)
 	if before.GetSiteKey() != nil {
 		t.note("the key towards other sites", t.rotate(ctx, v1.Rotatable_ROTATABLE_SITE_KEY))
 	}
@@ -96,6 +100,10 @@ func (t *afterTheft) shutOut(ctx context.Context, s *v1.SecurityResponse) error 
 		}
 		t.done = append(t.done, "removed "+node)
 	}
+	return t.withdrawTokens(ctx)
+}
+
+func (t *afterTheft) withdrawTokens(ctx context.Context) error {
 	tokens, err := kit.Call(ctx, t.c, t.c.Nodes.ListInvitations, &v1.ListInvitationsRequest{})
 	if err != nil {
 		return err
@@ -148,15 +156,17 @@ func (t *afterTheft) checkArbiters(ctx context.Context) {
 	}
 }
 
-func (t *afterTheft) rotateReplicaKeys(ctx context.Context, v *kit.VolumeClient) {
+// rotateReplicaKeys returns the identities of the disk groups that this node sees.
+func (t *afterTheft) rotateReplicaKeys(ctx context.Context, v *kit.VolumeClient) (seen []string) {
 	if !t.a.HasVolumes() {
-		return
+		return nil
 	}
 	groups, err := kit.Call(ctx, v.Client, v.Groups.List, &v1.ListDiskGroupsRequest{})
 	if err != nil {
 		t.note("the keys of disk groups", err)
 	}
 	for _, g := range groups.GetGroups() {
+		seen = append(seen, g.GetId())
 		what := "the key of disk group " + g.GetName()
 		// A group that is not imported can't say whether it has one, and that is an error here.
 		sites, err := kit.Call(ctx, v.Client, v.Sites.List, &v1.ListSitesRequest{Group: g.GetName()})
@@ -165,6 +175,21 @@ func (t *afterTheft) rotateReplicaKeys(ctx context.Context, v *kit.VolumeClient)
 			t.note(what+", if it has replicas", err)
 		case len(sites.GetSites()) > 0:
 			t.note(what, v.RotateSiteKey(ctx, g.GetName()))
+		}
+	}
+	return seen
+}
+
+// checkSharedGroups names those that the cluster has a record of, and this node does not see.
+func (t *afterTheft) checkSharedGroups(ctx context.Context, seen []string) {
+	records, err := kit.Call(ctx, t.c, t.c.Monitor.Records, &v1.ListRecordsRequest{})
+	if err != nil {
+		t.note("the keys of shared disk groups", err)
+	}
+	for _, r := range records.GetRecords() {
+		if !slices.Contains(seen, r.GetGroup()) {
+			t.note("the key of shared disk group "+r.GetGroup()+", if it has replicas",
+				errors.New("this node does not see that group: run the command on one that does"))
 		}
 	}
 }

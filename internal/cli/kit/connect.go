@@ -64,6 +64,7 @@ type Client struct {
 	Global     apiclient.GlobalService
 	Recipes    apiclient.RecipeService
 	Machine    apiclient.MachineService
+	Monitor    apiclient.MonitorService
 }
 
 // Dial makes clients for the address that was asked for. It connects with the
@@ -85,6 +86,7 @@ func (a *App) Dial() (*Client, error) {
 		Nodes:      apiclient.NewNodeService(h, base),
 		Links:      apiclient.NewLinkService(h, base),
 		Quorum:     apiclient.NewQuorumService(h, base),
+		Monitor:    apiclient.NewMonitorService(h, base),
 		Fence:      apiclient.NewFenceService(h, base),
 		Groups:     apiclient.NewGroupService(h, base),
 		Resources:  apiclient.NewResourceService(h, base),
