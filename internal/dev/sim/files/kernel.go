@@ -95,8 +95,13 @@ func (k *kernel) askAttr(p *process, run func(*client.Client) (client.Entry, fs.
 	version := k.version
 	var answered time.Duration
 	e, errno := ask(k, p, func(c *client.Client, _ uint64) (client.Entry, fs.Errno) {
-		defer func() { answered = k.w.now }()
-		return run(c)
+		hadLease := c.Lease() > 0 // here a lease that has ended never returns
+		e, errno := run(c)
+		if errno == fs.OK && !hadLease {
+			k.w.found("%s answers with attributes after the end of its lease", k.boot.name)
+		}
+		answered = k.w.now
+		return e, errno
 	})
 	if errno != fs.OK {
 		return nil, errno
