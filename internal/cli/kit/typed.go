@@ -42,7 +42,8 @@ func readProcess(pid int) process {
 }
 
 var (
-	interpreter = regexp.MustCompile(`^-?((a|ba|da|k|mk|z|c|tc|fi)?sh|python|perl|ruby|node|php|lua|tclsh|[gm]?awk)[\d.]*$`)
+	interpreter = regexp.MustCompile(
+		`^-?((a|ba|da|k|mk|z|c|tc|fi)?sh|python|perl|ruby|node|php|lua|tclsh|[gm]?awk)[\d.]*$`)
 	commandFlag = regexp.MustCompile(`^-[a-z]*c[a-z]*$`)
 )
 

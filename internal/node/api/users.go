@@ -114,7 +114,8 @@ func (s *userServer) Certificate(ctx context.Context, req *connect.Request[v1.Us
 		return nil, Answered(err)
 	}
 	// It leaves this node only after the log says who has asked for it.
-	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_Note{Note: &statepb.Note{Events: []*v1.Event{note}}}}); err != nil {
+	noted := &statepb.Command_Note{Note: &statepb.Note{Events: []*v1.Event{note}}}
+	if err := s.submit(ctx, &statepb.Command{Change: noted}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&v1.UserCertificateResponse{Certificate: cert, Authority: authorities}), nil

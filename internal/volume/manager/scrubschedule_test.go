@@ -114,7 +114,8 @@ func TestInterruptedScrubTellsWhatItHasFound(t *testing.T) {
 			t.Run(event+" "+how, func(t *testing.T) {
 				s := newCountry(t).site("east", true, 2)
 				s.do(&v1.CreateVolumeRequest{
-					Group: "data", Name: "v", Size: 16 * mib, NoChecksums: !checksums, Rules: &v1.VolumeRules{Mirrors: 2},
+					Group: "data", Name: "v", Size: 16 * mib, NoChecksums: !checksums,
+					Rules: &v1.VolumeRules{Mirrors: 2},
 				})
 				s.put("v", 1, 1, 'a')
 				s.idles()
