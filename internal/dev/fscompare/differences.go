@@ -32,6 +32,7 @@ var differences = map[string]difference{
 	"directoryLocks":   {quote: "Locks on a directory are local.", meets: (*program).locksDirectoryElsewhere},
 	"deletedDirectory": {quote: "A deleted directory can't be changed", meets: (*program).usesDeletedDirectory},
 	"lostCapabilities": {quote: "`security.capability`", meets: (*program).storesUnderCapability},
+	"emptySetuid":      {quote: "also in an empty file", meets: (*program).truncatesEmptySetuid},
 	"noCloneIoctl":     {quote: "`FICLONE`", missing: []string{"FICLONE"}},
 	"noNowait":         {quote: "`RWF_NOWAIT`"}, // see preadv2
 	"noAlignment":      {quote: "`O_DIRECT`", meets: (*program).isUnalignedDirect},
@@ -102,6 +103,15 @@ func (p *program) storesUnderCapability(c Call) bool {
 	}
 	_, err := unix.Getxattr(pathOf(p.mappings[c.Args[0]].file), capability, nil)
 	return err == nil
+}
+
+// truncatesEmptySetuid: XFS keeps the bits if the file has no extents, and clears them otherwise (xfs_setattr_size).
+func (*program) truncatesEmptySetuid(c Call) bool {
+	if c.Op != "truncate" || c.User == "root" || args(c.Args).int64(1) != 0 {
+		return false
+	}
+	st := statOf(unix.AT_FDCWD, args(c.Args).path(0))
+	return st.Size == 0 && st.Mode&(unix.S_ISUID|unix.S_ISGID) != 0
 }
 
 func (p *program) usesDeletedDirectory(c Call) bool {

@@ -62,6 +62,8 @@ func (s *sequence) catchUp(c Call) {
 			s.chore(byRoot(program, "publish", "msync"))
 		default:
 			s.chore(byRoot(program, "publish", "unlock"))
+			// On XFS an unlock leaves the pages dirty, so their next store would not set the time.
+			s.xfs.do(byRoot(program, "publish", "msync"))
 		}
 		s.lag.hasStored[program] = false
 	}
