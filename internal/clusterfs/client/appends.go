@@ -49,8 +49,6 @@ func (f *file) goesToEnd(w Write) bool {
 	switch {
 	case w.Offset == f.attr.GetSize():
 		return true
-	case w.Append && mayBeOldEnd && w.Offset == f.kernelEnd && w.Offset > 0:
-		return true
 	case w.Append, mayBeOldEnd:
 		return w.Caller.Appends(w.Append)
 	}
