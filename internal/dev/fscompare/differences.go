@@ -25,6 +25,7 @@ var differences = map[string]difference{
 	"lateSizes":        {quote: "`FIONREAD`"},
 	"latePositions":    {quote: "the file position afterwards"},
 	"lateOwners":       {quote: "`EPERM`"},
+	"lateLinkRights":   {quote: "`fs.protected_hardlinks`"},
 	"lateParents":      {quote: "`getcwd`"},
 	"noWhiteouts":      {quote: "`RENAME_WHITEOUT`", missing: []string{"RENAME_WHITEOUT"}},
 	"noProcessOfALock": {quote: "`F_GETLK` gives no process number"},
@@ -32,7 +33,7 @@ var differences = map[string]difference{
 	"directoryLocks":   {quote: "Locks on a directory are local.", meets: (*program).locksDirectoryElsewhere},
 	"deletedDirectory": {quote: "A deleted directory can't be changed", meets: (*program).usesDeletedDirectory},
 	"lostCapabilities": {quote: "`security.capability`", meets: (*program).storesUnderCapability},
-	"emptySetuid":      {quote: "also in an empty file", meets: (*program).truncatesEmptySetuid},
+	"emptyTruncation":  {quote: "counts as a change", meets: (*program).truncatesEmpty},
 	"noCloneIoctl":     {quote: "`FICLONE`", missing: []string{"FICLONE"}},
 	"noNowait":         {quote: "`RWF_NOWAIT`"}, // see preadv2
 	"noAlignment":      {quote: "`O_DIRECT`", meets: (*program).isUnalignedDirect},
@@ -105,13 +106,13 @@ func (p *program) storesUnderCapability(c Call) bool {
 	return err == nil
 }
 
-// truncatesEmptySetuid: XFS keeps the bits if the file has no extents, and clears them otherwise (xfs_setattr_size).
-func (*program) truncatesEmptySetuid(c Call) bool {
-	if c.Op != "truncate" || c.User == "root" || args(c.Args).int64(1) != 0 {
+// truncatesEmpty: XFS changes nothing then, unless the file has extents (xfs_setattr_size).
+func (*program) truncatesEmpty(c Call) bool {
+	if c.Op != "truncate" || args(c.Args).int64(1) != 0 {
 		return false
 	}
 	st := statOf(unix.AT_FDCWD, args(c.Args).path(0))
-	return st.Size == 0 && st.Mode&(unix.S_ISUID|unix.S_ISGID) != 0
+	return st.Mode&unix.S_IFMT == unix.S_IFREG && st.Size == 0
 }
 
 func (p *program) usesDeletedDirectory(c Call) bool {

@@ -71,6 +71,9 @@ func (s *sequence) catchUp(c Call) {
 		s.chore(byRoot(c.Program, "refresh"))
 		s.lag.hasOldSize[c.Program] = false
 	}
+	if c.Op == "flink" && c.User != "root" { // lateLinkRights
+		s.chore(byRoot(c.Program, "refresh"))
+	}
 	switch {
 	case !s.lag.hasActed[1-node]:
 	case c.has("load", "store"): // lateMappings
