@@ -13,9 +13,7 @@ import (
 // startAt boots a node that is off with other addresses: format takes the number of a link. The scripts run first.
 func (s *site) startAt(node, format string, scripts ...string) {
 	s.t.Helper()
-	file := s.stateFile(node, identity.FileIdentity)
-	s.must(os.Rename(file, file+".later")) // guard waits for it
-	s.must(s.Start(node))
+	release := s.startHeld(node)
 	for i := range 2 {
 		script := fmt.Sprintf("ip addr flush dev eth%d; ip addr add %s/24 dev eth%[1]d", i, fmt.Sprintf(format, i+1))
 		scripts = append(scripts, script)
@@ -24,7 +22,76 @@ func (s *site) startAt(node, format string, scripts ...string) {
 		_, err := s.Output(s.ctx, node, "sh", "-ec", script)
 		s.must(err)
 	}
-	s.must(os.Rename(file+".later", file))
+	release()
+}
+
+// startHeld boots a node that is off. Its guard waits until the release.
+func (s *site) startHeld(node string) (release func()) {
+	s.t.Helper()
+	file := s.stateFile(node, identity.FileIdentity)
+	s.must(os.Rename(file, file+".later"))
+	s.must(s.Start(node))
+	return func() { s.must(os.Rename(file+".later", file)) }
+}
+
+func (s *site) copyDisk(from, to string) {
+	s.t.Helper()
+	const clone = `rm -rf "$1"/*; cp -a "$0/." "$1"`
+	s.must(exec.Command("sh", "-ec", clone, s.stateFile(from, ""), s.stateFile(to, "")).Run())
+}
+
+// pairWithCopy leaves two members. The third machine is off, and has a copy of the disk of the one that serves.
+func pairWithCopy(t *testing.T, o Options) (s *site, original, peer, clone string) {
+	t.Helper()
+	s = newSite(t, o)
+	original = s.steady()
+	peer, clone = s.others(original)[0], s.others(original)[1]
+	s.switchOff(clone)
+	s.awaitWords(original, "status", "node "+clone+" has failed")
+	s.copyDisk(original, clone)
+	return s, original, peer, clone
+}
+
+// The copy and the peer are a majority of the view that both remember.
+func TestCopyMakesNoQuorumWithANodeThatBoots(t *testing.T) {
+	s, original, peer, clone := pairWithCopy(t, Options{Arbiters: 1})
+	s.switchOff(peer)
+	s.awaitWords(original, "status", "node "+peer+" has failed")
+	s.startAt(clone, "10.77.%d."+strings.TrimPrefix(original, "n"))
+	s.must(s.Start(peer))
+	s.awaitWords(peer, "status", "two machines have run as node "+original)
+	if s.hasHadLease(clone) {
+		t.Error("UNSAFE: the copy has had a lease")
+	}
+	s.switchOff(clone)
+	_, err := s.Output(s.ctx, peer, "ip", "neigh", "flush", "all") // Linux would take half a minute
+	s.must(err)
+	s.awaitWords(original, "events", "two machines that run as node "+original)
+}
+
+func TestCopyThatReachesOnlyAPoint(t *testing.T) {
+	for name, o := range map[string]Options{"arbiter": {Arbiters: 1}, "disk": {LockDisks: 1}} {
+		t.Run(name, func(t *testing.T) {
+			s, original, peer, clone := pairWithCopy(t, o)
+			release := s.startHeld(clone)
+			_, err := s.Split([]string{clone}, []string{original, peer}, false)
+			s.must(err)
+			release()
+			s.awaitWords(clone, "status", "another machine runs as this node")
+			if s.hasHadLease(clone) {
+				t.Error("UNSAFE: the copy has had a lease")
+			}
+		})
+	}
+}
+
+// hasHadLease looks at the machine's last guard.
+func (s *site) hasHadLease(node string) bool {
+	p, _ := s.rec.Plan.node(node)
+	log, err := os.ReadFile(p.LogFile())
+	s.must(err)
+	guards := strings.Split(string(log), `msg="guard started"`)
+	return strings.Contains(guards[len(guards)-1], "held=true")
 }
 
 // The site's watcher fails the test if the service is ever on two machines.
@@ -34,8 +101,7 @@ func TestCopyOfANode(t *testing.T) {
 	witness, spare := s.others(original)[0], s.others(original)[1]
 	s.switchOff(spare)
 	s.awaitWords(witness, "status", "node "+spare+" has failed")
-	const clone = `rm -rf "$1"/*; cp -a "$0/." "$1"`
-	s.must(exec.Command("sh", "-ec", clone, s.stateFile(original, ""), s.stateFile(spare, "")).Run())
+	s.copyDisk(original, spare)
 	s.startAt(spare, "10.77.%d."+strings.TrimPrefix(original, "n"))
 	s.awaitWords(witness, "status", "two machines have run as node "+original)
 	p, _ := s.rec.Plan.node(spare)

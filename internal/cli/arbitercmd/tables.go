@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
+	"github.com/holdfast-ha/holdfast/internal/cluster/witness"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
 )
 
@@ -128,7 +129,11 @@ func showTable(m *arbiterpb.Cluster, now time.Time) string {
 			if s.GetSuspected() {
 				suspected = "yes"
 			}
-			list = append(list, []string{s.GetNode(), number(s.GetRaftId()), short(s.GetAge().AsDuration()) + " ago", suspected})
+			id := number(s.GetRaftId())
+			if s.GetRaftId() >= witness.FirstBootID {
+				id = "starting"
+			}
+			list = append(list, []string{s.GetNode(), id, short(s.GetAge().AsDuration()) + " ago", suspected})
 		}
 		out += "\nNodes\n" + rows(list)
 	}

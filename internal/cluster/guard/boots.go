@@ -8,11 +8,31 @@ import "time"
 // duplicateMemory is how long a duplicate is still refused and named after its last heartbeat.
 const duplicateMemory = 10 * time.Minute
 
+// listenBeats is for how many heartbeats a guard without a lease listens for other boots before it chooses one.
+const listenBeats = 3
+
+// candidate is the boot that a guard will choose unless it hears a better one.
+type candidate struct {
+	boot uint64
+	// appended is the newest view in its log.
+	appended       uint64
+	since, heardAt time.Duration
+}
+
+// yieldsTo orders boots alike on all guards, so that they choose the same one.
+func (k candidate) yieldsTo(hb *Heartbeat) bool {
+	if hb.Appended != k.appended {
+		return hb.Appended > k.appended
+	}
+	return hb.Boot < k.boot
+}
+
 // boots that have sent heartbeats in the name of one peer.
 type boots struct {
-	// speaker is the boot that counts; 0: the next one that is heard.
-	speaker uint64
-	spokeAt time.Duration
+	// speaker is the boot that counts; 0: none is chosen.
+	speaker   uint64
+	spokeAt   time.Duration
+	candidate candidate
 	// newcomer waits since then for the speaker's silence.
 	newcomer uint64
 	since    time.Duration
@@ -21,14 +41,16 @@ type boots struct {
 	duplicateAt time.Duration
 }
 
-// speaks says whether a heartbeat of this boot is the peer's. Older releases name no boot.
-func (c *Core) speaks(p *peer, boot uint64) bool {
-	b := &p.boots
+// speaks says whether a heartbeat is the peer's. Older releases name no boot.
+func (c *Core) speaks(p *peer, hb *Heartbeat) bool {
+	b, boot := &p.boots, hb.Boot
 	switch {
 	case boot == 0:
 		return true
 	case boot == b.duplicate:
 		b.duplicateAt = c.now
+	case b.speaker == 0 && c.lease.state != leaseHeld:
+		return c.chooses(b, hb)
 	case b.speaker == 0 || boot == b.speaker:
 		return true
 	case boot != b.newcomer:
@@ -40,11 +62,30 @@ func (c *Core) speaks(p *peer, boot uint64) bool {
 	return false
 }
 
-// spoke notes a heartbeat that is no replay. Only a boot that hears this node becomes the speaker. But it remains that
-// without hearing, since a copy with the same addresses takes its packets away.
+// chooses says whether a guard without a lease accepts this boot now (L17). It may have rebooted, and forgotten the
+// original. Only a seeded boot can run groups, so that one is accepted at once.
+func (c *Core) chooses(b *boots, hb *Heartbeat) bool {
+	if hb.Seeded {
+		return true
+	}
+	listen := min(listenBeats*max(c.heartbeat, hb.Every), c.inact/2)
+	k := &b.candidate
+	if k.boot == 0 || c.now-k.heardAt > c.inact || hb.Boot != k.boot && k.yieldsTo(hb) {
+		*k = candidate{boot: hb.Boot, since: c.now}
+	}
+	if hb.Boot != k.boot {
+		return false
+	}
+	k.appended, k.heardAt = hb.Appended, c.now
+	// Time counts from the machine's start. Until peerinact, a lease may last that its last boot has acknowledged.
+	return c.now-k.since >= listen && c.now >= c.inact
+}
+
+// spoke notes a heartbeat that is no replay. Under a lease, only a boot that hears this node becomes the speaker.
+// Otherwise hearing does not matter, since a copy with the same addresses takes the original's packets away.
 func (c *Core) spoke(p *peer, boot uint64, hearsUs bool) {
 	b := &p.boots
-	if hearsUs && boot != b.speaker {
+	if boot != b.speaker && (hearsUs || c.lease.state != leaseHeld) {
 		b.speaker, b.newcomer = boot, 0
 		c.peersDirty = true
 	}

@@ -12,13 +12,7 @@ import (
 func TestCopyIsNotHeardWhileTheOriginalMayRun(t *testing.T) {
 	const never = time.Hour
 	for _, diesAfter := range []time.Duration{0, 300 * time.Millisecond, 5 * time.Second, never} {
-		w := newWorld()
-		w.add([]string{"a", "b", "c"})
-		for i, name := range w.names {
-			w.nodes[name].boot = uint64(i + 1)
-			w.nodes[name].start(true)
-		}
-		w.configureAll()
+		w := worldWithBoots()
 		w.run(2 * time.Second)
 		original := w.nodes["b"]
 		if !original.core.LeaseHeld(w.now) {
@@ -47,6 +41,7 @@ func TestCopyIsNotHeardWhileTheOriginalMayRun(t *testing.T) {
 func TestGuardLearnsThatItsNumbersWereUsed(t *testing.T) {
 	for setBack, want := range []uint64{0, 5, 5} {
 		w := newWorld()
+		w.now = timers.DefaultPeerinact
 		w.add([]string{"a", "b", "c"})
 		b := w.nodes["b"]
 		b.incarnation = 4
@@ -64,4 +59,65 @@ func TestGuardLearnsThatItsNumbersWereUsed(t *testing.T) {
 			t.Errorf("set back by %d: it starts again above %d, not %d", setBack, got, want)
 		}
 	}
+}
+
+// a reboots at about the time at which a copy of b boots, so it does not remember which boot is b's.
+func TestRebootedPeerPrefersTheOriginal(t *testing.T) {
+	for offset := time.Duration(0); offset < 200*time.Millisecond; offset += 10 * time.Millisecond {
+		w := worldWithBoots()
+		w.run(2*time.Second + offset)
+		a, original := w.nodes["a"], w.nodes["b"]
+		a.boot = 20
+		a.start(true)
+		// The copy has the lower number, and gets all of b's packets.
+		w.nodes["b"] = &node{name: "b", w: w, engine: true, incarnation: 1, conf: original.conf, boot: 1}
+		w.nodes["b"].start(true)
+
+		b := a.core.byName["b"]
+		for w.now < 6*time.Second {
+			w.run(w.now + time.Millisecond)
+			if b.boots.speaker == 1 {
+				t.Fatalf("UNSAFE: offset %v: a hears the copy at %v", offset, w.now)
+			}
+		}
+		if b.boots.duplicate != 1 {
+			t.Errorf("offset %v: a calls boot %d the duplicate", offset, b.boots.duplicate)
+		}
+	}
+}
+
+// The power returns, and a copy of b boots with the rest. If a and c chose differently, b would have two votes.
+func TestColdPeersChooseTheSameBoot(t *testing.T) {
+	for offset := time.Duration(0); offset < 200*time.Millisecond; offset += 10 * time.Millisecond {
+		w := worldWithBoots()
+		w.run(2 * time.Second)
+		for _, n := range w.nodes {
+			n.up = false
+		}
+		w.run(5 * time.Second)
+		clone := &node{name: "b", w: w, engine: true, incarnation: 1, conf: w.nodes["b"].conf, boot: 1}
+		w.nodes["a"].start(true)
+		w.nodes["b"].start(true)
+		w.run(w.now + offset)
+		w.nodes["c"].start(true)
+		clone.start(true)
+		w.run(10 * time.Second)
+		for _, name := range []string{"a", "c"} {
+			if got := w.nodes[name].core.byName["b"].boots.speaker; got != clone.boot {
+				t.Errorf("offset %v: %s hears boot %d", offset, name, got)
+			}
+		}
+	}
+}
+
+func worldWithBoots() *world {
+	w := newWorld()
+	w.now = timers.DefaultPeerinact // the machines have taken so long to boot
+	w.add([]string{"a", "b", "c"})
+	for i, name := range w.names {
+		w.nodes[name].boot = uint64(i + 10)
+		w.nodes[name].start(true)
+	}
+	w.configureAll()
+	return w
 }

@@ -66,6 +66,7 @@
 //	    the next one, and none had applied a view without this node. A sole member needs all who are joining.
 //	L15 A group whose deadline has passed is stopped, whatever the engine does. A later deadline does not end that stop.
 //	L16 A new boot of a peer is heard only after the boot before has been silent for peerinact: it may be a copy.
+//	L17 A guard without a lease hears an unseeded boot only after it has listened for others of that peer.
 //
 // Why that is enough: let a majority of the voters of view E state that they suspect
 // X. A lease of X by E was acknowledged by a majority of E as well, so one of the

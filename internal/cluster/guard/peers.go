@@ -150,7 +150,7 @@ func (c *Core) Receive(now time.Duration, linkIndex int, from string, hb Heartbe
 	l := &p.links[linkIndex]
 	st := stamp{hb.Incarnation, hb.Sequence}
 	switch {
-	case !c.speaks(p, hb.Boot):
+	case !c.speaks(p, &hb):
 		return
 	case st.incarnation == 0 || st.sequence == 0 || hb.AckIncarnation == c.cfg.Incarnation && hb.Ack > c.seq:
 		l.malformed++

@@ -14,16 +14,13 @@ type Boots interface {
 	Own() uint64
 	// Of a peer: the only boot that may speak for it, and one that never may. 0: there is none.
 	Of(node string) (speaker, duplicate uint64)
-	// MayMeet says whether this machine may have a connection to that peer now.
-	MayMeet(node string) bool
+	// CheckMeeting says why this machine may have no connection to that boot of a peer yet.
+	CheckMeeting(node string, boot uint64) error
 	// NameInUse tells that a peer hears another boot of this node. With duplicate, both have run at the same time.
 	NameInUse(peer string, duplicate bool)
 }
 
-var (
-	errNoBoot    = errors.New("guard is not connected yet")
-	errMayBeCopy = errors.New("this node has last run on another machine, so it waits for a node with a quorum")
-)
+var errNoBoot = errors.New("guard is not connected yet")
 
 // nameInUse refuses a boot. It is no [refusal], since after a quick reboot the next attempt may succeed.
 type nameInUse struct {

@@ -145,8 +145,10 @@ func (t *Transport) meet(c *tls.Conn, r *bufio.Reader, want string) (*peerpb.Hel
 		t.refuse(c, err)
 		return nil, err
 	}
-	if t.o.Boots != nil && !t.o.Boots.MayMeet(name) { // after the Hello, which may tell that this is a duplicate
-		return nil, errMayBeCopy
+	if t.o.Boots != nil { // after the Hello, which may tell that this is a duplicate
+		if err := t.o.Boots.CheckMeeting(name, h.GetBoot()); err != nil {
+			return nil, err
+		}
 	}
 	if want == "" {
 		// The one who was called answers last, so that its Hello is a welcome.

@@ -271,7 +271,7 @@ func (n *node) startGuard() {
 	n.guardProc.post(n.c.between(time.Millisecond, 20*time.Millisecond), func() {
 		n.guard = guard.New(n.local(), guard.Config{
 			Node: n.name, Incarnation: n.incarnation, Saved: proto.CloneOf(n.saved), LeaseUntil: n.leaseUntil,
-			Rebooted: !n.guardRan, Record: n.record,
+			Rebooted: !n.guardRan, Record: n.record, Boot: uint64(n.boots),
 		})
 		n.guardRan = true
 		n.tell("guard %d runs", n.incarnation)

@@ -4,10 +4,12 @@ package clusterd
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,21 +18,34 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/engine"
+	"github.com/holdfast-ha/holdfast/internal/node/points"
 )
 
-// Copies of a node's machine (docs/design/copies.md). The peers' guards keep a copy out. The coordination points can't
-// tell it from the original, so a machine that may be a copy does not ask them.
+// Copies of a node's machine (docs/design/copies.md). The peers' guards keep a copy out. A newcomer may be a copy or
+// meet one, so it listens before it helps to make a quorum: for heartbeats, and at each coordination point.
+
+var (
+	errOtherMachine = errors.New("this node has last run on another machine, so it waits for a node with a quorum")
+	errListening    = errors.New("this node has just started, and waits for that node's heartbeats")
+)
 
 // nameInUseFor outlasts the pause between two attempts to connect.
 const nameInUseFor = 2 * time.Second
+
+// watchPause comes before each look of a newcomer at a coordination point.
+const watchPause = 2 * time.Second
 
 // machineUUID is the firmware's. Hypervisors give a clone another one.
 var machineUUID = "/sys/class/dmi/id/product_uuid"
 
 type copies struct {
 	// What guard has said last, for the transport's goroutines.
-	own   atomic.Uint64
-	peers atomic.Pointer[guardpb.Peers]
+	own       atomic.Uint64
+	peers     atomic.Pointer[guardpb.Peers]
+	peerinact atomic.Int64
+	// firstHello has the time for each boot of a peer that has called before guard chose it.
+	firstHello sync.Map
 
 	// newcomer: this boot has not had a lease yet.
 	newcomer atomic.Bool
@@ -39,6 +54,8 @@ type copies struct {
 	// nameInUseUntil: a peer hears another boot of this node.
 	nameInUseUntil time.Duration
 	machineNoted   bool
+	// reported are the duplicates that have raised their event.
+	reported []uint64
 }
 
 // Own implements peer.Boots.
@@ -49,16 +66,25 @@ func (f fromPeers) Of(node string) (speaker, duplicate uint64) {
 	return bootsOf(f.n.copies.peers.Load(), node)
 }
 
-// MayMeet implements peer.Boots. A machine that may be a copy joins a quorum, but never helps to make one: the original
-// may have gone on without this peer.
-func (f fromPeers) MayMeet(node string) bool {
+// CheckMeeting implements peer.Boots. A newcomer waits for its guard to choose among the peer's boots.
+func (f fromPeers) CheckMeeting(node string, boot uint64) error {
 	c := &f.n.copies
-	if !c.newcomer.Load() || !c.otherMachine.Load() {
-		return true
+	p := peerIn(c.peers.Load(), node)
+	switch {
+	case !c.newcomer.Load():
+		return nil
+	case c.otherMachine.Load() && (!heard(p.GetState()) || !p.GetHoldsLease()):
+		// It joins a quorum, but never helps to make one: the original may have gone on without this peer.
+		return errOtherMachine
+	case boot == 0, boot == p.GetBoot():
+		return nil
 	}
-	return slices.ContainsFunc(c.peers.Load().GetPeers(), func(p *guardpb.PeerState) bool {
-		return p.GetNode() == node && heard(p.GetState()) && p.GetHoldsLease()
-	})
+	// Heartbeats may never come: only a connection brings a key that this node has missed, or reveals a firewall.
+	first, _ := c.firstHello.LoadOrStore(boot, f.n.now())
+	if f.n.now()-first.(time.Duration) < time.Duration(c.peerinact.Load()) {
+		return errListening
+	}
+	return nil
 }
 
 // NameInUse implements peer.Boots.
@@ -73,19 +99,27 @@ func (f fromPeers) NameInUse(peer string, duplicate bool) {
 	})
 }
 
-func bootsOf(table *guardpb.Peers, node string) (speaker, duplicate uint64) {
+func peerIn(table *guardpb.Peers, node string) *guardpb.PeerState {
 	for _, p := range table.GetPeers() {
 		if p.GetNode() == node {
-			return p.GetBoot(), p.GetDuplicate()
+			return p
 		}
 	}
-	return 0, 0
+	return nil
 }
 
-func (n *node) bootIs(w *guardpb.Welcome) {
-	n.copies.newcomer.Store(w.GetRebooted()) // first: the transport meets peers once it has a boot
+func bootsOf(table *guardpb.Peers, node string) (speaker, duplicate uint64) {
+	p := peerIn(table, node)
+	return p.GetBoot(), p.GetDuplicate()
+}
+
+func (n *node) bootIs(w *guardpb.Welcome, peerinact time.Duration) {
+	// The boot comes last: the transport meets peers once it has that.
+	n.copies.newcomer.Store(w.GetRebooted())
+	n.copies.peerinact.Store(int64(peerinact))
 	// A guard of an older release names no boot, also not in its heartbeats. So peers accept any.
 	n.copies.own.Store(max(w.GetBoot(), 1))
+	n.local = append(n.local, engine.PointsAllowed{})
 }
 
 // bootsOn ends the connections of boots that guard no longer hears as their nodes.
@@ -95,13 +129,29 @@ func (n *node) bootsOn(now *guardpb.Peers) {
 	for _, p := range now.GetPeers() {
 		speaker, duplicate := bootsOf(before, p.GetNode())
 		changed = changed || p.GetBoot() != speaker || p.GetDuplicate() != duplicate
-		if p.GetDuplicate() != 0 && p.GetDuplicate() != duplicate {
-			n.note(&v1.Event{Severity: v1.Severity_SEVERITY_CRITICAL, Code: "node.duplicate", Node: p.GetNode(),
-				Message: fmt.Sprintf("%s hears two machines that run as node %s", n.id.Node, p.GetNode())})
-		}
 	}
 	if changed && n.peers != nil {
 		n.peers.Recheck()
+	}
+	n.reportDuplicates()
+}
+
+// reportDuplicates waits for a lease, since an event is lost without a quorum.
+func (n *node) reportDuplicates() {
+	if !n.guard.lease.GetHeld() {
+		return
+	}
+	before := n.copies.reported
+	n.copies.reported = nil
+	for _, p := range n.copies.peers.Load().GetPeers() {
+		if p.GetDuplicate() == 0 {
+			continue
+		}
+		n.copies.reported = append(n.copies.reported, p.GetDuplicate())
+		if !slices.Contains(before, p.GetDuplicate()) {
+			n.note(&v1.Event{Severity: v1.Severity_SEVERITY_CRITICAL, Code: "node.duplicate", Node: p.GetNode(),
+				Message: fmt.Sprintf("%s hears two machines that run as node %s", n.id.Node, p.GetNode())})
+		}
 	}
 }
 
@@ -118,9 +168,65 @@ func (n *node) mayBeCopy() string {
 	return ""
 }
 
+// copyWatch is what a newcomer knows of one coordination point.
+type copyWatch struct {
+	begun bool
+	// obstacle is nil once no other machine uses this node's name there.
+	obstacle error
+}
+
+// whyNotAsk says why a request must not go to a point; empty: it may. A newcomer's first request begins its watch.
+func (n *node) whyNotAsk(p *openPoint, register uint64) string {
+	switch {
+	case p == nil:
+		return "it is not connected"
+	case n.copies.own.Load() == 0:
+		return "it is not asked: guard is not connected yet"
+	case !n.copies.newcomer.Load():
+		return ""
+	case n.mayBeCopy() != "":
+		return "it is not asked: " + n.mayBeCopy()
+	case !p.watch.begun:
+		n.watchForCopy(p, register)
+	}
+	if p.watch.obstacle != nil {
+		return p.watch.obstacle.Error()
+	}
+	return ""
+}
+
+func (n *node) watchForCopy(p *openPoint, register uint64) {
+	p.watch = copyWatch{begun: true, obstacle: points.ErrWatching}
+	watch := points.NameWatch{Point: p.made, Identity: n.id, Register: register, Boot: n.copies.own.Load()}
+	n.background(func() {
+		// Most newcomers get their lease from peers meanwhile, and need no watch.
+		for obstacle := points.ErrWatching; obstacle != nil; {
+			select {
+			case <-time.After(watchPause):
+			case <-p.ctx.Done():
+				return
+			}
+			if !n.copies.newcomer.Load() {
+				return
+			}
+			found := watch.Look(p.ctx)
+			n.post(func() {
+				p.watch.obstacle = found
+				n.step(engine.PointsAllowed{})
+			})
+			obstacle = found
+		}
+	})
+}
+
 func (n *node) copyConditions() []api.Condition {
 	if why := n.mayBeCopy(); why != "" {
 		return []api.Condition{{Code: "may-be-copy", Warning: true, Message: why}}
+	}
+	for _, p := range n.points.open {
+		if n.copies.newcomer.Load() && errors.Is(p.watch.obstacle, points.ErrNameInUse) {
+			return []api.Condition{{Code: "may-be-copy", Warning: true, Message: points.ErrNameInUse.Error()}}
+		}
 	}
 	return nil
 }
@@ -135,8 +241,11 @@ func (n *node) isOtherMachine() bool {
 
 // acceptedAsNode: this machine has a lease.
 func (n *node) acceptedAsNode() {
-	n.copies.newcomer.Store(false)
+	if n.copies.newcomer.Swap(false) {
+		n.local = append(n.local, engine.PointsAllowed{})
+	}
 	n.copies.otherMachine.Store(false)
+	n.reportDuplicates()
 	if n.copies.machineNoted {
 		return
 	}

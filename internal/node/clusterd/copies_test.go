@@ -35,13 +35,13 @@ func TestAnotherMachineDoesNotAskThePoints(t *testing.T) {
 		// With so many open requests, one that is allowed fails at once, too.
 		n := &node{id: id, now: func() time.Duration { return 0 }, asking: maxAsking}
 		var request engine.ToPoint
-		n.points.open = map[engine.PointID]*openPoint{request.PointID: {}}
+		n.points.open = map[engine.PointID]*openPoint{request.PointID: {watch: copyWatch{begun: true}}}
 		waits := func() bool {
 			n.askPoint(request)
 			return strings.Contains(n.local[len(n.local)-1].(engine.FromPoint).Err, "another machine")
 		}
 		n.copies.otherMachine.Store(n.isOtherMachine())
-		n.bootIs(&guardpb.Welcome{Rebooted: true})
+		n.bootIs(&guardpb.Welcome{Rebooted: true}, time.Second)
 		if got := waits(); got != boot.waits {
 			t.Errorf("%s waits: %v", boot.what, got)
 		}

@@ -206,7 +206,7 @@ func (n *node) fromGuard(l *guardLink, f *guardpb.FromGuard) {
 	switch b := f.GetBody().(type) {
 	case *guardpb.FromGuard_Welcome:
 		g.welcome, g.detached = b.Welcome, b.Welcome.GetDetached()
-		n.bootIs(b.Welcome)
+		n.bootIs(b.Welcome, state.Peerinact(n.engine.State()))
 		for _, p := range b.Welcome.GetProtected() {
 			if g.protected[p.GetGroup()] == nil {
 				g.protected[p.GetGroup()] = p

@@ -36,6 +36,7 @@ type openPoint struct {
 	// Ends what is under way when the point is not wanted any more.
 	cancel context.CancelFunc
 	ctx    context.Context
+	watch  copyWatch
 }
 
 // maxAsking bounds the requests under way at one time, so that a point which
@@ -114,11 +115,9 @@ func (n *node) closePoints() { n.usePoints(&engine.Points{}) }
 func (n *node) askPoint(r engine.ToPoint) {
 	p := n.points.open[r.PointID]
 	answer := engine.FromPoint{PointID: r.PointID, Call: r.Call}
-	switch {
-	case p == nil:
-		answer.Err = "it is not connected"
-	case n.mayBeCopy() != "":
-		answer.Err = "it is not asked: " + n.mayBeCopy()
+	switch why := n.whyNotAsk(p, r.Register); {
+	case why != "":
+		answer.Err = why
 	case n.asking >= maxAsking:
 		answer.Err = fmt.Sprintf("%d requests to coordination points are unanswered", n.asking)
 	default:

@@ -103,6 +103,8 @@ type (
 		Reply *witnesspb.Reply
 		Err   string
 	}
+	// PointsAllowed: the driver has held requests back from coordination points, and lets them through now.
+	PointsAllowed struct{}
 	// Protected: guard knows what it has to stop of a group. Err: it could not be told.
 	Protected struct {
 		Group string
@@ -129,7 +131,8 @@ func (Notice) input()      {}
 func (Protected) input()   {}
 func (FromPoint) input()   {}
 
-func (TriggerEnded) input() {}
+func (TriggerEnded) input()  {}
+func (PointsAllowed) input() {}
 
 // Out is what the caller must do now.
 type Out struct {
@@ -329,6 +332,10 @@ func (e *Engine) take(in Input) {
 		e.triggerEnded(in)
 	case FromPoint:
 		e.fromPoint(in)
+	case PointsAllowed:
+		for _, v := range e.points.votes() {
+			v.client.Look(e.now) // or they would count as unreachable until the next look
+		}
 	}
 }
 
