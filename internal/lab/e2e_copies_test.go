@@ -85,6 +85,21 @@ func TestCopyThatReachesOnlyAPoint(t *testing.T) {
 	}
 }
 
+// The copy's log makes it the only voter.
+func TestCopyOfASoleMember(t *testing.T) {
+	s, original, peer, clone := pairWithCopy(t, Options{Arbiters: 1})
+	s.switchOff(peer)
+	s.awaitWords(original, "events", peer+" was evicted")
+	s.copyDisk(original, clone)
+	s.must(s.Start(clone))
+	s.awaitWords(clone, "status", "another machine runs as this node")
+	if s.hasHadLease(clone) {
+		t.Error("UNSAFE: the copy has had a lease")
+	}
+	s.switchOff(original)
+	s.eventually("the last machine becomes the node", func() bool { return s.hasHadLease(clone) })
+}
+
 // hasHadLease looks at the machine's last guard.
 func (s *site) hasHadLease(node string) bool {
 	p, _ := s.rec.Plan.node(node)

@@ -258,6 +258,14 @@ func (n *node) excused() time.Duration {
 	return n.wokeUntil
 }
 
+// bootNumber is 0 in scripts, as with an older release: they time races that a guard's wait for a new boot would hide.
+func (n *node) bootNumber() uint64 {
+	if n.c.calm {
+		return 0
+	}
+	return uint64(n.boots)
+}
+
 // startGuard as init does.
 func (n *node) startGuard() {
 	n.incarnation++
@@ -271,7 +279,7 @@ func (n *node) startGuard() {
 	n.guardProc.post(n.c.between(time.Millisecond, 20*time.Millisecond), func() {
 		n.guard = guard.New(n.local(), guard.Config{
 			Node: n.name, Incarnation: n.incarnation, Saved: proto.CloneOf(n.saved), LeaseUntil: n.leaseUntil,
-			Rebooted: !n.guardRan, Record: n.record, Boot: uint64(n.boots),
+			Rebooted: !n.guardRan, Record: n.record, Boot: n.bootNumber(),
 		})
 		n.guardRan = true
 		n.tell("guard %d runs", n.incarnation)

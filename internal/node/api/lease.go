@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
 )
 
 // requireLease refuses a change on a node without a lease. A node that has just joined is listed as running a few
@@ -31,8 +30,7 @@ func (s *server) requireLease(ctx context.Context) error {
 			return noQuorum(l.local)
 		}
 		if timeout == nil {
-			_, _, peerinact := timers.Effective(l.GetCluster().GetTimers())
-			timeout = time.After(min(peerinact, submitFor))
+			timeout = time.After(l.leasePatience())
 		}
 		select {
 		case <-changes:
@@ -42,6 +40,16 @@ func (s *server) requireLease(ctx context.Context) error {
 			return noQuorum(l.local)
 		}
 	}
+}
+
+// soleStart outlasts a sole member's search for copies of itself (docs/design/copies.md).
+const soleStart = 20 * time.Second
+
+func (l *look) leasePatience() time.Duration {
+	if state.Voters(l.State) == 1 {
+		return soleStart
+	}
+	return min(state.Peerinact(l.State), submitFor)
 }
 
 // expectsLease says whether this node is a member that follows a leader, and whose guard is ready to take a lease.

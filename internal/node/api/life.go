@@ -191,12 +191,12 @@ func (s *clusterServer) Destroy(ctx context.Context, req *connect.Request[v1.Des
 // Seed says in the asked node's name that the cluster has started. Only a
 // quorum can commit that, so that an override of the count overrides no more.
 func (s *clusterServer) Seed(ctx context.Context, _ *connect.Request[v1.SeedClusterRequest]) (*connect.Response[v1.SeedClusterResponse], error) {
+	if err := s.requireLease(ctx); err != nil { // without it, what this node knows of the start may be old
+		return nil, err
+	}
 	l, err := s.look(ctx)
 	if err != nil {
 		return nil, err
-	}
-	if !l.local.Lease.Held && !l.expectsLease() {
-		return nil, noQuorum(l.local) // What it knows of the start may be old.
 	}
 	m := state.MemberOf(l.State, l.local.Node)
 	if m.GetGuardIncarnation() == 0 {

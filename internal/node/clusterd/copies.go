@@ -17,13 +17,11 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
-	"github.com/holdfast-ha/holdfast/internal/node/points"
 )
 
 // Copies of a node's machine (docs/design/copies.md). The peers' guards keep a copy out. A newcomer may be a copy or
-// meet one, so it listens before it helps to make a quorum: for heartbeats, and at each coordination point.
+// meet one, so it listens for heartbeats before it meets a peer.
 
 var (
 	errOtherMachine = errors.New("this node has last run on another machine, so it waits for a node with a quorum")
@@ -32,9 +30,6 @@ var (
 
 // nameInUseFor outlasts the pause between two attempts to connect.
 const nameInUseFor = 2 * time.Second
-
-// watchPause comes before each look of a newcomer at a coordination point.
-const watchPause = 2 * time.Second
 
 // machineUUID is the firmware's. Hypervisors give a clone another one.
 var machineUUID = "/sys/class/dmi/id/product_uuid"
@@ -92,7 +87,8 @@ func (f fromPeers) NameInUse(peer string, duplicate bool) {
 	n := f.n
 	n.post(func() {
 		n.copies.nameInUseUntil = n.now() + nameInUseFor
-		if duplicate && n.copies.newcomer.Load() {
+		// Without being seeded it runs no group, even with a lease of its own.
+		if duplicate && (n.copies.newcomer.Load() || n.guard.peers != nil && !n.guard.peers.GetSeeded()) {
 			n.giveUp(fmt.Sprintf("another machine runs as node %s already, says %s: switch the copy off; "+
 				"if this machine is the original, reboot it afterwards", n.id.Node, peer))
 		}
@@ -153,82 +149,6 @@ func (n *node) reportDuplicates() {
 				Message: fmt.Sprintf("%s hears two machines that run as node %s", n.id.Node, p.GetNode())})
 		}
 	}
-}
-
-// mayBeCopy says why this machine must not ask the coordination points; empty: it may.
-func (n *node) mayBeCopy() string {
-	switch c := &n.copies; {
-	case !c.newcomer.Load():
-	case n.now() < c.nameInUseUntil:
-		return "other nodes still hear this node from before its reboot, or from another machine"
-	case c.otherMachine.Load():
-		return fmt.Sprintf("this node has last run on another machine, so it waits for a node with a quorum; "+
-			"if that machine is off for good, delete %s", n.machineFile())
-	}
-	return ""
-}
-
-// copyWatch is what a newcomer knows of one coordination point.
-type copyWatch struct {
-	begun bool
-	// obstacle is nil once no other machine uses this node's name there.
-	obstacle error
-}
-
-// whyNotAsk says why a request must not go to a point; empty: it may. A newcomer's first request begins its watch.
-func (n *node) whyNotAsk(p *openPoint, register uint64) string {
-	switch {
-	case p == nil:
-		return "it is not connected"
-	case n.copies.own.Load() == 0:
-		return "it is not asked: guard is not connected yet"
-	case !n.copies.newcomer.Load():
-		return ""
-	case n.mayBeCopy() != "":
-		return "it is not asked: " + n.mayBeCopy()
-	case !p.watch.begun:
-		n.watchForCopy(p, register)
-	}
-	if p.watch.obstacle != nil {
-		return p.watch.obstacle.Error()
-	}
-	return ""
-}
-
-func (n *node) watchForCopy(p *openPoint, register uint64) {
-	p.watch = copyWatch{begun: true, obstacle: points.ErrWatching}
-	watch := points.NameWatch{Point: p.made, Identity: n.id, Register: register, Boot: n.copies.own.Load()}
-	n.background(func() {
-		// Most newcomers get their lease from peers meanwhile, and need no watch.
-		for obstacle := points.ErrWatching; obstacle != nil; {
-			select {
-			case <-time.After(watchPause):
-			case <-p.ctx.Done():
-				return
-			}
-			if !n.copies.newcomer.Load() {
-				return
-			}
-			found := watch.Look(p.ctx)
-			n.post(func() {
-				p.watch.obstacle = found
-				n.step(engine.PointsAllowed{})
-			})
-			obstacle = found
-		}
-	})
-}
-
-func (n *node) copyConditions() []api.Condition {
-	if why := n.mayBeCopy(); why != "" {
-		return []api.Condition{{Code: "may-be-copy", Warning: true, Message: why}}
-	}
-	for _, p := range n.points.open {
-		if n.copies.newcomer.Load() && errors.Is(p.watch.obstacle, points.ErrNameInUse) {
-			return []api.Condition{{Code: "may-be-copy", Warning: true, Message: points.ErrNameInUse.Error()}}
-		}
-	}
-	return nil
 }
 
 func (n *node) machineFile() string { return filepath.Join(n.id.Dir, identity.FileMachine) }

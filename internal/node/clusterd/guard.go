@@ -207,6 +207,7 @@ func (n *node) fromGuard(l *guardLink, f *guardpb.FromGuard) {
 	case *guardpb.FromGuard_Welcome:
 		g.welcome, g.detached = b.Welcome, b.Welcome.GetDetached()
 		n.bootIs(b.Welcome, state.Peerinact(n.engine.State()))
+		n.holdOwnVote(n.now() + objectionTime)
 		for _, p := range b.Welcome.GetProtected() {
 			if g.protected[p.GetGroup()] == nil {
 				g.protected[p.GetGroup()] = p

@@ -105,6 +105,8 @@ type (
 	}
 	// PointsAllowed: the driver has held requests back from coordination points, and lets them through now.
 	PointsAllowed struct{}
+	// MayBeCopy: while On, this machine does not become its node by its own vote alone.
+	MayBeCopy struct{ On bool }
 	// Protected: guard knows what it has to stop of a group. Err: it could not be told.
 	Protected struct {
 		Group string
@@ -133,6 +135,7 @@ func (FromPoint) input()   {}
 
 func (TriggerEnded) input()  {}
 func (PointsAllowed) input() {}
+func (MayBeCopy) input()     {}
 
 // Out is what the caller must do now.
 type Out struct {
@@ -332,6 +335,8 @@ func (e *Engine) take(in Input) {
 		e.triggerEnded(in)
 	case FromPoint:
 		e.fromPoint(in)
+	case MayBeCopy:
+		e.guard.mayBeCopy = in.On
 	case PointsAllowed:
 		for _, v := range e.points.votes() {
 			v.client.Look(e.now) // or they would count as unreachable until the next look

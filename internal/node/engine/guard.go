@@ -24,6 +24,7 @@ type guardInfo struct {
 	connected   bool
 	incarnation uint64 // 0: no Welcome yet
 	rebooted    bool
+	mayBeCopy   bool
 	calls       uint64
 	appended    uint64
 	configured  *guardpb.Configure
@@ -275,6 +276,10 @@ func (e *Engine) register() {
 	g := &e.guard
 	m := e.incarnation()
 	if m == nil {
+		return
+	}
+	if g.mayBeCopy && (e.Leader() == "" || e.IsLeader() && state.Voters(e.s) == 1) {
+		// Guard takes no lease before it is registered (L13). Without a leader, the view may be an old one.
 		return
 	}
 	dog := g.peers.GetWatchdog()

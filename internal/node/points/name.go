@@ -37,6 +37,8 @@ type NameWatch struct {
 
 	// answered is when the arbiter has first done so.
 	answered time.Time
+	// reading is under way. A disk that hangs gets no second one.
+	reading chan error
 }
 
 // Look returns nil if the name has been unused for longer than a running node stays away.
@@ -90,22 +92,30 @@ func (w *NameWatch) judge(l *witnesspb.Looked, watched time.Duration) error {
 // watchDisk only reads. A write would claim the node's block, and the original would stop using the disk.
 func (w *NameWatch) watchDisk(ctx context.Context, d *v1.LockDiskPoint) error {
 	path := DiskPath(d, w.Identity.Node)
-	done := make(chan error, 1)
-	go func() { // a disk that hangs must not keep the caller from ending
-		view, err := device.Show(ctx, path, diskWatch)
-		for _, slot := range view.GetUsed() {
-			for _, node := range slot.GetNodes() {
-				if slot.GetSlot() == d.GetSlot() && node.GetNode() == w.Identity.Node && node.GetMoved() {
-					err = ErrNameInUse
-				}
+	if w.reading == nil {
+		done := make(chan error, 1)
+		go func() { done <- w.readDisk(ctx, path, d.GetSlot()) }()
+		w.reading = done
+	}
+	select {
+	case err := <-w.reading:
+		w.reading = nil
+		return err
+	case <-time.After(diskWatch + answerLimit):
+		return fmt.Errorf("%s has not answered in time", path)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (w *NameWatch) readDisk(ctx context.Context, path string, ownSlot uint32) error {
+	view, err := device.Show(ctx, path, diskWatch)
+	for _, slot := range view.GetUsed() {
+		for _, node := range slot.GetNodes() {
+			if slot.GetSlot() == ownSlot && node.GetNode() == w.Identity.Node && node.GetMoved() {
+				return ErrNameInUse
 			}
 		}
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("%s: %w", path, ctx.Err())
 	}
+	return err
 }
