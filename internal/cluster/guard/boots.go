@@ -29,6 +29,7 @@ func (k candidate) yieldsTo(hb *Heartbeat) bool {
 
 // boots that have sent heartbeats in the name of one peer.
 type boots struct {
+	anySent bool
 	// speaker is the boot that counts; 0: none is chosen.
 	speaker   uint64
 	spokeAt   time.Duration
@@ -44,6 +45,10 @@ type boots struct {
 // speaks says whether a heartbeat is the peer's. Older releases name no boot.
 func (c *Core) speaks(p *peer, hb *Heartbeat) bool {
 	b, boot := &p.boots, hb.Boot
+	if boot != 0 && !b.anySent && !c.seeded {
+		p.heardAt = c.now // at a cold start both guards now listen, which must not count as silence
+	}
+	b.anySent = true
 	switch {
 	case boot == 0:
 		return true

@@ -110,6 +110,18 @@ func TestColdPeersChooseTheSameBoot(t *testing.T) {
 	}
 }
 
+func TestListeningIsNoSilence(t *testing.T) {
+	w := worldWithBoots()
+	late := w.nodes["c"]
+	late.up, late.incarnation = false, 0
+	w.run(w.now + timers.DefaultPeerinact*8/10)
+	late.start(true)
+	w.run(5 * time.Second)
+	if w.nodes["a"].core.byName["c"].suspicion.raised {
+		t.Error("c has started within peerinact, and is suspected")
+	}
+}
+
 func worldWithBoots() *world {
 	w := newWorld()
 	w.now = timers.DefaultPeerinact // the machines have taken so long to boot
