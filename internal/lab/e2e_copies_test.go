@@ -77,7 +77,7 @@ func TestCopyThatReachesOnlyAPoint(t *testing.T) {
 			_, err := s.Split([]string{clone}, []string{original, peer}, false)
 			s.must(err)
 			release()
-			s.awaitWords(clone, "status", "another machine runs as this node")
+			s.awaitWords(clone, "status", "may be a copy")
 			if s.hasHadLease(clone) {
 				t.Error("UNSAFE: the copy has had a lease")
 			}
@@ -92,12 +92,37 @@ func TestCopyOfASoleMember(t *testing.T) {
 	s.awaitWords(original, "events", peer+" was evicted")
 	s.copyDisk(original, clone)
 	s.must(s.Start(clone))
-	s.awaitWords(clone, "status", "another machine runs as this node")
+	s.awaitWords(clone, "status", "may be a copy")
+	s.switchOff(clone, "a1") // it must remember
+	s.must(s.Start(clone))
+	s.awaitWords(clone, "status", "may be a copy")
 	if s.hasHadLease(clone) {
 		t.Error("UNSAFE: the copy has had a lease")
 	}
 	s.switchOff(original)
+	s.must(os.Remove(s.stateFile(clone, identity.FileMachine)))
 	s.eventually("the last machine becomes the node", func() bool { return s.hasHadLease(clone) })
+}
+
+// A node that joins after a reboot frees its detached groups. A copy must not.
+func TestOtherMachineFreesNoDetachedGroup(t *testing.T) {
+	s, original, peer, clone := pairWithCopy(t, Options{})
+	_, err := s.Output(s.ctx, original, s.rec.Binary, "node", "stop", original, "--detach")
+	s.must(err)
+	_, err = s.Cut(original) // the copy gets all of its packets
+	s.must(err)
+	s.startAsOtherMachine(clone, original)
+	p, _ := s.rec.Plan.node(clone)
+	s.eventually("the copy hears that it must join", func() bool {
+		log, _ := os.ReadFile(p.LogFile())
+		return strings.Contains(string(log), "this node was removed from the cluster")
+	})
+	s.awaitWords(clone, "status", "may be a copy")
+	events, err := s.Output(s.ctx, peer, s.rec.Binary, "events")
+	s.must(err)
+	if strings.Contains(string(events), original+" is joining") {
+		t.Errorf("UNSAFE: the copy joins:\n%s", events)
+	}
 }
 
 // hasHadLease looks at the machine's last guard.
@@ -129,12 +154,12 @@ func TestCopyOfANode(t *testing.T) {
 }
 
 // startAsOtherMachine boots a node that is off with a UUID other than the one that has last run it.
-func (s *site) startAsOtherMachine(node string) {
+func (s *site) startAsOtherMachine(node, addressesOf string) {
 	s.t.Helper()
 	const firmware = `mount -t tmpfs none /sys/class; mkdir -p /sys/class/dmi/id
 		echo new >/sys/class/dmi/id/product_uuid`
 	s.must(os.WriteFile(s.stateFile(node, identity.FileMachine), []byte("old\n"), 0o600))
-	s.startAt(node, "10.77.%d."+strings.TrimPrefix(node, "n"), firmware)
+	s.startAt(node, "10.77.%d."+strings.TrimPrefix(addressesOf, "n"), firmware)
 }
 
 // If n2 is a copy, its original may have gone on with n3, and n1 would not know.
@@ -143,7 +168,7 @@ func TestOtherMachineJoinsAQuorumButMakesNone(t *testing.T) {
 	s.steady()
 	s.switchOff("n1", "n2", "n3")
 	s.must(s.Start("n1"))
-	s.startAsOtherMachine("n2")
+	s.startAsOtherMachine("n2", "n2")
 	p, _ := s.rec.Plan.node("n2")
 	s.eventually("n2 turns n1 away", func() bool {
 		log, _ := os.ReadFile(p.LogFile())

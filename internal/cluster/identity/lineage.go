@@ -101,6 +101,9 @@ func Reseed(dir string, now time.Time) (*Reseeded, error) {
 	if err := remove(dir, FileRevocations); err != nil { // the new log alone says what is revoked
 		return nil, err
 	}
+	if err := remove(dir, FileMachine); err != nil { // the caller has made sure that no other machine runs
+		return nil, err
+	}
 	old := id.LogPath() + beforeReseed
 	if err := os.Remove(old); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err

@@ -44,7 +44,7 @@ type copies struct {
 
 	// newcomer: this boot has not had a lease yet.
 	newcomer atomic.Bool
-	// otherMachine: the node has last run on a machine with another UUID.
+	// otherMachine: the node has last run on a machine with another UUID, or on one that a point has shown.
 	otherMachine atomic.Bool
 	// nameInUseUntil: a peer hears another boot of this node.
 	nameInUseUntil time.Duration
@@ -153,8 +153,28 @@ func (n *node) reportDuplicates() {
 
 func (n *node) machineFile() string { return filepath.Join(n.id.Dir, identity.FileMachine) }
 
+// unknownMachine stands in the machine file for one that a coordination point has shown.
+const unknownMachine = "another machine\n"
+
+// rememberOtherMachine for good: it may run groups while the point is down, or while it is detached.
+func (n *node) rememberOtherMachine() {
+	if !n.isOtherMachine() {
+		n.saveMachine([]byte(unknownMachine))
+	}
+	n.copies.otherMachine.Store(true)
+}
+
+func (n *node) saveMachine(uuid []byte) {
+	if err := atomicfile.Write(n.machineFile(), uuid, 0o600); err != nil {
+		n.log.Warn("the node's last machine can't be saved", "error", err)
+	}
+}
+
 func (n *node) isOtherMachine() bool {
 	last, _ := os.ReadFile(n.machineFile()) // without either file, nothing speaks against this machine
+	if string(last) == unknownMachine {
+		return true
+	}
 	this, _ := os.ReadFile(machineUUID)
 	return len(last) > 0 && len(this) > 0 && !bytes.EqualFold(last, this)
 }
@@ -171,12 +191,9 @@ func (n *node) acceptedAsNode() {
 	}
 	n.copies.machineNoted = true
 	n.background(func() {
-		this, err := os.ReadFile(machineUUID)
-		if err != nil {
-			return // the firmware has none
-		}
-		if err := atomicfile.Write(n.machineFile(), this, 0o600); err != nil {
-			n.log.Warn("this machine's UUID can't be saved", "error", err)
+		this, err := os.ReadFile(machineUUID) // the firmware may have none
+		if err == nil || n.isOtherMachine() {
+			n.saveMachine(this)
 		}
 	})
 }

@@ -79,7 +79,7 @@ func (n *node) inspect() {
 		keyless, consoleEndsMs, otherMachine := n.id.Keyless(), n.id.ConsoleEndsMs(), n.isOtherMachine()
 		n.post(func() {
 			n.credentialsTick(keyless, consoleEndsMs)
-			n.copies.otherMachine.CompareAndSwap(true, otherMachine)
+			n.copies.otherMachine.Store(otherMachine && n.copies.newcomer.Load())
 			n.commitMoves()
 			n.inspection.blocked = blocked
 			n.setTrouble(api.DiskFull, space)

@@ -28,8 +28,8 @@ func (n *node) mayBeCopy() string {
 	case n.now() < c.nameInUseUntil:
 		return "other nodes still hear this node from before its reboot, or from another machine"
 	case c.otherMachine.Load():
-		return fmt.Sprintf("this node has last run on another machine, so it waits for a node with a quorum; "+
-			"if that machine is off for good, delete %s", n.machineFile())
+		return fmt.Sprintf("this node has run on another machine, so this one may be a copy and waits; "+
+			"if the other one is off for good, delete %s", n.machineFile())
 	}
 	return ""
 }
@@ -76,6 +76,9 @@ func (n *node) watchForCopy(p *openPoint, register uint64) {
 				return
 			}
 			found := watch.Look(p.ctx)
+			if errors.Is(found, points.ErrNameInUse) && n.copies.newcomer.Load() {
+				n.rememberOtherMachine()
+			}
 			n.post(func() {
 				p.watch.obstacle = found
 				n.step(engine.PointsAllowed{})
@@ -89,18 +92,13 @@ func (n *node) copyConditions() []api.Condition {
 	if why := n.mayBeCopy(); why != "" {
 		return []api.Condition{{Code: "may-be-copy", Warning: true, Message: why}}
 	}
-	for _, p := range n.points.open {
-		if n.copies.newcomer.Load() && errors.Is(p.watch.obstacle, points.ErrNameInUse) {
-			return []api.Condition{{Code: "may-be-copy", Warning: true, Message: points.ErrNameInUse.Error()}}
-		}
-	}
 	return nil
 }
 
 // holdOwnVote until nothing suggests that this machine is a copy.
 func (n *node) holdOwnVote(objectionsUntil time.Duration) {
 	doubt := n.copies.newcomer.Load() && n.hasDoubt(objectionsUntil)
-	n.step(engine.MayBeCopy{On: doubt})
+	n.step(engine.MayBeCopy{On: doubt, OtherMachine: doubt && n.copies.otherMachine.Load()})
 	if doubt {
 		again := func() { n.holdOwnVote(objectionsUntil) }
 		time.AfterFunc(objectionTime/5, func() { n.post(again) })

@@ -99,7 +99,8 @@ func (n *node) tryPoint(ctx context.Context, s *statepb.State, q *v1.TryPointReq
 	if m == nil {
 		m = s.GetLearners()[n.id.Node]
 	}
-	if m == nil {
+	// A newcomer would take its own look for that of a copy.
+	if m == nil || n.copies.newcomer.Load() && q.GetRegister() == s.GetWitness().GetRaftId() {
 		return &v1.TryPointResponse{Problem: "this node is not in the cluster at the moment"}
 	}
 	look := &witnesspb.Request{Cluster: n.id.ClusterUUID, Register: q.GetRegister(), Node: n.id.Node, RaftId: m.GetRaftId(),

@@ -62,7 +62,12 @@ func (e *Engine) forgetDetaches() {
 }
 
 // mayJoin is E3.
-func (e *Engine) mayJoin() bool { return e.guard.allStopped() || e.comesBack() }
+func (e *Engine) mayJoin() bool {
+	if e.guard.mayBeCopy.OtherMachine && e.outside.apart.counted {
+		return false
+	}
+	return e.guard.allStopped() || e.comesBack()
+}
 
 // comesBack with what it was left running, and the cluster still counts on that.
 func (e *Engine) comesBack() bool {

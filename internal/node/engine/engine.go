@@ -105,8 +105,9 @@ type (
 	}
 	// PointsAllowed: the driver has held requests back from coordination points, and lets them through now.
 	PointsAllowed struct{}
-	// MayBeCopy: while On, this machine does not become its node by its own vote alone.
-	MayBeCopy struct{ On bool }
+	// MayBeCopy: while On, this machine does not become its node by its own vote alone. OtherMachine has run the
+	// node last, so this one's start does not prove that detached groups have ended.
+	MayBeCopy struct{ On, OtherMachine bool }
 	// Protected: guard knows what it has to stop of a group. Err: it could not be told.
 	Protected struct {
 		Group string
@@ -336,7 +337,7 @@ func (e *Engine) take(in Input) {
 	case FromPoint:
 		e.fromPoint(in)
 	case MayBeCopy:
-		e.guard.mayBeCopy = in.On
+		e.guard.mayBeCopy = in
 	case PointsAllowed:
 		for _, v := range e.points.votes() {
 			v.client.Look(e.now) // or they would count as unreachable until the next look

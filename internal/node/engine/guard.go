@@ -24,7 +24,7 @@ type guardInfo struct {
 	connected   bool
 	incarnation uint64 // 0: no Welcome yet
 	rebooted    bool
-	mayBeCopy   bool
+	mayBeCopy   MayBeCopy
 	calls       uint64
 	appended    uint64
 	configured  *guardpb.Configure
@@ -278,7 +278,7 @@ func (e *Engine) register() {
 	if m == nil {
 		return
 	}
-	if g.mayBeCopy && (e.Leader() == "" || e.IsLeader() && state.Voters(e.s) == 1) {
+	if g.mayBeCopy.On && (e.Leader() == "" || e.IsLeader() && state.Voters(e.s) == 1) {
 		// Guard takes no lease before it is registered (L13). Without a leader, the view may be an old one.
 		return
 	}

@@ -94,14 +94,20 @@ func (w *NameWatch) watchDisk(ctx context.Context, d *v1.LockDiskPoint) error {
 	path := DiskPath(d, w.Identity.Node)
 	if w.reading == nil {
 		done := make(chan error, 1)
-		go func() { done <- w.readDisk(ctx, path, d.GetSlot()) }()
+		go func() {
+			err := w.readDisk(ctx, path, d.GetSlot())
+			if errors.Is(err, ErrNameInUse) { // a block that could not be read once looks changed, too
+				err = w.readDisk(ctx, path, d.GetSlot())
+			}
+			done <- err
+		}()
 		w.reading = done
 	}
 	select {
 	case err := <-w.reading:
 		w.reading = nil
 		return err
-	case <-time.After(diskWatch + answerLimit):
+	case <-time.After(2*diskWatch + answerLimit):
 		return fmt.Errorf("%s has not answered in time", path)
 	case <-ctx.Done():
 		return ctx.Err()
