@@ -21,7 +21,7 @@ const objectionTime = 500 * time.Millisecond
 // watchPause comes before each look of a newcomer at a coordination point.
 const watchPause = 2 * time.Second
 
-// mayBeCopy says why this machine must not ask the coordination points; empty: it may.
+// mayBeCopy says why this machine must use neither vote; empty: it may.
 func (n *node) mayBeCopy() string {
 	switch c := &n.copies; {
 	case !c.newcomer.Load():
@@ -76,7 +76,9 @@ func (n *node) watchForCopy(p *openPoint, register uint64) {
 				return
 			}
 			found := watch.Look(p.ctx)
-			if errors.Is(found, points.ErrNameInUse) && n.copies.newcomer.Load() {
+			// A point still shows a machine that was just switched off, when its administrator deletes the file.
+			isNews := errors.Is(found, points.ErrNameInUse) && !errors.Is(obstacle, points.ErrNameInUse)
+			if isNews && n.copies.newcomer.Load() {
 				n.rememberOtherMachine()
 			}
 			n.post(func() {
