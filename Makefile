@@ -33,8 +33,8 @@ console: ## the built files of the web console, which you commit; needs Node.js
 
 console-pictures: ## as root: the pictures of docs/tasks/console.md
 	mkdir -p bin/pictures
-	SCREENSHOTS=$(CURDIR)/bin/pictures $(GO) test -count=1 ./internal/lab -run 'TestConsole$$'
-	cp bin/pictures/console-lost-dark.png bin/pictures/console-switch.png docs/tasks
+	SCREENSHOTS=$(CURDIR)/bin/pictures WHOLE_PAGES=1 $(TESTRUN) -only console-service
+	cp bin/pictures/console-services.png bin/pictures/console-service.png docs/tasks
 
 help: ## this list
 	@awk -F ':.*## ' '/^##@/ { print gap substr($$0, 5); gap = "\n" } \
@@ -179,8 +179,8 @@ test-import-meaning: ## crm_simulate judges the imports of 150 random CIBs, and 
 test-monitors: ## shows crm_mon, pcs, hares and cmviewcl all pairs of troubles
 	$(TESTRUN) -only monitors
 
-test-console: ## a browser goes through the console's actions on storage, replicas, guests and sites
-	$(TESTRUN) -only console-actions
+test-console: ## a browser goes through the console's actions on services, storage, replicas, guests and sites
+	$(TESTRUN) -only console-service,console-actions
 
 ##@ Benchmarks, as root on a quiet machine
 

@@ -8,7 +8,6 @@ package main
 import (
 	"context"
 	"os"
-	"os/signal"
 
 	"golang.org/x/sys/unix"
 
@@ -18,9 +17,10 @@ import (
 )
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), unix.SIGINT, unix.SIGTERM)
+	ctx, stop := kit.UntilSignal(context.Background())
 	streams := kit.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Terminal: kit.IsTerminal(os.Stderr),
 		Width: kit.Columns(os.Stdout), Typed: kit.Typed}
+	kit.Replace = func(program string) { _ = unix.Exec(program, os.Args, os.Environ()) }
 	status := cli.Main(ctx, streams, compat.Arguments(os.Args), commands()...)
 	stop()
 	os.Exit(status)

@@ -23,11 +23,15 @@ var aboutTheProgram = map[string]bool{"heartbeat": true, "on": true, "of": true,
 // named finds what looks like a command line in a text: in a document, what stands in code.
 var named = regexp.MustCompile(`\bholdfast ((?:[a-z][a-z-]*)(?: [a-z][a-z-]*)*)`)
 
+// atAnotherSite stands before a command line that is judged by itself.
+var atAnotherSite = regexp.MustCompile(`\bholdfast site run \S+ `)
+
 // Whatever a message or a document tells people to type exists: the command and its flags.
 func TestCommandsThatAreNamedExist(t *testing.T) {
 	root := commandTree()
 	checked := 0
 	check := func(where, text string) {
+		text = atAnotherSite.ReplaceAllString(text, "holdfast ")
 		for _, at := range named.FindAllStringSubmatchIndex(text, -1) {
 			words := strings.Fields(text[at[2]:at[3]])
 			c, rest := find(root, words)

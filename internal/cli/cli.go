@@ -69,7 +69,7 @@ func rootCommand(a *kit.App, more ...*cobra.Command) *cobra.Command {
 		[]*cobra.Command{
 			a.OperationCommand(), versionCommand(a), setupcmd.Command(a), upgradecmd.Command(a), topcmd.Command(a),
 			guestcmd.Command(a), replicacmd.Command(a), fscmd.Command(a), sitecmd.Command(a),
-			servicecmd.Command(a), vxvm.VxdmpadmCommand(a),
+			servicecmd.Command(a), servicecmd.PoolCommand(a), vxvm.VxdmpadmCommand(a),
 		},
 		clustercmd.Commands(a),
 		groupcmd.Commands(a),
@@ -80,6 +80,7 @@ func rootCommand(a *kit.App, more ...*cobra.Command) *cobra.Command {
 		more,
 	))
 	sortIntoSections(root)
+	handBackToOlder(a, root)
 	askBeforeDangers(a, root)
 	return root
 }

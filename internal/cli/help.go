@@ -10,11 +10,11 @@ import (
 // sections are the headings of the top-level help. Cobra lists every other command under "Additional Commands:".
 // Scripts find commands by the end of the heading, so each ends alike.
 var sections = []struct{ title, commands string }{
-	{"Status", "status console top explain map events simulate operation doctor metrics support-bundle"},
+	{"Status", "status condition console top explain map events simulate operation doctor metrics support-bundle"},
 	{"Configuration", "setup upgrade apply diff export config import user notifier compat"},
 	{"Service", "service group resource type package signal guest"},
 	{"Cluster", "cluster site node link quorum lockdisk fence"},
-	{"Storage", "disk dg volume plex volset fs snapshot replica path task inspect"},
+	{"Storage", "pool disk dg volume plex volset fs snapshot replica path task inspect"},
 	{"Daemon", "guard clusterd volumed vold iod arbiter"},
 }
 

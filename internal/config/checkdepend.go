@@ -72,7 +72,8 @@ func offline(d *v1.GroupDependency) bool { return d.GetCategory() == v1.GroupDep
 
 // local says that both run on the same node, remote that they must not.
 func local(d *v1.GroupDependency) bool {
-	return !offline(d) && (d.GetLocation() == v1.GroupDependency_LOCAL || d.GetLocation() == v1.GroupDependency_LOCATION_UNSPECIFIED)
+	return !offline(d) && (d.GetLocation() == v1.GroupDependency_LOCAL ||
+		d.GetLocation() == v1.GroupDependency_LOCATION_UNSPECIFIED)
 }
 
 func apart(d *v1.GroupDependency) bool {
@@ -100,10 +101,13 @@ func words(d *v1.GroupDependency) string {
 func (w *web) legal(g *v1.Group, i int, d *v1.GroupDependency) {
 	c, at, child := w.c, w.at(g, d), w.groups[d.GetGroup()]
 	hard := d.GetRigidity() == v1.GroupDependency_HARD
-	first := slices.IndexFunc(g.GetDependsOn(), func(o *v1.GroupDependency) bool { return o.GetGroup() == d.GetGroup() })
+	first := slices.IndexFunc(g.GetDependsOn(), func(o *v1.GroupDependency) bool {
+		return o.GetGroup() == d.GetGroup()
+	})
 	switch {
 	case d.GetGroup() == "":
-		c.fault(w.paths[g.GetName()].Object("dependsOn", protoyaml.ElementName("", i)).Field("group"), "is missing", "write the name of the group that must be online first")
+		c.fault(w.paths[g.GetName()].Object("dependsOn", protoyaml.ElementName("", i)).Field("group"), "is missing",
+			"write the name of the group that must be online first")
 		return
 	case d.GetGroup() == g.GetName():
 		c.fault(at, "it depends on itself", "remove it")
@@ -120,18 +124,23 @@ func (w *web) legal(g *v1.Group, i int, d *v1.GroupDependency) {
 	}
 	if offline(d) {
 		if l := d.GetLocation(); l != v1.GroupDependency_LOCATION_UNSPECIFIED && l != v1.GroupDependency_LOCAL {
-			c.fault(at.Field("location"), "of an offline dependency can only be local", "write location: local: the child must not run where the parent does")
+			c.fault(at.Field("location"), "of an offline dependency can only be local",
+				"write location: local: the child must not run where the parent does")
 		}
 		if d.GetRigidity() != v1.GroupDependency_RIGIDITY_UNSPECIFIED {
-			c.fault(at.Field("rigidity"), "has no meaning with category: offline: there is nothing that could fault", "remove the line")
+			c.fault(at.Field("rigidity"), "has no meaning with category: offline: there is nothing that could fault",
+				"remove the line")
 		}
 		return
 	}
 	switch {
 	case hard && (!local(d) || many(g) || many(child)):
-		c.fault(at.Field("rigidity"), "can be hard only with online local, between groups that run on one node at a time", "write rigidity: firm or soft")
+		c.fault(at.Field("rigidity"),
+			"can be hard only with online local, between groups that run on one node at a time",
+			"write rigidity: firm or soft")
 	case local(d) && many(g) && !many(child):
-		c.fault(at.Field("location"), fmt.Sprintf("can't be local: %s runs on several nodes, and %s on one of them", g.GetName(), child.GetName()), "write location: global or remote")
+		c.fault(at.Field("location"), fmt.Sprintf("can't be local: %s runs on several nodes, and %s on one of them",
+			g.GetName(), child.GetName()), "write location: global or remote")
 	case !local(d) && d.GetLocation() != v1.GroupDependency_GLOBAL && many(g) && many(child):
 		c.fault(at.Field("location"), fmt.Sprintf("can only be local or global: %s and %s both run on several nodes",
 			g.GetName(), child.GetName()), "write location: local")
@@ -158,7 +167,8 @@ func (w *web) sites(at protoyaml.Path, parent, child *v1.Group) {
 		}
 	}
 	if !common {
-		w.c.fault(at.Field("location"), fmt.Sprintf("is site, but %s and %s have no nodes at the same site", parent.GetName(), child.GetName()), "change a systemList, or write location: global")
+		w.c.fault(at.Field("location"), fmt.Sprintf("is site, but %s and %s have no nodes at the same site",
+			parent.GetName(), child.GetName()), "change a systemList, or write location: global")
 	}
 }
 
@@ -166,7 +176,9 @@ func (w *web) sites(at protoyaml.Path, parent, child *v1.Group) {
 func (w *web) exclusion(g *v1.Group, d *v1.GroupDependency) bool {
 	child := w.groups[d.GetGroup()]
 	return offline(d) && child != g && g.GetPackage() != nil && child.GetPackage() != nil &&
-		slices.ContainsFunc(child.GetDependsOn(), func(o *v1.GroupDependency) bool { return offline(o) && o.GetGroup() == g.GetName() })
+		slices.ContainsFunc(child.GetDependsOn(), func(o *v1.GroupDependency) bool {
+			return offline(o) && o.GetGroup() == g.GetName()
+		})
 }
 
 // cycles reports each knot of groups that depend on each other, by one of its cycles.
@@ -189,7 +201,8 @@ func (w *web) cycles() {
 				for _, n := range cycle {
 					w.wrong[n] = true
 				}
-				w.c.fault(w.at(g, d), "dependencies form a cycle: "+strings.Join(cycle, " depends on "), "remove one of them: none of these groups could ever be the first to start")
+				w.c.fault(w.at(g, d), "dependencies form a cycle: "+strings.Join(cycle, " depends on "),
+					"remove one of them: none of these groups could ever be the first to start")
 				return true
 			case mark[next] == unseen && visit(next):
 				return true
@@ -227,13 +240,17 @@ func (w *web) visit(name string) {
 			continue
 		}
 		if w.depth[child] == MaxDependencyDepth {
-			w.report(g, d, fmt.Sprintf("makes a chain of %d groups that depend on each other", MaxDependencyDepth+1), fmt.Sprintf("let it have at most %d", MaxDependencyDepth))
+			w.report(g, d, fmt.Sprintf("makes a chain of %d groups that depend on each other", MaxDependencyDepth+1),
+				fmt.Sprintf("let it have at most %d", MaxDependencyDepth))
 			continue
 		}
 		if local(d) {
-			left := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return !slices.Contains(w.nodes[child], n) })
+			left := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool {
+				return !slices.Contains(w.nodes[child], n)
+			})
 			if len(left) == 0 && len(nodes) > 0 && len(w.nodes[child]) > 0 {
-				w.report(g, d, fmt.Sprintf("can never hold: %s could run on %s, and %s only on %s", name, strings.Join(nodes, ", "), child, strings.Join(w.nodes[child], ", ")),
+				w.report(g, d, fmt.Sprintf("can never hold: %s could run on %s, and %s only on %s",
+					name, strings.Join(nodes, ", "), child, strings.Join(w.nodes[child], ", ")),
 					"give both systemLists a node in common, or write location: global")
 				continue
 			}
@@ -266,14 +283,16 @@ func (w *web) contradictions(g *v1.Group) {
 			if !apart(d) || !slices.Contains(w.beside[name], other) || many(w.groups[other]) || w.wrong[name] {
 				continue
 			}
-			at, problem := d, fmt.Sprintf("can never hold: it is %s, but %s must run where %s runs", words(d), other, name)
+			at, problem := d, fmt.Sprintf("can never hold: it is %s, but %s must run where %s runs",
+				words(d), other, name)
 			if h != name {
 				// Said at the local dependency that brings it in.
 				i := slices.IndexFunc(g.GetDependsOn(), func(d *v1.GroupDependency) bool {
 					return local(d) && slices.Contains(w.beside[d.GetGroup()], h)
 				})
 				at = g.DependsOn[i]
-				problem = fmt.Sprintf("can never hold: %s and %s must run where %s runs, but %s depends on %s %s", h, other, name, h, other, words(d))
+				problem = fmt.Sprintf("can never hold: %s and %s must run where %s runs, but %s depends on %s %s",
+					h, other, name, h, other, words(d))
 			}
 			w.report(g, at, problem, "remove one of these dependencies, or write another location")
 		}
@@ -298,7 +317,8 @@ func (w *web) cornered(g *v1.Group) {
 		})
 		if len(left) == 0 && len(w.nodes[name]) > 0 && len(child.GetSystemList()) > 0 {
 			w.report(g, d, fmt.Sprintf("can never hold: it is %s, and %s has no other nodes than those of %s (%s)",
-				words(d), name, d.GetGroup(), strings.Join(child.GetSystemList(), ", ")), "list another node in one of the systemLists")
+				words(d), name, d.GetGroup(), strings.Join(child.GetSystemList(), ", ")),
+				"list another node in one of the systemLists")
 		}
 	}
 }
@@ -315,13 +335,14 @@ func (w *web) together(g *v1.Group) {
 	}
 	if why := w.c.nowhere(demandOf(all...), w.nodes[name]); why != "" && len(w.nodes[name]) > 0 {
 		i := slices.IndexFunc(g.GetDependsOn(), local)
-		w.report(g, g.DependsOn[i], fmt.Sprintf("can never hold: there is no room on one node for %s: %s", strings.Join(w.beside[name], " and "), why),
+		w.report(g, g.DependsOn[i], fmt.Sprintf("can never hold: there is no room on one node for %s: %s",
+			strings.Join(w.beside[name], " and "), why),
 			"write more under limits: or capacity: of a node, or declare less")
 	}
 }
 
 // lintDependencies notes what will disappoint.
-func lintDependencies(groups map[string]*v1.Group, p protoyaml.Path, g *v1.Group, note func(p protoyaml.Path, problem, fix string)) {
+func lintDependencies(groups map[string]*v1.Group, p protoyaml.Path, g *v1.Group, note noter) {
 	for _, d := range g.GetDependsOn() {
 		child := groups[d.GetGroup()]
 		at := p.Object("dependsOn", d.GetGroup())
@@ -329,7 +350,8 @@ func lintDependencies(groups map[string]*v1.Group, p protoyaml.Path, g *v1.Group
 			continue
 		}
 		if len(g.GetAutoStartList()) > 0 && len(child.GetAutoStartList()) == 0 && g.GetPackage() == nil {
-			note(at, fmt.Sprintf("is not started by itself (no autoStartList), so neither will %s be", g.GetName()), "write an autoStartList for "+d.GetGroup())
+			note.choice(at, fmt.Sprintf("is not started by itself (no autoStartList), so neither will %s be",
+				g.GetName()), "write an autoStartList for "+d.GetGroup())
 		}
 		if !local(d) {
 			continue

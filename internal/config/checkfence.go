@@ -178,7 +178,7 @@ func hasKey[V any](m map[string]V, k string) bool {
 	return ok
 }
 
-func lintFencing(cfg *v1.Configuration, types map[string]*v1.ResourceType, note func(p protoyaml.Path, problem, fix string)) {
+func lintFencing(cfg *v1.Configuration, types map[string]*v1.ResourceType, note noter) {
 	cl := cfg.GetCluster()
 	p := objectPath(KindCluster, "", 0)
 	rule := cl.GetPreferredFencing()

@@ -102,7 +102,7 @@ func (c *checker) room(p protoyaml.Path, g *v1.Group) {
 }
 
 // lintPlacement notes policies that have nothing to go by, or that work against each other.
-func lintPlacement(cfg *v1.Configuration, p protoyaml.Path, g *v1.Group, note func(p protoyaml.Path, problem, fix string)) {
+func lintPlacement(cfg *v1.Configuration, p protoyaml.Path, g *v1.Group, note noter) {
 	nodes := slices.DeleteFunc(slices.Clone(cfg.GetNodes()), func(n *v1.Node) bool { return !slices.Contains(g.GetSystemList(), n.GetName()) })
 	var sites, bounded []string
 	for _, n := range nodes {

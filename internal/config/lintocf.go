@@ -12,7 +12,7 @@ import (
 // lintUnfencedAgents finds a group that starts elsewhere on time alone, though an OCF agent of it may write shared
 // data. Earlier imports made such groups. An agent that is not known counts only in a cluster that has fence devices.
 func lintUnfencedAgents(cfg *v1.Configuration, types map[string]*v1.ResourceType, p protoyaml.Path, g *v1.Group,
-	note func(p protoyaml.Path, problem, fix string)) {
+	note noter) {
 	decided := g.GetTakeover() != v1.Takeover_TAKEOVER_UNSPECIFIED || state.SharesData(types, g) != nil
 	if decided || g.GetParallel() || len(g.GetSystemList()) < 2 {
 		return

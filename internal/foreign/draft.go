@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/base/source"
 	"github.com/holdfast-ha/holdfast/internal/config"
@@ -62,7 +63,7 @@ func (d *Draft) Optional(path protoyaml.Path, retract func(problem string)) {
 // Hold freezes a group (I3). The first reason stays.
 func (d *Draft) Hold(group, reason string) {
 	if d.held[group] == "" {
-		d.held[group] = source.Printable(reason)
+		d.held[group] = printable.Line(reason)
 	}
 }
 

@@ -1,7 +1,6 @@
 package foreign
 
 import (
-	"regexp"
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
@@ -18,11 +17,6 @@ var (
 	oldDevice = Warning.Topic("This still names a device in /dev/vx, which goes away with VxVM",
 		"A program used the volume directly", "Write /dev/holdfast/GROUP/VOLUME, also in the program's own files")
 )
-
-// asBefore matches the remarks of apply that were just as true of the old cluster. All others are warnings.
-var asBefore = regexp.MustCompile(`^(has (one link|one node|no resources|no critical resource)|` +
-	`has no effect: (autoStart is false|there are no attempts|no group depends)|has all nodes of systemList|` +
-	`is not started by itself|does not notice when the cable)`)
 
 // lint reports what apply would note about the imported objects.
 func (d *Draft) lint(merged *v1.Configuration, types []*v1.ResourceType) {
@@ -52,7 +46,7 @@ func (d *Draft) lint(merged *v1.Configuration, types []*v1.ResourceType) {
 			t = neverMounted
 			_, group, _ := strings.Cut(object, " ")
 			d.Hold(group, "it can't mount a file system")
-		case asBefore.MatchString(f.Problem):
+		case f.Choice: // it was just as true of the old cluster
 			t.Severity = Note
 		}
 		d.Report.Add(d.origin(f.Path), object, rest, t)

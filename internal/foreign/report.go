@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/source"
 )
 
@@ -42,7 +43,7 @@ func (s Severity) Topic(effect, meant, nearest string) Topic { return Topic{s, e
 func (t Topic) With(args ...any) Topic {
 	for _, text := range []*string{&t.Effect, &t.Meant, &t.Nearest} {
 		if strings.Contains(*text, "%[") {
-			*text = source.Printable(fmt.Sprintf(*text, args...))
+			*text = printable.Line(fmt.Sprintf(*text, args...))
 		}
 	}
 	return t
@@ -77,7 +78,7 @@ type Report struct {
 
 // Add notes a finding, once.
 func (r *Report) Add(at source.Pos, object, what string, t Topic) {
-	f := Finding{At: at, Object: source.Printable(object), What: source.Printable(source.Clip(what)), Topic: t}
+	f := Finding{At: at, Object: printable.Line(object), What: printable.Line(source.Clip(what)), Topic: t}
 	if r.seen == nil {
 		r.seen = map[Finding]bool{}
 	}

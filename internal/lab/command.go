@@ -42,7 +42,8 @@ and links between nodes can be cut. Without root the nodes are plain processes
 on loopback addresses.
 
 Nodes do not look at the disks of this machine or of other labs. They find the
-loop devices of files in the lab's directory, and disks that a command names.`,
+loop devices of files in the lab's directory, and disks that a command names.
+Those of files in own/NODE there are the local disks of that node.`,
 		Example: `  holdfast lab up
   eval "$(holdfast lab env n1)"
   holdfast status

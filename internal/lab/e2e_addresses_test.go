@@ -45,9 +45,9 @@ func moveLinks(links string) string {
 		$holdfast apply -f -`
 }
 
-// linksUp waits until a cluster has all its links.
+// linksUp waits until the first node, which takes the changes, has all its links.
 func linksUp(ctx context.Context, l *Lab) error {
-	_, err := l.AwaitStatus(ctx, func(st *v1.StatusResponse) string {
+	_, err := l.AwaitStatus(ctx, saidBy(l.Nodes()[0], func(st *v1.StatusResponse) string {
 		for _, n := range st.GetNodes() {
 			for _, state := range n.GetLinkStates() {
 				if state != v1.LinkState_LINK_STATE_UP {
@@ -56,7 +56,7 @@ func linksUp(ctx context.Context, l *Lab) error {
 			}
 		}
 		return ""
-	})
+	}))
 	return err
 }
 

@@ -61,12 +61,6 @@ const consoleDomain = `<domain type="qemu"><name>wiki</name><memory unit="MiB">3
 <devices><disk type="file" device="disk"><source file="%s"/><target dev="hda"/></disk>
 <console type="pty"/><graphics type="vnc"><listen type="socket" socket="%s"/></graphics></devices></domain>`
 
-// slowStopper does not end while its node has the file /run/hold.
-const slowStopper = `#!/bin/sh
-trap 'while [ -e /run/hold ]; do sleep 0.1; done; exit' TERM
-while :; do sleep 1000 & wait; done
-`
-
 const talker = `#!/bin/sh
 printf '<img src=x> \033[31mred PASSWORD=tiger\n'
 while sleep 1000; do :; done

@@ -35,8 +35,9 @@ func (f *flows) group(t *testing.T, name, more, limits string, resources ...stri
 	if len(resources) == 0 {
 		resources = []string{"r"}
 	}
+	// A slow shell must not pass for one that hangs. A flow that waits for a timeout sets a shorter one.
 	for key, value := range map[string]string{"monitorInterval": "100ms", "offlineMonitorInterval": "100ms", "restartLimit": "0",
-		"onlineTimeout": "1s", "offlineTimeout": "1s", "cleanTimeout": "1s", "monitorTimeout": "300ms"} {
+		"onlineTimeout": "5s", "offlineTimeout": "5s", "cleanTimeout": "5s", "monitorTimeout": "5s"} {
 		if !strings.Contains(limits, key) {
 			limits += ", " + key + ": " + value
 		}
@@ -61,9 +62,7 @@ func (f *flows) group(t *testing.T, name, more, limits string, resources ...stri
 	}
 	x := &flow{f, t, name}
 	x.do("apply", "-f", file)
-	x.is("probed", func(g *v1.GroupInfo) bool { // before that an operation is refused
-		return !slices.ContainsFunc(g.GetNodes(), func(n *v1.GroupOnNodeInfo) bool { return !n.GetProbed() })
-	})
+	x.is("probed", isProbed) // before that an operation is refused
 	return x
 }
 
@@ -114,13 +113,13 @@ func (x *flow) run(node string, argv ...string) {
 	}
 }
 
-// is waits until what is said of the group holds.
+// is waits until what the node of the commands says of the group holds.
 func (x *flow) is(what string, ok func(*v1.GroupInfo) bool) {
 	x.t.Helper()
 	var last *v1.GroupInfo
 	ctx, cancel := context.WithTimeout(x.ctx, patience)
 	defer cancel()
-	_, err := x.AwaitStatus(ctx, func(st *v1.StatusResponse) string {
+	_, err := x.AwaitStatus(ctx, saidBy("n3", func(st *v1.StatusResponse) string {
 		for _, g := range st.GetGroups() {
 			if g.GetName() == x.name {
 				if last = g; ok(g) {
@@ -129,7 +128,7 @@ func (x *flow) is(what string, ok func(*v1.GroupInfo) bool) {
 			}
 		}
 		return x.name + " is not " + what
-	})
+	}))
 	if err != nil {
 		x.t.Fatalf("%v; last seen: %v", err, last)
 	}
@@ -157,6 +156,17 @@ func (x *flow) started(r, want string) {
 	x.t.Helper()
 	if got := x.starts(r); got != want {
 		x.t.Errorf("%s-%s was started on %q, not on %q", x.name, r, got, want)
+	}
+}
+
+// restarted waits until a resource is there for the second time. A start is noted before it has its effect, and the
+// status may still be that of the first one.
+func (x *flow) restarted(node, r string) {
+	x.t.Helper()
+	for end := time.Now().Add(patience); x.starts(r) != node+" "+node || !x.exists(node, r); {
+		if time.Now().After(end) || retry.Sleep(x.ctx, 20*time.Millisecond) != nil {
+			x.t.Fatalf("%s-%s is not back on %s; it was started on %q", x.name, r, node, x.starts(r))
+		}
 	}
 }
 
@@ -222,10 +232,7 @@ func flowFault(t *testing.T, f *flows) {
 	x.online("n1")
 	x.die("n1", "r")
 	x.event("resource.online", "fault-r")
-	for end := time.Now().Add(patience); x.starts("r") != "n1 n1" && time.Now().Before(end); {
-		s := retry.Sleep(x.ctx, 20*time.Millisecond)
-		x.must(s)
-	}
+	x.restarted("n1", "r")
 	x.online("n1")
 	x.die("n1", "r")
 	x.online("n2")
@@ -238,7 +245,7 @@ func flowFault(t *testing.T, f *flows) {
 
 // Online hangs, is killed and cleaned up after, and the group moves.
 func flowOnlineHangs(t *testing.T, f *flows) {
-	x := f.group(t, "ohang", "", "")
+	x := f.group(t, "ohang", "", ", onlineTimeout: 2s")
 	x.behave("r.start.hang.n1")
 	x.do("group", "online", "ohang", "--no-wait")
 	x.online("n2")
@@ -272,18 +279,12 @@ func flowCleanFails(t *testing.T, f *flows) {
 
 // So many monitors in a row that hang are a fault.
 func flowMonitorHangs(t *testing.T, f *flows) {
-	x := f.group(t, "mhang", auto, ", faultOnMonitorTimeouts: 2")
+	x := f.group(t, "mhang", auto, ", faultOnMonitorTimeouts: 2, monitorTimeout: 1s")
 	x.online("n1")
 	x.behave("r.monitor.hang.n1")
-	x.heal2(t, "r.monitor.hang.n1", func() { x.event("resource.faulted", "n1") })
+	x.event("resource.faulted", "n1")
+	x.heal("r.monitor.hang.n1")
 	x.online("n2")
-}
-
-// heal2 heals once wait has returned: clean needs a monitor that answers.
-func (x *flow) heal2(t *testing.T, how string, wait func()) {
-	t.Helper()
-	time.AfterFunc(1500*time.Millisecond, func() { _ = os.Remove(filepath.Join(x.dir, x.name+"-"+how)) })
-	wait()
 }
 
 // Nobody cleans or restarts; the resource waits for a person.
@@ -304,9 +305,7 @@ func flowGroupRetries(t *testing.T, f *flows) {
 	x := f.group(t, "retry", auto+"\nonlineRetryLimit: 1", "")
 	x.online("n1")
 	x.die("n1", "r")
-	for end := time.Now().Add(patience); x.starts("r") != "n1 n1" && time.Now().Before(end); {
-		x.must(retry.Sleep(x.ctx, 20*time.Millisecond))
-	}
+	x.restarted("n1", "r")
 	x.online("n1")
 	x.die("n1", "r")
 	x.online("n2")
@@ -387,12 +386,13 @@ func flowEngineDies(t *testing.T, f *flows) {
 	x.behave("r.start.hang.n1")
 	x.do("group", "online", "dies", "--node", "n1", "--no-wait")
 	x.state(v1.GroupState_GROUP_STATE_STARTING)
+	x.hanging("r.start")
+	x.heal("r.start.hang.n1") // now, or the next engine's start might hang too
 	n, _, err := x.KillProcesses("n1", isDaemon("clusterd"))
 	x.must(err)
 	if n == 0 { // for a moment there are two: one is about to become a program of a resource
 		t.Fatalf("%d processes of clusterd", n)
 	}
-	x.heal("r.start.hang.n1")
 	x.online("n1")
 	x.started("r", "n1")
 }

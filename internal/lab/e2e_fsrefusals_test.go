@@ -35,6 +35,7 @@ func (s fsSite) refusedUnmounts() {
 	server := s.whole()
 	for _, location := range []string{"local", "global"} {
 		s.applyText("n1", fmt.Sprintf(fsUserGroup, server, location, s.Dir()))
+		s.awaitProbed("n1", "app")
 		s.awaitCLI("n1", "online", "group", "online", "app")
 		s.declines("fs unmount data/home", "app requires it")
 		if _, mounting := s.server("n1"); len(mounting) != 3 {

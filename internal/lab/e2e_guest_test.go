@@ -208,8 +208,7 @@ func TestGuestsAreFollowedAndEvacuated(t *testing.T) {
 	disk := filepath.Join(f.Dir(), "disk.raw")
 	f.must(os.WriteFile(disk, make([]byte, 1<<20), 0o600))
 	f.apply("Disks: '"+disk+",readonly'", "", all...)
-	_, err := f.AwaitSettled(f.ctx)
-	f.must(err)
+	f.awaitSettledOn("n1")
 	const dir = "/run/holdfast/guests/a-vm"
 	stream := "unix:" + filepath.Join(f.Dir(), "s")
 	argv := append(commandLineOf(f.processes("n1", "a")[0]), "-incoming", stream)

@@ -35,9 +35,9 @@ resources:
 - {name: box, type: Libvirt, attributes: {Domain: box, StopWait: 0s, MigrateURI: "qemu+unix:///system"}}
 `
 
-// manualsBlock returns the first block of code after a text of the page on guests' firmware.
+// manualsBlock returns the first block of code after a text of the page on guests.
 func (s hostSite) manualsBlock(after, language string) string {
-	page, err := os.ReadFile("../../docs/tasks/guest-firmware.md")
+	page, err := os.ReadFile("../../docs/tasks/virtual-machines.md")
 	s.must(err)
 	_, rest, _ := strings.Cut(string(page), after)
 	_, rest, found := strings.Cut(rest, "```"+language+"\n")

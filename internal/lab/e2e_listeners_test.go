@@ -81,9 +81,15 @@ func greets(hello *peerpb.Hello) func(*tls.Conn) error {
 
 // isAwaited is for servers that hang up on a wrong client, and wait for a right one, or greet it.
 func isAwaited(c *tls.Conn) error {
-	_ = c.SetReadDeadline(time.Now().Add(2 * time.Second))
-	if _, err := c.Read(make([]byte, 1)); err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("it does not wait: %w", err)
+	for range 4 { // a machine that stands still uses up only one of these times
+		_ = c.SetReadDeadline(time.Now().Add(500 * time.Millisecond))
+		_, err := c.Read(make([]byte, 1))
+		if err == nil {
+			return nil
+		}
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			return fmt.Errorf("it does not wait: %w", err)
+		}
 	}
 	return nil
 }

@@ -29,8 +29,8 @@ func TestMonitoring(t *testing.T) {
 	if _, err := s.Output(s.ctx, "n1", s.rec.Binary, "volume", "stop", "data/none"); err == nil {
 		t.Error("a volume that is not there was stopped")
 	}
-	has(s.awaitCLI("n1", "VolumeService/Stop volume data/none failed: ", "events"),
-		"from n1: VolumeService/Create group data, name db, size 1048576")
+	has(s.awaitCLI("n1", "could not stop the volume data/none: ", "events"),
+		"created the volume data/db (size 1048576")
 
 	inside, failed := s.Output(s.ctx, "n1", s.rec.Binary, "metrics")
 	s.must(failed)
@@ -53,7 +53,7 @@ func TestMonitoring(t *testing.T) {
 	s.cli("n1", "support-bundle", bundle, "--state-dir", stateDir)
 	all, err := exec.CommandContext(s.ctx, "tar", "-xzOf", bundle).Output()
 	s.must(err)
-	has(string(all), "PGPASSWORD=HIDDEN-SECRET", "restrictGroupAdministrators: true", "VolumeService/Create", "raft.db")
+	has(string(all), "PGPASSWORD=HIDDEN-SECRET", "restrictGroupAdministrators: true", "created the volume", "raft.db")
 	for _, unwanted := range []string{"tiger", "PRIVATE KEY", "HF1001", "HF4001"} { // or a command has failed
 		if at := strings.Index(string(all), unwanted); at >= 0 {
 			t.Errorf("the bundle has %.400s", all[max(0, at-200):])

@@ -102,6 +102,7 @@ resources:
   requires: [disk]
 `, d.dev, writer), 0o600))
 	d.s.cli("n1", "apply", "-f", file)
+	d.s.awaitProbed("n1", "data")
 	d.s.cli("n1", "group", "online", "data")
 	return d.s.await("data", "")
 }

@@ -20,6 +20,7 @@ func TestStandbyNeedsTheDisks(t *testing.T) {
 	s.holdfast("n1", fmt.Sprintf("apply -f - <<<'%s'", `{kind: Group, name: own, systemList: [n1, n2],
 		dependsOn: [{group: cvm, location: local, rigidity: firm}],
 		resources: [{name: own-disks, type: DiskGroup, attributes: {DiskGroup: own}}]}`))
+	s.awaitProbed("n1", "own")
 	s.holdfast("n1", "group online own --node n1")
 	says := func(words string) {
 		s.eventually("the drill says: "+words, func() bool {

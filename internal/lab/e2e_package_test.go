@@ -38,9 +38,7 @@ services:
 	// A service dies, is restarted as often as it may be, and then the package moves; its node stays disabled.
 	s.killTwice("n1", "pack", isService)
 	at("n2", "n1")
-	if out := s.cli("n3", "explain", "group", "pack"); !strings.Contains(out, "holdfast group enable pack --node n1") {
-		t.Errorf("the explanation does not say how it may run on n1 again:\n%s", out)
-	}
+	s.awaitCLI("n3", "holdfast group enable pack --node n1", "explain", "group", "pack")
 	s.cli("n3", "package", "enable", "pack", "--node", "n1")
 
 	// Its address is restored three times. Then it moves, and the first node that may run it is n1 again.
@@ -100,7 +98,7 @@ func TestMoreFlows(t *testing.T) {
 
 // Offline hangs, is killed and cleaned up after.
 func flowOfflineHangs(t *testing.T, f *flows) {
-	x := f.group(t, "offh", auto, "")
+	x := f.group(t, "offh", auto, ", offlineTimeout: 1s")
 	x.online("n1")
 	x.behave("r.stop.hang.n1")
 	x.do("group", "switch", "offh", "--to", "n2")
@@ -115,7 +113,11 @@ func flowConfInterval(t *testing.T, f *flows) {
 	x := f.group(t, "conf", auto, ", restartLimit: 1, confInterval: 200ms")
 	x.online("n1")
 	for _, want := range []string{"n1 n1", "n1 n1 n1", "n1 n1 n1 n1"} {
-		x.must(retry.Sleep(x.ctx, time.Second)) // longer than the interval, which is what this is about
+		x.is("there on n1", func(*v1.GroupInfo) bool { return x.exists("n1", "r") }) // a start is noted before that
+		// Longer than the interval, which is what this is about. A machine that stands still uses up only one pause.
+		for range 10 {
+			x.pause(100 * time.Millisecond)
+		}
 		x.die("n1", "r")
 		for end := time.Now().Add(patience); x.starts("r") != want && time.Now().Before(end); {
 			x.must(retry.Sleep(x.ctx, 20*time.Millisecond))
@@ -183,7 +185,8 @@ func flowResourceTriggers(t *testing.T, f *flows) {
 	x := f.group(t, "told", auto+f.hooks(t, "resrestart", "resnotoff", "violation"), ", restartLimit: 1")
 	x.online("n1")
 	x.die("n1", "r")
-	x.said("resrestart", "n1")
+	x.said("resrestart", "n1") // as the restart begins
+	x.restarted("n1", "r")
 	x.online("n1")
 	x.rise("n2", "r")
 	x.said("violation", "n2")

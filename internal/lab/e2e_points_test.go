@@ -60,6 +60,16 @@ func (s *site) takeover(what string, losers []string, bound time.Duration, fault
 	return s.taken(what, at, losers, bound)
 }
 
+// powerCut is takeover for a node that loses its power. The lab first cuts its links, and no daemon has a part in how
+// long that takes.
+func (s *site) powerCut(what, node string) string {
+	s.t.Helper()
+	at, err := s.Kill(node)
+	s.must(err)
+	cutting := time.Duration(s.killedAt.Load()) - at
+	return s.taken(what, at, []string{node}, cutting+goneAtOnce)
+}
+
 // taken waits until somebody else than the losers serves, and checks by the
 // word of its processes when the service of the losers ended.
 func (s *site) taken(what string, at time.Duration, losers []string, bound time.Duration) string {
@@ -173,7 +183,7 @@ func (s *site) onFollower() (active, leader string) {
 func (s *site) losses() {
 	s.t.Helper()
 	active := s.whole()
-	s.takeover("power", []string{active}, goneAtOnce, func() (time.Duration, error) { return s.Kill(active) })
+	s.powerCut("power", active)
 	s.rejoins("a node has power again", func() error { return s.Start(active) })
 
 	// The other one is missed by nobody.
@@ -236,25 +246,16 @@ func (s *site) lostPoint(point string, lose, find func() error) {
 	s.must(err)
 	gone := s.awaitGone(active, fault)
 	s.t.Logf("%s and a node are lost: stopped after %v", point, gone-fault)
-	s.says(active, "coordination point", "status")
-	s.says(active, "no quorum", "explain", "group", defaultGroup)
-	s.says(active, point, "quorum", "show")
+	// Guard stops the service without clusterd, which may hear of it later.
+	s.awaitWords(active, "status", "coordination point")
+	s.awaitWords(active, "explain group "+defaultGroup, "no quorum")
+	s.awaitWords(active, "quorum show", point)
 	// With the point it can know.
 	s.must(find())
 	if now := s.steady(); now != active {
 		s.t.Errorf("after the return of %s %s serves, not %s", point, now, active)
 	}
 	s.rejoins("the node is back too", func() error { return s.Start(other) })
-}
-
-// says checks that a command says something, whatever its exit status.
-func (s *site) says(node, what string, command ...string) {
-	s.t.Helper()
-	cmd, err := s.Lab.cli(s.ctx, node, command...)
-	s.must(err)
-	if out, _ := cmd.CombinedOutput(); !strings.Contains(string(out), what) {
-		s.t.Errorf("holdfast %s does not say %q:\n%s", strings.Join(command, " "), what, out)
-	}
 }
 
 func TestTwoNodesAndLockDisk(t *testing.T) {
@@ -269,7 +270,7 @@ func TestTwoNodesAndThreePoints(t *testing.T) {
 	active := s.whole()
 	_, err := s.Kill("a2")
 	s.must(err)
-	now := s.takeover("power and one point", []string{active}, goneAtOnce, func() (time.Duration, error) { return s.Kill(active) })
+	now := s.powerCut("power and one point", active)
 	s.rejoins("both are back", func() error { return errors.Join(s.Start(active), s.Start("a2")) })
 	_, err = s.CutDisk("d1", s.Nodes()...)
 	s.must(err)
@@ -306,7 +307,9 @@ func TestHalfTheNodesReturn(t *testing.T) {
 		s.must(err)
 	}
 	s.must(s.Start("n2"))
-	for _, verdict := range []string{"failed: groups are not started", "degraded: node n1 has failed"} {
+	for _, verdict := range []string{
+		"failed: no group is online; groups are not started", "degraded: all groups are online, but node n1 has failed",
+	} {
 		s.must(s.awaitOutput(s.ctx, "n2", verdict, 1, s.rec.Binary, "status"))
 	}
 	if s.steady() != "n2" {

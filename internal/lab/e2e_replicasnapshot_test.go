@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 )
 
-// fireDrill mounts a copy of the database's volume at the standby site, as docs/tasks/replica-cluster.md says.
+// fireDrill mounts a copy of the database's volume at the standby site, as docs/reference/sites.md says.
 func (l *siteLab) fireDrill(ctx context.Context) error {
 	west := l.standby
 	node, err := west.serving(ctx, replicationGroup)

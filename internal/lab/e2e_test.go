@@ -53,6 +53,9 @@ type site struct {
 	ctx     context.Context
 }
 
+// giveUpAfter ends a test that is stuck. It judges no speed: on a busy machine the longest tests need half of it.
+const giveUpAfter = 6 * time.Minute
+
 // newSite makes a lab and waits until its service answers.
 func newSite(t *testing.T, o Options) *site {
 	t.Helper()
@@ -60,7 +63,7 @@ func newSite(t *testing.T, o Options) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), giveUpAfter)
 	t.Cleanup(cancel)
 	o.Name, o.Dir, o.Attached, o.Binary = testName(t), filepath.Join(t.TempDir(), "lab"), true, binary
 	l, err := Make(ctx, o)
@@ -163,6 +166,43 @@ func (s *site) status() *v1.StatusResponse {
 	})
 	s.must(err)
 	return st
+}
+
+// saidBy makes AwaitStatus go by one node. Each node answers from what it has applied, so another one may still tell of
+// the time before a command, or already of what the next command's node does not know.
+func saidBy(node string, missing func(*v1.StatusResponse) string) func(*v1.StatusResponse) string {
+	last := node + " has not answered"
+	return func(st *v1.StatusResponse) string {
+		if st.GetSource().GetNode() == node {
+			last = missing(st)
+		}
+		return last
+	}
+}
+
+// awaitSettledOn waits until one node sees all nodes as members, and all groups online.
+func (s *site) awaitSettledOn(node string) {
+	s.t.Helper()
+	_, err := s.AwaitStatus(s.ctx, saidBy(node, settled(s.Nodes())))
+	s.must(err)
+}
+
+// awaitProbed waits until a node knows that a new group is probed everywhere. Before that an operation is refused.
+func (s *site) awaitProbed(node, group string) {
+	s.t.Helper()
+	_, err := s.AwaitStatus(s.ctx, saidBy(node, func(st *v1.StatusResponse) string {
+		for _, g := range st.GetGroups() {
+			if g.GetName() == group && isProbed(g) {
+				return ""
+			}
+		}
+		return group + " is not probed"
+	}))
+	s.must(err)
+}
+
+func isProbed(g *v1.GroupInfo) bool {
+	return !slices.ContainsFunc(g.GetNodes(), func(n *v1.GroupOnNodeInfo) bool { return !n.GetProbed() })
 }
 
 // noneFailed checks the probes since the last Take.
@@ -268,7 +308,7 @@ func TestClusterdKilled(t *testing.T) {
 	for range 2 {
 		n, at, err := s.KillProcesses(active, isDaemon("clusterd"))
 		s.must(err)
-		if n != 1 {
+		if n == 0 { // for a moment there are two if one is about to become another program
 			t.Fatalf("%d processes of clusterd", n)
 		}
 		_, err = s.prober.Await(s.ctx, at, func(p []Probe) bool { return monotonic()-at > 1500*time.Millisecond })

@@ -98,9 +98,8 @@ func TestRotateAllWithoutVolumes(t *testing.T) {
 	if !strings.Contains(report, "replaced the key of disk group data") {
 		t.Error(report)
 	}
-	// The command looks for vold beside the socket of the API.
-	sh("n2", "mkdir /run/holdfast/alone && ln /run/holdfast/api.sock /run/holdfast/alone/")
-	rotateAll := s.rec.Binary + " cluster rotate-all --api /run/holdfast/alone/api.sock"
+	rotateAll := s.rec.Binary + " cluster rotate-all"
+	sh("n2", "mv /run/holdfast/vold.sock /run/holdfast/away.sock")
 	s.refused("n2", "the key of shared disk group", rotateAll)
 }
 

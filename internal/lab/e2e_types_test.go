@@ -83,6 +83,7 @@ resources:
   attributes: {IpAddress: "%[2]s:1 %[2]s:7946", GroupName: far, CredentialsDir: %[1]s/key, ControlMode: OnOff}
   limits: {monitorInterval: 1s}
 `, r.home, r.rec.Plan.Nodes[1].Ports[0].Address.Addr()))
+	r.awaitProbed("n2", "far") // until n2 has heard of the resource, it can't show it
 	r.awaitResource("n2", "far", "file", offline, "")
 	for _, node := range r.Nodes() {
 		r.awaitResource(node, "near", "remote", offline, "")

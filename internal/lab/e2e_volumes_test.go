@@ -150,8 +150,7 @@ resources:
   attributes: {CVMDiskGroup: data, CVMVolume: shared, CVMActivation: sw}
 `), 0o600))
 	s.cli("n1", "apply", "-f", file)
-	_, err := s.AwaitSettled(s.ctx)
-	s.must(err)
+	s.awaitSettledOn("n1")
 
 	counters := map[string]*counter{}
 	for _, node := range s.Nodes() {
@@ -173,7 +172,7 @@ resources:
 	}
 
 	lost := counters["n2"]
-	_, err = s.Kill("n2")
+	_, err := s.Kill("n2")
 	s.must(err)
 	allWrite([]string{"n1", "n3"})
 	<-lost.ended
@@ -207,8 +206,7 @@ resources:
   attributes: {CVMDiskGroup: dark, CVMVolume: v, CVMActivation: ew}
 `), 0o600))
 	s.cli("n1", "apply", "-f", file)
-	_, err := s.AwaitSettled(s.ctx)
-	s.must(err)
+	s.awaitSettledOn("n1")
 	s.cli("n1", "group", "switch", "dark", "--to", "n2")
 	s.cli("n1", "group", "disable", "dark", "--node", "n2")
 	for _, node := range s.Nodes() {
@@ -218,7 +216,7 @@ resources:
 	for _, node := range s.Nodes() {
 		s.must(s.Start(node))
 	}
-	_, err = s.AwaitSettled(s.ctx)
+	_, err := s.AwaitSettled(s.ctx)
 	s.must(err)
 	if events := s.cli("n1", "events"); strings.Contains(events, "no room for") {
 		t.Errorf("the volume was refused:\n%s", events)

@@ -171,7 +171,8 @@ func TestOfflineAuthority(t *testing.T) {
 	s.must(s.Start("n2"))
 	s.settle()
 	s.must(s.AwaitPoints(s.ctx))
-	s.awaitWords("n1", "status", "degraded: the certificate of the cluster's authority ended")
+	s.awaitWords("n1", "status",
+		"degraded: all groups are online, but the certificate of the cluster's authority ended")
 	s.holdfast("n1", "cluster rotate-certs --authority "+safe)
 	s.awaitWords("n1", "status", "healthy: ")
 }

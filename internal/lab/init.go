@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfast-ha/holdfast/internal/node/vold"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 )
 
 // A bootSpec is all that lab-init, the first process of a node, has to know.
@@ -120,13 +120,13 @@ func runInit(specFile string) (err error) {
 	return nil
 }
 
-// hideStrangeDisks tells the node's vold to leave the block devices of the host and of other labs alone.
+// hideStrangeDisks tells the node's daemons to leave the block devices of the host and of other labs alone.
 func hideStrangeDisks(spec *bootSpec) error {
 	dir, err := filepath.EvalSymlinks(spec.LabDir) // as the kernel names the files of loop devices
 	if err != nil {
 		return err
 	}
-	link := filepath.Join(spec.RunDir, vold.LabName)
+	link := filepath.Join(spec.RunDir, disks.LabName)
 	_ = os.Remove(link) // in loopback mode, the run directory outlives a boot
 	return os.Symlink(dir, link)
 }

@@ -28,6 +28,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -81,6 +82,8 @@ type Lab struct {
 	cluster string
 	// afterKill is told of each machine that has lost its power; nil: nobody is.
 	afterKill func(machine string)
+	// killedAt is when the processes of the last such machine had their signal, by CLOCK_MONOTONIC.
+	killedAt atomic.Int64
 }
 
 // Name of the lab.

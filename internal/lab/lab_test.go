@@ -65,21 +65,6 @@ func TestMain(m *testing.M) {
 	os.Exit(status)
 }
 
-func hear(addr string) {
-	c, err := net.ListenPacket("udp", addr)
-	if err != nil {
-		fmt.Println(err)
-		return
-	}
-	fmt.Println("ready")
-	_ = c.SetReadDeadline(time.Now().Add(300 * time.Millisecond))
-	if _, _, err := c.ReadFrom(make([]byte, 10)); err != nil {
-		fmt.Println("-")
-		return
-	}
-	fmt.Println("heard")
-}
-
 // hold keeps a connection open until the server closes it, or for 200 ms from
 // when its standard input ends.
 func hold(addr string) {
@@ -285,30 +270,6 @@ func TestKillAndStart(t *testing.T) {
 	}
 }
 
-// heard says whether a datagram to addr, an address of a node, comes through.
-func heard(t *testing.T, l *Lab, from, to, addr string) bool {
-	t.Helper()
-	hear := l.Command(t.Context(), l.rec.Binary, "lab", "hear", addr+":9999")
-	out, err := hear.StdoutPipe()
-	if err == nil {
-		err = l.StartOn(to, hear)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	lines := bufio.NewScanner(out)
-	if !lines.Scan() || lines.Text() != "ready" {
-		t.Fatalf("%s can't listen: %s", to, lines.Text())
-	}
-	if _, err := l.Output(t.Context(), from, "bash", "-c", "echo x > /dev/udp/"+addr+"/9999"); err != nil {
-		t.Fatal(err)
-	}
-	lines.Scan()
-	said := lines.Text()
-	_ = hear.Wait()
-	return said == "heard"
-}
-
 // Invariant L3: the peers of a killed node get no RST and no FIN from it.
 func TestKillIsSilent(t *testing.T) {
 	l := testLab(t, Options{Nodes: 1})
@@ -440,8 +401,12 @@ func TestPauseAndResume(t *testing.T) {
 	if err := l.Pause("n1", true); err != nil {
 		t.Fatal(err)
 	}
-	if err := arping(); err != nil {
-		t.Errorf("the kernel does not answer though only the processes hang: %v", err)
+	unanswered := arping()
+	for tries := 1; unanswered != nil && tries < 5; tries++ { // arping may sleep through its one second
+		unanswered = arping()
+	}
+	if unanswered != nil {
+		t.Errorf("the kernel does not answer though only the processes hang: %v", unanswered)
 	}
 	if err := l.Start("n1"); err == nil {
 		t.Error("a paused node was started")

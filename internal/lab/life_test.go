@@ -38,7 +38,20 @@ func TestLifeIsRecorded(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitGet(t, l, "n1", "127.0.0.1:80", "n1")
-	killed := monotonic()
+	// A process that gets no processor says nothing. So it is killed when it has just been heard.
+	answered := monotonic()
+	var killed time.Duration
+	for ; ; time.Sleep(lifeBeat) {
+		killed = monotonic()
+		said, _ := l.lives() // an error is reported below
+		if len(said) != 1 || said[0].Last > max(answered, killed-200*time.Millisecond) {
+			break
+		}
+		if killed > answered+20*time.Second {
+			t.Errorf("the process does not say that it lives: %+v at %v", said, killed)
+			break
+		}
+	}
 	_ = unix.Kill(cmd.Process.Pid, unix.SIGKILL)
 	_ = cmd.Wait()
 	lives, err := l.lives()

@@ -20,6 +20,7 @@ import (
 )
 
 // manual lists the pages whose console blocks are typed into a lab. Pages of one row share it, in this order.
+// PAGE#NAME is the part of a page behind <!-- part: NAME -->, and PAGE alone what comes before its first part.
 var manual = []struct {
 	name  string
 	lab   Options
@@ -29,26 +30,26 @@ var manual = []struct {
 	{"backup", Options{Nodes: 2}, []string{"tasks/backup"}},
 	{"veritas", Options{Nodes: 1, Sample: "volumes"}, []string{"reference/veritas"}},
 	{"compat", Options{}, []string{"reference/compat", "tasks/from-vcs", "tasks/from-serviceguard",
-		"tasks/from-pacemaker", "tasks/top"}},
+		"tasks/from-pacemaker", "tasks/monitoring#top"}},
 	{"quorum", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/quorum"}},
 	{"arbiter", Options{Nodes: 2, Arbiters: 1}, []string{"tasks/arbiter"}},
 	{"volumes", Options{Nodes: 1, Sample: "volumes"},
-		[]string{"tasks/volumes", "tasks/resize", "tasks/incremental-backup"}},
+		[]string{"tasks/volumes", "tasks/resize", "tasks/snapshots#bitmaps"}},
 	{"snapshots", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/snapshots"}},
-	{"undo", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/undo"}},
+	{"undo", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/backup#undo"}},
 	{"shared", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/volumes-cluster"}},
-	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk", "tasks/disk-size"}},
-	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-disk-group"}},
+	{"replace", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/replace-disk", "tasks/replace-disk#size"}},
+	{"move", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-data#import"}},
 	{"relayout", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/move-data"}},
-	{"tiers", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/tiers"}},
-	{"split", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/split-disk-group"}},
+	{"tiers", Options{Nodes: 1, Sample: "volumes"}, []string{"tasks/move-data#tiers"}},
+	{"split", Options{Nodes: 2, Sample: "volumes"}, []string{"tasks/move-data#split"}},
 	{"replica", Options{Sample: "volumes"},
-		[]string{"tasks/replicate", "tasks/replica-messages", "tasks/replica-repair", "tasks/replica-roles"}},
+		[]string{"tasks/replicate", "reference/replicas", "tasks/replicate#repair", "tasks/replicate#roles"}},
 	{"takeover", Options{Nodes: 4, Clusters: []string{"east", "west"}, Arbiters: 1, Sample: "volumes"},
 		[]string{"tasks/sites-takeover"}},
-	{"bunker", Options{Sample: "volumes"}, []string{"tasks/replica-bunker"}},
+	{"bunker", Options{Sample: "volumes"}, []string{"tasks/replicate#bunker"}},
 	{"elect", Options{Clusters: []string{"east", "west"}, Sample: "volumes"},
-		[]string{"tasks/sites-elect", "tasks/sites-plan"}},
+		[]string{"tasks/sites-takeover#elect", "tasks/sites-plan"}},
 }
 
 // readers counts those that have got a lab.
@@ -68,8 +69,9 @@ func TestManual(t *testing.T) {
 
 // This test and the next are rows of TestManual that make test runs.
 func TestManualOnGroups(t *testing.T) {
-	followPages(t, Options{Tune: Tuning{Fencing: true}}, "tasks/explain", "tasks/groups", "tasks/logs",
-		"tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/console", "tasks/keys", "reference/agents")
+	followPages(t, Options{Tune: Tuning{Fencing: true}}, "tasks/explain", "tasks/groups",
+		"tasks/troubleshooting#logs", "tasks/troubleshooting", "tasks/fencing", "tasks/users", "tasks/console",
+		"tasks/keys", "reference/agents")
 }
 
 func TestManualOnSites(t *testing.T) {
@@ -82,9 +84,10 @@ func followPages(t *testing.T, lab Options, pages ...string) {
 	}
 	r := newReader(t, lab)
 	for _, page := range pages {
-		text, err := os.ReadFile("../../docs/" + page + ".md")
+		name, part, _ := strings.Cut(page, "#")
+		text, err := os.ReadFile("../../docs/" + name + ".md")
 		r.must(err)
-		steps := manualSteps(string(text))
+		steps := manualSteps(partOf(string(text), part))
 		if len(steps) == 0 {
 			t.Errorf("%s has no console block", page)
 		}
@@ -108,6 +111,15 @@ var (
 	// Paths in examples. Only those of volumes and of random bytes mean the same in a lab.
 	examplePath = regexp.MustCompile(`(?:\b(n\d):)?\B(/[\w/.-]+)`)
 )
+
+// partOf returns the part of a page that has this name, or without a name the page's beginning.
+func partOf(page, name string) string {
+	if name != "" {
+		_, page, _ = strings.Cut(page, "<!-- part: "+name+" -->")
+	}
+	page, _, _ = strings.Cut(page, "<!-- part: ")
+	return page
+}
 
 func manualSteps(page string) (steps []manualStep) {
 	console := false
@@ -138,14 +150,14 @@ type reader struct {
 func newReader(t *testing.T, o Options) *reader {
 	var err error
 	o.Binary, err = holdfast() // the time to build it is not the pages'
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), giveUpAfter)
 	t.Cleanup(cancel)
 	r := &reader{site: &site{t: t, ctx: ctx}, home: t.TempDir()}
 	r.must(err)
 	// testName is too short to tell apart the rows that run at once.
 	o.Name = fmt.Sprintf("manual%02d%d", readers.Add(1), os.Getpid()%1000000)
 	o.Dir, o.Attached = filepath.Join(t.TempDir(), "lab"), true
-	o.Tune.PeerInact = 2 * time.Second // no example is about speed
+	o.Tune.PeerInact = cmp.Or(o.Tune.PeerInact, 2*time.Second) // no example is about speed
 	r.Lab, err = Make(ctx, o)
 	r.must(err)
 	t.Cleanup(func() {

@@ -248,6 +248,7 @@ func (l *Lab) Kill(name string) (time.Duration, error) {
 		if err := cgroup(p.Cgroup).kill(); err != nil {
 			return fmt.Errorf("kill node %s: %w", name, err)
 		}
+		l.killedAt.Store(int64(monotonic()))
 		abort()
 		if l.afterKill != nil {
 			defer l.afterKill(name)

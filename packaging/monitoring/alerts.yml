@@ -96,7 +96,8 @@ groups:
           description: "Check the cable and the switch, and run holdfast link list."
       - alert: HoldfastCondition
         expr: >-
-          max by (job, node, code) (holdfast_cluster_conditions{severity!="information", code!="group-frozen"}) > 0
+          max by (job, node, code) (holdfast_cluster_conditions{severity!="information", code!="group-frozen"}
+          unless holdfast_cluster_conditions == holdfast_cluster_quiet_conditions) > 0
         for: 15m
         labels: {severity: warning}
         annotations:

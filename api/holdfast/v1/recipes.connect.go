@@ -38,6 +38,9 @@ const (
 	// RecipeServiceListServicesProcedure is the fully-qualified name of the RecipeService's
 	// ListServices RPC.
 	RecipeServiceListServicesProcedure = "/holdfast.v1.RecipeService/ListServices"
+	// RecipeServiceShowServiceProcedure is the fully-qualified name of the RecipeService's ShowService
+	// RPC.
+	RecipeServiceShowServiceProcedure = "/holdfast.v1.RecipeService/ShowService"
 	// RecipeServiceCreateProcedure is the fully-qualified name of the RecipeService's Create RPC.
 	RecipeServiceCreateProcedure = "/holdfast.v1.RecipeService/Create"
 	// RecipeServiceTestProcedure is the fully-qualified name of the RecipeService's Test RPC.
@@ -50,6 +53,16 @@ const (
 	RecipeServiceListRunsProcedure = "/holdfast.v1.RecipeService/ListRuns"
 	// RecipeServiceCancelRunProcedure is the fully-qualified name of the RecipeService's CancelRun RPC.
 	RecipeServiceCancelRunProcedure = "/holdfast.v1.RecipeService/CancelRun"
+	// RecipeServiceListPoolProcedure is the fully-qualified name of the RecipeService's ListPool RPC.
+	RecipeServiceListPoolProcedure = "/holdfast.v1.RecipeService/ListPool"
+	// RecipeServiceAddToPoolProcedure is the fully-qualified name of the RecipeService's AddToPool RPC.
+	RecipeServiceAddToPoolProcedure = "/holdfast.v1.RecipeService/AddToPool"
+	// RecipeServiceRemoveFromPoolProcedure is the fully-qualified name of the RecipeService's
+	// RemoveFromPool RPC.
+	RecipeServiceRemoveFromPoolProcedure = "/holdfast.v1.RecipeService/RemoveFromPool"
+	// RecipeServiceTakeFromPoolProcedure is the fully-qualified name of the RecipeService's
+	// TakeFromPool RPC.
+	RecipeServiceTakeFromPoolProcedure = "/holdfast.v1.RecipeService/TakeFromPool"
 )
 
 // RecipeServiceClient is a client for the holdfast.v1.RecipeService service.
@@ -57,6 +70,7 @@ type RecipeServiceClient interface {
 	// List the recipes of the asked node.
 	List(context.Context, *connect.Request[ListRecipesRequest]) (*connect.Response[ListRecipesResponse], error)
 	ListServices(context.Context, *connect.Request[ListServicesRequest]) (*connect.Response[ListServicesResponse], error)
+	ShowService(context.Context, *connect.Request[ShowServiceRequest]) (*connect.Response[ShowServiceResponse], error)
 	// Create makes what a service still lacks. It can be repeated.
 	Create(context.Context, *connect.Request[CreateServiceRequest]) (*connect.Response[ServiceRunResponse], error)
 	// Test switches a service to another node and back.
@@ -67,6 +81,14 @@ type RecipeServiceClient interface {
 	ListRuns(context.Context, *connect.Request[ListServiceRunsRequest]) (*connect.Response[ListServiceRunsResponse], error)
 	// CancelRun stops a run, and undoes nothing.
 	CancelRun(context.Context, *connect.Request[CancelServiceRunRequest]) (*connect.Response[ServiceRunResponse], error)
+	// ListPool asks each node for its part of the pool.
+	ListPool(context.Context, *connect.Request[ListPoolRequest]) (*connect.Response[ListPoolResponse], error)
+	// AddToPool checks all disks, and then overwrites them. It can be repeated.
+	AddToPool(context.Context, *connect.Request[AddToPoolRequest]) (*connect.Response[AddToPoolResponse], error)
+	// RemoveFromPool refuses a disk on which a service has space.
+	RemoveFromPool(context.Context, *connect.Request[RemoveFromPoolRequest]) (*connect.Response[RemoveFromPoolResponse], error)
+	// TakeFromPool prepares and shares slices for a service's disk group. It can be repeated.
+	TakeFromPool(context.Context, *connect.Request[TakeFromPoolRequest]) (*connect.Response[TakeFromPoolResponse], error)
 }
 
 // NewRecipeServiceClient constructs a client for the holdfast.v1.RecipeService service. By default,
@@ -91,6 +113,13 @@ func NewRecipeServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			httpClient,
 			baseURL+RecipeServiceListServicesProcedure,
 			connect.WithSchema(recipeServiceMethods.ByName("ListServices")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		showService: connect.NewClient[ShowServiceRequest, ShowServiceResponse](
+			httpClient,
+			baseURL+RecipeServiceShowServiceProcedure,
+			connect.WithSchema(recipeServiceMethods.ByName("ShowService")),
 			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 			connect.WithClientOptions(opts...),
 		),
@@ -132,19 +161,49 @@ func NewRecipeServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(recipeServiceMethods.ByName("CancelRun")),
 			connect.WithClientOptions(opts...),
 		),
+		listPool: connect.NewClient[ListPoolRequest, ListPoolResponse](
+			httpClient,
+			baseURL+RecipeServiceListPoolProcedure,
+			connect.WithSchema(recipeServiceMethods.ByName("ListPool")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		addToPool: connect.NewClient[AddToPoolRequest, AddToPoolResponse](
+			httpClient,
+			baseURL+RecipeServiceAddToPoolProcedure,
+			connect.WithSchema(recipeServiceMethods.ByName("AddToPool")),
+			connect.WithClientOptions(opts...),
+		),
+		removeFromPool: connect.NewClient[RemoveFromPoolRequest, RemoveFromPoolResponse](
+			httpClient,
+			baseURL+RecipeServiceRemoveFromPoolProcedure,
+			connect.WithSchema(recipeServiceMethods.ByName("RemoveFromPool")),
+			connect.WithClientOptions(opts...),
+		),
+		takeFromPool: connect.NewClient[TakeFromPoolRequest, TakeFromPoolResponse](
+			httpClient,
+			baseURL+RecipeServiceTakeFromPoolProcedure,
+			connect.WithSchema(recipeServiceMethods.ByName("TakeFromPool")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // recipeServiceClient implements RecipeServiceClient.
 type recipeServiceClient struct {
-	list         *connect.Client[ListRecipesRequest, ListRecipesResponse]
-	listServices *connect.Client[ListServicesRequest, ListServicesResponse]
-	create       *connect.Client[CreateServiceRequest, ServiceRunResponse]
-	test         *connect.Client[TestServiceRequest, ServiceRunResponse]
-	delete       *connect.Client[DeleteServiceRequest, ServiceRunResponse]
-	getRun       *connect.Client[GetServiceRunRequest, ServiceRunResponse]
-	listRuns     *connect.Client[ListServiceRunsRequest, ListServiceRunsResponse]
-	cancelRun    *connect.Client[CancelServiceRunRequest, ServiceRunResponse]
+	list           *connect.Client[ListRecipesRequest, ListRecipesResponse]
+	listServices   *connect.Client[ListServicesRequest, ListServicesResponse]
+	showService    *connect.Client[ShowServiceRequest, ShowServiceResponse]
+	create         *connect.Client[CreateServiceRequest, ServiceRunResponse]
+	test           *connect.Client[TestServiceRequest, ServiceRunResponse]
+	delete         *connect.Client[DeleteServiceRequest, ServiceRunResponse]
+	getRun         *connect.Client[GetServiceRunRequest, ServiceRunResponse]
+	listRuns       *connect.Client[ListServiceRunsRequest, ListServiceRunsResponse]
+	cancelRun      *connect.Client[CancelServiceRunRequest, ServiceRunResponse]
+	listPool       *connect.Client[ListPoolRequest, ListPoolResponse]
+	addToPool      *connect.Client[AddToPoolRequest, AddToPoolResponse]
+	removeFromPool *connect.Client[RemoveFromPoolRequest, RemoveFromPoolResponse]
+	takeFromPool   *connect.Client[TakeFromPoolRequest, TakeFromPoolResponse]
 }
 
 // List calls holdfast.v1.RecipeService.List.
@@ -155,6 +214,11 @@ func (c *recipeServiceClient) List(ctx context.Context, req *connect.Request[Lis
 // ListServices calls holdfast.v1.RecipeService.ListServices.
 func (c *recipeServiceClient) ListServices(ctx context.Context, req *connect.Request[ListServicesRequest]) (*connect.Response[ListServicesResponse], error) {
 	return c.listServices.CallUnary(ctx, req)
+}
+
+// ShowService calls holdfast.v1.RecipeService.ShowService.
+func (c *recipeServiceClient) ShowService(ctx context.Context, req *connect.Request[ShowServiceRequest]) (*connect.Response[ShowServiceResponse], error) {
+	return c.showService.CallUnary(ctx, req)
 }
 
 // Create calls holdfast.v1.RecipeService.Create.
@@ -187,11 +251,32 @@ func (c *recipeServiceClient) CancelRun(ctx context.Context, req *connect.Reques
 	return c.cancelRun.CallUnary(ctx, req)
 }
 
+// ListPool calls holdfast.v1.RecipeService.ListPool.
+func (c *recipeServiceClient) ListPool(ctx context.Context, req *connect.Request[ListPoolRequest]) (*connect.Response[ListPoolResponse], error) {
+	return c.listPool.CallUnary(ctx, req)
+}
+
+// AddToPool calls holdfast.v1.RecipeService.AddToPool.
+func (c *recipeServiceClient) AddToPool(ctx context.Context, req *connect.Request[AddToPoolRequest]) (*connect.Response[AddToPoolResponse], error) {
+	return c.addToPool.CallUnary(ctx, req)
+}
+
+// RemoveFromPool calls holdfast.v1.RecipeService.RemoveFromPool.
+func (c *recipeServiceClient) RemoveFromPool(ctx context.Context, req *connect.Request[RemoveFromPoolRequest]) (*connect.Response[RemoveFromPoolResponse], error) {
+	return c.removeFromPool.CallUnary(ctx, req)
+}
+
+// TakeFromPool calls holdfast.v1.RecipeService.TakeFromPool.
+func (c *recipeServiceClient) TakeFromPool(ctx context.Context, req *connect.Request[TakeFromPoolRequest]) (*connect.Response[TakeFromPoolResponse], error) {
+	return c.takeFromPool.CallUnary(ctx, req)
+}
+
 // RecipeServiceHandler is an implementation of the holdfast.v1.RecipeService service.
 type RecipeServiceHandler interface {
 	// List the recipes of the asked node.
 	List(context.Context, *connect.Request[ListRecipesRequest]) (*connect.Response[ListRecipesResponse], error)
 	ListServices(context.Context, *connect.Request[ListServicesRequest]) (*connect.Response[ListServicesResponse], error)
+	ShowService(context.Context, *connect.Request[ShowServiceRequest]) (*connect.Response[ShowServiceResponse], error)
 	// Create makes what a service still lacks. It can be repeated.
 	Create(context.Context, *connect.Request[CreateServiceRequest]) (*connect.Response[ServiceRunResponse], error)
 	// Test switches a service to another node and back.
@@ -202,6 +287,14 @@ type RecipeServiceHandler interface {
 	ListRuns(context.Context, *connect.Request[ListServiceRunsRequest]) (*connect.Response[ListServiceRunsResponse], error)
 	// CancelRun stops a run, and undoes nothing.
 	CancelRun(context.Context, *connect.Request[CancelServiceRunRequest]) (*connect.Response[ServiceRunResponse], error)
+	// ListPool asks each node for its part of the pool.
+	ListPool(context.Context, *connect.Request[ListPoolRequest]) (*connect.Response[ListPoolResponse], error)
+	// AddToPool checks all disks, and then overwrites them. It can be repeated.
+	AddToPool(context.Context, *connect.Request[AddToPoolRequest]) (*connect.Response[AddToPoolResponse], error)
+	// RemoveFromPool refuses a disk on which a service has space.
+	RemoveFromPool(context.Context, *connect.Request[RemoveFromPoolRequest]) (*connect.Response[RemoveFromPoolResponse], error)
+	// TakeFromPool prepares and shares slices for a service's disk group. It can be repeated.
+	TakeFromPool(context.Context, *connect.Request[TakeFromPoolRequest]) (*connect.Response[TakeFromPoolResponse], error)
 }
 
 // NewRecipeServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -222,6 +315,13 @@ func NewRecipeServiceHandler(svc RecipeServiceHandler, opts ...connect.HandlerOp
 		RecipeServiceListServicesProcedure,
 		svc.ListServices,
 		connect.WithSchema(recipeServiceMethods.ByName("ListServices")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	recipeServiceShowServiceHandler := connect.NewUnaryHandler(
+		RecipeServiceShowServiceProcedure,
+		svc.ShowService,
+		connect.WithSchema(recipeServiceMethods.ByName("ShowService")),
 		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
 		connect.WithHandlerOptions(opts...),
 	)
@@ -263,12 +363,39 @@ func NewRecipeServiceHandler(svc RecipeServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(recipeServiceMethods.ByName("CancelRun")),
 		connect.WithHandlerOptions(opts...),
 	)
+	recipeServiceListPoolHandler := connect.NewUnaryHandler(
+		RecipeServiceListPoolProcedure,
+		svc.ListPool,
+		connect.WithSchema(recipeServiceMethods.ByName("ListPool")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	recipeServiceAddToPoolHandler := connect.NewUnaryHandler(
+		RecipeServiceAddToPoolProcedure,
+		svc.AddToPool,
+		connect.WithSchema(recipeServiceMethods.ByName("AddToPool")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recipeServiceRemoveFromPoolHandler := connect.NewUnaryHandler(
+		RecipeServiceRemoveFromPoolProcedure,
+		svc.RemoveFromPool,
+		connect.WithSchema(recipeServiceMethods.ByName("RemoveFromPool")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recipeServiceTakeFromPoolHandler := connect.NewUnaryHandler(
+		RecipeServiceTakeFromPoolProcedure,
+		svc.TakeFromPool,
+		connect.WithSchema(recipeServiceMethods.ByName("TakeFromPool")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.RecipeService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case RecipeServiceListProcedure:
 			recipeServiceListHandler.ServeHTTP(w, r)
 		case RecipeServiceListServicesProcedure:
 			recipeServiceListServicesHandler.ServeHTTP(w, r)
+		case RecipeServiceShowServiceProcedure:
+			recipeServiceShowServiceHandler.ServeHTTP(w, r)
 		case RecipeServiceCreateProcedure:
 			recipeServiceCreateHandler.ServeHTTP(w, r)
 		case RecipeServiceTestProcedure:
@@ -281,6 +408,14 @@ func NewRecipeServiceHandler(svc RecipeServiceHandler, opts ...connect.HandlerOp
 			recipeServiceListRunsHandler.ServeHTTP(w, r)
 		case RecipeServiceCancelRunProcedure:
 			recipeServiceCancelRunHandler.ServeHTTP(w, r)
+		case RecipeServiceListPoolProcedure:
+			recipeServiceListPoolHandler.ServeHTTP(w, r)
+		case RecipeServiceAddToPoolProcedure:
+			recipeServiceAddToPoolHandler.ServeHTTP(w, r)
+		case RecipeServiceRemoveFromPoolProcedure:
+			recipeServiceRemoveFromPoolHandler.ServeHTTP(w, r)
+		case RecipeServiceTakeFromPoolProcedure:
+			recipeServiceTakeFromPoolHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -296,6 +431,10 @@ func (UnimplementedRecipeServiceHandler) List(context.Context, *connect.Request[
 
 func (UnimplementedRecipeServiceHandler) ListServices(context.Context, *connect.Request[ListServicesRequest]) (*connect.Response[ListServicesResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeService.ListServices is not implemented"))
+}
+
+func (UnimplementedRecipeServiceHandler) ShowService(context.Context, *connect.Request[ShowServiceRequest]) (*connect.Response[ShowServiceResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeService.ShowService is not implemented"))
 }
 
 func (UnimplementedRecipeServiceHandler) Create(context.Context, *connect.Request[CreateServiceRequest]) (*connect.Response[ServiceRunResponse], error) {
@@ -320,4 +459,20 @@ func (UnimplementedRecipeServiceHandler) ListRuns(context.Context, *connect.Requ
 
 func (UnimplementedRecipeServiceHandler) CancelRun(context.Context, *connect.Request[CancelServiceRunRequest]) (*connect.Response[ServiceRunResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeService.CancelRun is not implemented"))
+}
+
+func (UnimplementedRecipeServiceHandler) ListPool(context.Context, *connect.Request[ListPoolRequest]) (*connect.Response[ListPoolResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeService.ListPool is not implemented"))
+}
+
+func (UnimplementedRecipeServiceHandler) AddToPool(context.Context, *connect.Request[AddToPoolRequest]) (*connect.Response[AddToPoolResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeService.AddToPool is not implemented"))
+}
+
+func (UnimplementedRecipeServiceHandler) RemoveFromPool(context.Context, *connect.Request[RemoveFromPoolRequest]) (*connect.Response[RemoveFromPoolResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeService.RemoveFromPool is not implemented"))
+}
+
+func (UnimplementedRecipeServiceHandler) TakeFromPool(context.Context, *connect.Request[TakeFromPoolRequest]) (*connect.Response[TakeFromPoolResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeService.TakeFromPool is not implemented"))
 }

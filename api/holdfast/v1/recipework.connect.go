@@ -38,6 +38,14 @@ const (
 	RecipeWorkServiceSurveyProcedure = "/holdfast.v1.RecipeWorkService/Survey"
 	// RecipeWorkServiceWorkProcedure is the fully-qualified name of the RecipeWorkService's Work RPC.
 	RecipeWorkServiceWorkProcedure = "/holdfast.v1.RecipeWorkService/Work"
+	// RecipeWorkServiceSurveyNodeProcedure is the fully-qualified name of the RecipeWorkService's
+	// SurveyNode RPC.
+	RecipeWorkServiceSurveyNodeProcedure = "/holdfast.v1.RecipeWorkService/SurveyNode"
+	// RecipeWorkServiceWorkOnNodeProcedure is the fully-qualified name of the RecipeWorkService's
+	// WorkOnNode RPC.
+	RecipeWorkServiceWorkOnNodeProcedure = "/holdfast.v1.RecipeWorkService/WorkOnNode"
+	// RecipeWorkServiceEquipProcedure is the fully-qualified name of the RecipeWorkService's Equip RPC.
+	RecipeWorkServiceEquipProcedure = "/holdfast.v1.RecipeWorkService/Equip"
 )
 
 // RecipeWorkServiceClient is a client for the holdfast.v1.RecipeWorkService service.
@@ -46,6 +54,12 @@ type RecipeWorkServiceClient interface {
 	Survey(context.Context, *connect.Request[SurveyRequest]) (*connect.Response[SurveyResponse], error)
 	// Work does one step. Each looks at the machine first, and can be repeated.
 	Work(context.Context, *connect.Request[WorkRequest]) (*connect.ServerStreamForClient[WorkResponse], error)
+	// SurveyNode passes a survey on to a node. Only operations may call it.
+	SurveyNode(context.Context, *connect.Request[SurveyNodeRequest]) (*connect.Response[SurveyResponse], error)
+	// WorkOnNode passes a step on to a node. Only operations may call it.
+	WorkOnNode(context.Context, *connect.Request[WorkOnNodeRequest]) (*connect.Response[WorkResponse], error)
+	// Equip checks and prepares the nodes for a change of a service. Only operations may call it.
+	Equip(context.Context, *connect.Request[EquipRequest]) (*connect.Response[EquipResponse], error)
 }
 
 // NewRecipeWorkServiceClient constructs a client for the holdfast.v1.RecipeWorkService service. By
@@ -71,13 +85,35 @@ func NewRecipeWorkServiceClient(httpClient connect.HTTPClient, baseURL string, o
 			connect.WithSchema(recipeWorkServiceMethods.ByName("Work")),
 			connect.WithClientOptions(opts...),
 		),
+		surveyNode: connect.NewClient[SurveyNodeRequest, SurveyResponse](
+			httpClient,
+			baseURL+RecipeWorkServiceSurveyNodeProcedure,
+			connect.WithSchema(recipeWorkServiceMethods.ByName("SurveyNode")),
+			connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+			connect.WithClientOptions(opts...),
+		),
+		workOnNode: connect.NewClient[WorkOnNodeRequest, WorkResponse](
+			httpClient,
+			baseURL+RecipeWorkServiceWorkOnNodeProcedure,
+			connect.WithSchema(recipeWorkServiceMethods.ByName("WorkOnNode")),
+			connect.WithClientOptions(opts...),
+		),
+		equip: connect.NewClient[EquipRequest, EquipResponse](
+			httpClient,
+			baseURL+RecipeWorkServiceEquipProcedure,
+			connect.WithSchema(recipeWorkServiceMethods.ByName("Equip")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // recipeWorkServiceClient implements RecipeWorkServiceClient.
 type recipeWorkServiceClient struct {
-	survey *connect.Client[SurveyRequest, SurveyResponse]
-	work   *connect.Client[WorkRequest, WorkResponse]
+	survey     *connect.Client[SurveyRequest, SurveyResponse]
+	work       *connect.Client[WorkRequest, WorkResponse]
+	surveyNode *connect.Client[SurveyNodeRequest, SurveyResponse]
+	workOnNode *connect.Client[WorkOnNodeRequest, WorkResponse]
+	equip      *connect.Client[EquipRequest, EquipResponse]
 }
 
 // Survey calls holdfast.v1.RecipeWorkService.Survey.
@@ -90,12 +126,33 @@ func (c *recipeWorkServiceClient) Work(ctx context.Context, req *connect.Request
 	return c.work.CallServerStream(ctx, req)
 }
 
+// SurveyNode calls holdfast.v1.RecipeWorkService.SurveyNode.
+func (c *recipeWorkServiceClient) SurveyNode(ctx context.Context, req *connect.Request[SurveyNodeRequest]) (*connect.Response[SurveyResponse], error) {
+	return c.surveyNode.CallUnary(ctx, req)
+}
+
+// WorkOnNode calls holdfast.v1.RecipeWorkService.WorkOnNode.
+func (c *recipeWorkServiceClient) WorkOnNode(ctx context.Context, req *connect.Request[WorkOnNodeRequest]) (*connect.Response[WorkResponse], error) {
+	return c.workOnNode.CallUnary(ctx, req)
+}
+
+// Equip calls holdfast.v1.RecipeWorkService.Equip.
+func (c *recipeWorkServiceClient) Equip(ctx context.Context, req *connect.Request[EquipRequest]) (*connect.Response[EquipResponse], error) {
+	return c.equip.CallUnary(ctx, req)
+}
+
 // RecipeWorkServiceHandler is an implementation of the holdfast.v1.RecipeWorkService service.
 type RecipeWorkServiceHandler interface {
 	// Survey changes nothing.
 	Survey(context.Context, *connect.Request[SurveyRequest]) (*connect.Response[SurveyResponse], error)
 	// Work does one step. Each looks at the machine first, and can be repeated.
 	Work(context.Context, *connect.Request[WorkRequest], *connect.ServerStream[WorkResponse]) error
+	// SurveyNode passes a survey on to a node. Only operations may call it.
+	SurveyNode(context.Context, *connect.Request[SurveyNodeRequest]) (*connect.Response[SurveyResponse], error)
+	// WorkOnNode passes a step on to a node. Only operations may call it.
+	WorkOnNode(context.Context, *connect.Request[WorkOnNodeRequest]) (*connect.Response[WorkResponse], error)
+	// Equip checks and prepares the nodes for a change of a service. Only operations may call it.
+	Equip(context.Context, *connect.Request[EquipRequest]) (*connect.Response[EquipResponse], error)
 }
 
 // NewRecipeWorkServiceHandler builds an HTTP handler from the service implementation. It returns
@@ -117,12 +174,37 @@ func NewRecipeWorkServiceHandler(svc RecipeWorkServiceHandler, opts ...connect.H
 		connect.WithSchema(recipeWorkServiceMethods.ByName("Work")),
 		connect.WithHandlerOptions(opts...),
 	)
+	recipeWorkServiceSurveyNodeHandler := connect.NewUnaryHandler(
+		RecipeWorkServiceSurveyNodeProcedure,
+		svc.SurveyNode,
+		connect.WithSchema(recipeWorkServiceMethods.ByName("SurveyNode")),
+		connect.WithIdempotency(connect.IdempotencyNoSideEffects),
+		connect.WithHandlerOptions(opts...),
+	)
+	recipeWorkServiceWorkOnNodeHandler := connect.NewUnaryHandler(
+		RecipeWorkServiceWorkOnNodeProcedure,
+		svc.WorkOnNode,
+		connect.WithSchema(recipeWorkServiceMethods.ByName("WorkOnNode")),
+		connect.WithHandlerOptions(opts...),
+	)
+	recipeWorkServiceEquipHandler := connect.NewUnaryHandler(
+		RecipeWorkServiceEquipProcedure,
+		svc.Equip,
+		connect.WithSchema(recipeWorkServiceMethods.ByName("Equip")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.RecipeWorkService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case RecipeWorkServiceSurveyProcedure:
 			recipeWorkServiceSurveyHandler.ServeHTTP(w, r)
 		case RecipeWorkServiceWorkProcedure:
 			recipeWorkServiceWorkHandler.ServeHTTP(w, r)
+		case RecipeWorkServiceSurveyNodeProcedure:
+			recipeWorkServiceSurveyNodeHandler.ServeHTTP(w, r)
+		case RecipeWorkServiceWorkOnNodeProcedure:
+			recipeWorkServiceWorkOnNodeHandler.ServeHTTP(w, r)
+		case RecipeWorkServiceEquipProcedure:
+			recipeWorkServiceEquipHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -138,4 +220,16 @@ func (UnimplementedRecipeWorkServiceHandler) Survey(context.Context, *connect.Re
 
 func (UnimplementedRecipeWorkServiceHandler) Work(context.Context, *connect.Request[WorkRequest], *connect.ServerStream[WorkResponse]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeWorkService.Work is not implemented"))
+}
+
+func (UnimplementedRecipeWorkServiceHandler) SurveyNode(context.Context, *connect.Request[SurveyNodeRequest]) (*connect.Response[SurveyResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeWorkService.SurveyNode is not implemented"))
+}
+
+func (UnimplementedRecipeWorkServiceHandler) WorkOnNode(context.Context, *connect.Request[WorkOnNodeRequest]) (*connect.Response[WorkResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeWorkService.WorkOnNode is not implemented"))
+}
+
+func (UnimplementedRecipeWorkServiceHandler) Equip(context.Context, *connect.Request[EquipRequest]) (*connect.Response[EquipResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.RecipeWorkService.Equip is not implemented"))
 }

@@ -88,6 +88,9 @@ const (
 	// ClusterServiceReaddressProcedure is the fully-qualified name of the ClusterService's Readdress
 	// RPC.
 	ClusterServiceReaddressProcedure = "/holdfast.v1.ClusterService/Readdress"
+	// ClusterServiceAcknowledgeProcedure is the fully-qualified name of the ClusterService's
+	// Acknowledge RPC.
+	ClusterServiceAcknowledgeProcedure = "/holdfast.v1.ClusterService/Acknowledge"
 	// UserServiceListProcedure is the fully-qualified name of the UserService's List RPC.
 	UserServiceListProcedure = "/holdfast.v1.UserService/List"
 	// UserServiceSetProcedure is the fully-qualified name of the UserService's Set RPC.
@@ -267,6 +270,8 @@ type ClusterServiceClient interface {
 	Certify(context.Context, *connect.Request[CertifyRequest]) (*connect.Response[CertifyResponse], error)
 	// Readdress tells the asked node where all nodes are now. It needs no quorum.
 	Readdress(context.Context, *connect.Request[ReaddressRequest]) (*connect.Response[ReaddressResponse], error)
+	// Acknowledge conditions for a time. They stay in the status, and the health stays as it is.
+	Acknowledge(context.Context, *connect.Request[AcknowledgeRequest]) (*connect.Response[AcknowledgeResponse], error)
 }
 
 // NewClusterServiceClient constructs a client for the holdfast.v1.ClusterService service. By
@@ -351,22 +356,29 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("Readdress")),
 			connect.WithClientOptions(opts...),
 		),
+		acknowledge: connect.NewClient[AcknowledgeRequest, AcknowledgeResponse](
+			httpClient,
+			baseURL+ClusterServiceAcknowledgeProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Acknowledge")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
 // clusterServiceClient implements ClusterServiceClient.
 type clusterServiceClient struct {
-	status    *connect.Client[StatusRequest, StatusResponse]
-	show      *connect.Client[ShowClusterRequest, ShowClusterResponse]
-	set       *connect.Client[SetClusterRequest, SetClusterResponse]
-	security  *connect.Client[SecurityRequest, SecurityResponse]
-	rotate    *connect.Client[RotateRequest, RotateResponse]
-	seed      *connect.Client[SeedClusterRequest, SeedClusterResponse]
-	destroy   *connect.Client[DestroyClusterRequest, DestroyClusterResponse]
-	backup    *connect.Client[BackupRequest, BackupResponse]
-	snapshot  *connect.Client[SnapshotRequest, SnapshotResponse]
-	certify   *connect.Client[CertifyRequest, CertifyResponse]
-	readdress *connect.Client[ReaddressRequest, ReaddressResponse]
+	status      *connect.Client[StatusRequest, StatusResponse]
+	show        *connect.Client[ShowClusterRequest, ShowClusterResponse]
+	set         *connect.Client[SetClusterRequest, SetClusterResponse]
+	security    *connect.Client[SecurityRequest, SecurityResponse]
+	rotate      *connect.Client[RotateRequest, RotateResponse]
+	seed        *connect.Client[SeedClusterRequest, SeedClusterResponse]
+	destroy     *connect.Client[DestroyClusterRequest, DestroyClusterResponse]
+	backup      *connect.Client[BackupRequest, BackupResponse]
+	snapshot    *connect.Client[SnapshotRequest, SnapshotResponse]
+	certify     *connect.Client[CertifyRequest, CertifyResponse]
+	readdress   *connect.Client[ReaddressRequest, ReaddressResponse]
+	acknowledge *connect.Client[AcknowledgeRequest, AcknowledgeResponse]
 }
 
 // Status calls holdfast.v1.ClusterService.Status.
@@ -424,6 +436,11 @@ func (c *clusterServiceClient) Readdress(ctx context.Context, req *connect.Reque
 	return c.readdress.CallUnary(ctx, req)
 }
 
+// Acknowledge calls holdfast.v1.ClusterService.Acknowledge.
+func (c *clusterServiceClient) Acknowledge(ctx context.Context, req *connect.Request[AcknowledgeRequest]) (*connect.Response[AcknowledgeResponse], error) {
+	return c.acknowledge.CallUnary(ctx, req)
+}
+
 // ClusterServiceHandler is an implementation of the holdfast.v1.ClusterService service.
 type ClusterServiceHandler interface {
 	// Status says in one answer how the cluster and all that it runs are.
@@ -447,6 +464,8 @@ type ClusterServiceHandler interface {
 	Certify(context.Context, *connect.Request[CertifyRequest]) (*connect.Response[CertifyResponse], error)
 	// Readdress tells the asked node where all nodes are now. It needs no quorum.
 	Readdress(context.Context, *connect.Request[ReaddressRequest]) (*connect.Response[ReaddressResponse], error)
+	// Acknowledge conditions for a time. They stay in the status, and the health stays as it is.
+	Acknowledge(context.Context, *connect.Request[AcknowledgeRequest]) (*connect.Response[AcknowledgeResponse], error)
 }
 
 // NewClusterServiceHandler builds an HTTP handler from the service implementation. It returns the
@@ -527,6 +546,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("Readdress")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceAcknowledgeHandler := connect.NewUnaryHandler(
+		ClusterServiceAcknowledgeProcedure,
+		svc.Acknowledge,
+		connect.WithSchema(clusterServiceMethods.ByName("Acknowledge")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/holdfast.v1.ClusterService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case ClusterServiceStatusProcedure:
@@ -551,6 +576,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceCertifyHandler.ServeHTTP(w, r)
 		case ClusterServiceReaddressProcedure:
 			clusterServiceReaddressHandler.ServeHTTP(w, r)
+		case ClusterServiceAcknowledgeProcedure:
+			clusterServiceAcknowledgeHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -602,6 +629,10 @@ func (UnimplementedClusterServiceHandler) Certify(context.Context, *connect.Requ
 
 func (UnimplementedClusterServiceHandler) Readdress(context.Context, *connect.Request[ReaddressRequest]) (*connect.Response[ReaddressResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.Readdress is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) Acknowledge(context.Context, *connect.Request[AcknowledgeRequest]) (*connect.Response[AcknowledgeResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("holdfast.v1.ClusterService.Acknowledge is not implemented"))
 }
 
 // UserServiceClient is a client for the holdfast.v1.UserService service.

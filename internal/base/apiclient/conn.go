@@ -8,11 +8,13 @@ package apiclient
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // AnyMessage lets Connect, which wants a type for each call, carry a message of any type.
@@ -113,3 +115,21 @@ func Simple[Q, R any](
 		return response.Msg, nil
 	}
 }
+
+// MethodOf a request; nil: none takes it. Each has a type of its own, in the file of its service.
+func MethodOf(q proto.Message) protoreflect.MethodDescriptor {
+	input := q.ProtoReflect().Descriptor()
+	services := input.ParentFile().Services()
+	for i := range services.Len() {
+		methods := services.Get(i).Methods()
+		for j := range methods.Len() {
+			if methods.Get(j).Input() == input {
+				return methods.Get(j)
+			}
+		}
+	}
+	return nil
+}
+
+// NewRunID names a run that has yet to start.
+func NewRunID() string { return "run-" + strings.ToLower(rand.Text()[:10]) }

@@ -110,6 +110,87 @@ func (s *signInService) SetPassword(ctx context.Context, q *v1.SetPasswordReques
 	return call(ctx, s.conn, "/holdfast.v1.SignInService/SetPassword", q, new(v1.SetPasswordResponse))
 }
 
+// ContentService is a client of holdfast.v1.ContentService.
+type ContentService interface {
+	ShowFS(ctx context.Context, q *v1.ShowFSRequest) (*v1.ClusterFSDetails, error)
+	ListQuotas(ctx context.Context, q *v1.ListFSQuotasRequest) (*v1.FSQuotas, error)
+	SetQuota(ctx context.Context, q *v1.SetFSQuotaRequest) (*v1.FSQuotas, error)
+	ForgetClients(ctx context.Context, q *v1.ForgetFSClientsRequest) (*v1.ContentResponse, error)
+	FillVolume(ctx context.Context, q *v1.FillVolumeRequest) (*v1.ContentResponse, error)
+	CheckFS(ctx context.Context, q *v1.CheckFSRequest) (*Stream[v1.CheckFSResponse], error)
+	FormatFS(ctx context.Context, q *v1.FormatFSRequest) (*v1.ContentResponse, error)
+	ExamineFS(ctx context.Context, q *v1.ExamineFSRequest) (*v1.ContentResponse, error)
+	MakePlain(ctx context.Context, q *v1.MakePlainFSRequest) (*v1.ContentResponse, error)
+	ReplayLog(ctx context.Context, q *v1.ReplayFSLogRequest) (*v1.ContentResponse, error)
+	CheckGuest(ctx context.Context, q *v1.CheckGuestRequest) (*v1.CheckGuestResponse, error)
+	WriteSeed(ctx context.Context, q *v1.WriteSeedRequest) (*v1.ContentResponse, error)
+	CreateGuestState(ctx context.Context, q *v1.CreateGuestStateRequest) (*v1.ContentResponse, error)
+	ResetGuestVariables(ctx context.Context, q *v1.ResetGuestVariablesRequest) (*v1.ContentResponse, error)
+}
+
+// NewContentService takes the arguments of [NewConn].
+func NewContentService(client connect.HTTPClient, url string, options ...connect.ClientOption) ContentService {
+	return &contentService{NewConn(client, url, options...)}
+}
+
+type contentService struct{ conn Conn }
+
+func (s *contentService) ShowFS(ctx context.Context, q *v1.ShowFSRequest) (*v1.ClusterFSDetails, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/ShowFS", q, new(v1.ClusterFSDetails))
+}
+
+func (s *contentService) ListQuotas(ctx context.Context, q *v1.ListFSQuotasRequest) (*v1.FSQuotas, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/ListQuotas", q, new(v1.FSQuotas))
+}
+
+func (s *contentService) SetQuota(ctx context.Context, q *v1.SetFSQuotaRequest) (*v1.FSQuotas, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/SetQuota", q, new(v1.FSQuotas))
+}
+
+func (s *contentService) ForgetClients(ctx context.Context, q *v1.ForgetFSClientsRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/ForgetClients", q, new(v1.ContentResponse))
+}
+
+func (s *contentService) FillVolume(ctx context.Context, q *v1.FillVolumeRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/FillVolume", q, new(v1.ContentResponse))
+}
+
+func (s *contentService) CheckFS(ctx context.Context, q *v1.CheckFSRequest) (*Stream[v1.CheckFSResponse], error) {
+	return open[v1.CheckFSResponse](ctx, s.conn, "/holdfast.v1.ContentService/CheckFS", q)
+}
+
+func (s *contentService) FormatFS(ctx context.Context, q *v1.FormatFSRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/FormatFS", q, new(v1.ContentResponse))
+}
+
+func (s *contentService) ExamineFS(ctx context.Context, q *v1.ExamineFSRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/ExamineFS", q, new(v1.ContentResponse))
+}
+
+func (s *contentService) MakePlain(ctx context.Context, q *v1.MakePlainFSRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/MakePlain", q, new(v1.ContentResponse))
+}
+
+func (s *contentService) ReplayLog(ctx context.Context, q *v1.ReplayFSLogRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/ReplayLog", q, new(v1.ContentResponse))
+}
+
+func (s *contentService) CheckGuest(ctx context.Context, q *v1.CheckGuestRequest) (*v1.CheckGuestResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/CheckGuest", q, new(v1.CheckGuestResponse))
+}
+
+func (s *contentService) WriteSeed(ctx context.Context, q *v1.WriteSeedRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/WriteSeed", q, new(v1.ContentResponse))
+}
+
+func (s *contentService) CreateGuestState(ctx context.Context, q *v1.CreateGuestStateRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/CreateGuestState", q, new(v1.ContentResponse))
+}
+
+func (s *contentService) ResetGuestVariables(ctx context.Context, q *v1.ResetGuestVariablesRequest) (*v1.ContentResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ContentService/ResetGuestVariables", q, new(v1.ContentResponse))
+}
+
 // FenceService is a client of holdfast.v1.FenceService.
 type FenceService interface {
 	List(ctx context.Context, q *v1.ListFenceRequest) (*v1.ListFenceResponse, error)
@@ -526,12 +607,17 @@ func (s *pathService) SetPolicy(ctx context.Context, q *v1.SetPathPolicyRequest)
 type RecipeService interface {
 	List(ctx context.Context, q *v1.ListRecipesRequest) (*v1.ListRecipesResponse, error)
 	ListServices(ctx context.Context, q *v1.ListServicesRequest) (*v1.ListServicesResponse, error)
+	ShowService(ctx context.Context, q *v1.ShowServiceRequest) (*v1.ShowServiceResponse, error)
 	Create(ctx context.Context, q *v1.CreateServiceRequest) (*v1.ServiceRunResponse, error)
 	Test(ctx context.Context, q *v1.TestServiceRequest) (*v1.ServiceRunResponse, error)
 	Delete(ctx context.Context, q *v1.DeleteServiceRequest) (*v1.ServiceRunResponse, error)
 	GetRun(ctx context.Context, q *v1.GetServiceRunRequest) (*v1.ServiceRunResponse, error)
 	ListRuns(ctx context.Context, q *v1.ListServiceRunsRequest) (*v1.ListServiceRunsResponse, error)
 	CancelRun(ctx context.Context, q *v1.CancelServiceRunRequest) (*v1.ServiceRunResponse, error)
+	ListPool(ctx context.Context, q *v1.ListPoolRequest) (*v1.ListPoolResponse, error)
+	AddToPool(ctx context.Context, q *v1.AddToPoolRequest) (*v1.AddToPoolResponse, error)
+	RemoveFromPool(ctx context.Context, q *v1.RemoveFromPoolRequest) (*v1.RemoveFromPoolResponse, error)
+	TakeFromPool(ctx context.Context, q *v1.TakeFromPoolRequest) (*v1.TakeFromPoolResponse, error)
 }
 
 // NewRecipeService takes the arguments of [NewConn].
@@ -547,6 +633,10 @@ func (s *recipeService) List(ctx context.Context, q *v1.ListRecipesRequest) (*v1
 
 func (s *recipeService) ListServices(ctx context.Context, q *v1.ListServicesRequest) (*v1.ListServicesResponse, error) {
 	return call(ctx, s.conn, "/holdfast.v1.RecipeService/ListServices", q, new(v1.ListServicesResponse))
+}
+
+func (s *recipeService) ShowService(ctx context.Context, q *v1.ShowServiceRequest) (*v1.ShowServiceResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/ShowService", q, new(v1.ShowServiceResponse))
 }
 
 func (s *recipeService) Create(ctx context.Context, q *v1.CreateServiceRequest) (*v1.ServiceRunResponse, error) {
@@ -573,10 +663,29 @@ func (s *recipeService) CancelRun(ctx context.Context, q *v1.CancelServiceRunReq
 	return call(ctx, s.conn, "/holdfast.v1.RecipeService/CancelRun", q, new(v1.ServiceRunResponse))
 }
 
+func (s *recipeService) ListPool(ctx context.Context, q *v1.ListPoolRequest) (*v1.ListPoolResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/ListPool", q, new(v1.ListPoolResponse))
+}
+
+func (s *recipeService) AddToPool(ctx context.Context, q *v1.AddToPoolRequest) (*v1.AddToPoolResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/AddToPool", q, new(v1.AddToPoolResponse))
+}
+
+func (s *recipeService) RemoveFromPool(ctx context.Context, q *v1.RemoveFromPoolRequest) (*v1.RemoveFromPoolResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/RemoveFromPool", q, new(v1.RemoveFromPoolResponse))
+}
+
+func (s *recipeService) TakeFromPool(ctx context.Context, q *v1.TakeFromPoolRequest) (*v1.TakeFromPoolResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RecipeService/TakeFromPool", q, new(v1.TakeFromPoolResponse))
+}
+
 // RecipeWorkService is a client of holdfast.v1.RecipeWorkService.
 type RecipeWorkService interface {
 	Survey(ctx context.Context, q *v1.SurveyRequest) (*v1.SurveyResponse, error)
 	Work(ctx context.Context, q *v1.WorkRequest) (*Stream[v1.WorkResponse], error)
+	SurveyNode(ctx context.Context, q *v1.SurveyNodeRequest) (*v1.SurveyResponse, error)
+	WorkOnNode(ctx context.Context, q *v1.WorkOnNodeRequest) (*v1.WorkResponse, error)
+	Equip(ctx context.Context, q *v1.EquipRequest) (*v1.EquipResponse, error)
 }
 
 // NewRecipeWorkService takes the arguments of [NewConn].
@@ -592,6 +701,18 @@ func (s *recipeWorkService) Survey(ctx context.Context, q *v1.SurveyRequest) (*v
 
 func (s *recipeWorkService) Work(ctx context.Context, q *v1.WorkRequest) (*Stream[v1.WorkResponse], error) {
 	return open[v1.WorkResponse](ctx, s.conn, "/holdfast.v1.RecipeWorkService/Work", q)
+}
+
+func (s *recipeWorkService) SurveyNode(ctx context.Context, q *v1.SurveyNodeRequest) (*v1.SurveyResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RecipeWorkService/SurveyNode", q, new(v1.SurveyResponse))
+}
+
+func (s *recipeWorkService) WorkOnNode(ctx context.Context, q *v1.WorkOnNodeRequest) (*v1.WorkResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RecipeWorkService/WorkOnNode", q, new(v1.WorkResponse))
+}
+
+func (s *recipeWorkService) Equip(ctx context.Context, q *v1.EquipRequest) (*v1.EquipResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RecipeWorkService/Equip", q, new(v1.EquipResponse))
 }
 
 // RehearsalService is a client of holdfast.v1.RehearsalService.
@@ -839,6 +960,42 @@ func (s *loadService) Advise(ctx context.Context, q *v1.AdviseRequest) (*v1.Advi
 	return call(ctx, s.conn, "/holdfast.v1.LoadService/Advise", q, new(v1.AdviseResponse))
 }
 
+// RunService is a client of holdfast.v1.RunService.
+type RunService interface {
+	Plan(ctx context.Context, q *v1.PlanRunRequest) (*v1.RunResponse, error)
+	Start(ctx context.Context, q *v1.StartRunRequest) (*v1.RunResponse, error)
+	Get(ctx context.Context, q *v1.GetRunRequest) (*v1.RunResponse, error)
+	List(ctx context.Context, q *v1.ListRunsRequest) (*v1.ListRunsResponse, error)
+	Cancel(ctx context.Context, q *v1.CancelRunRequest) (*v1.RunResponse, error)
+}
+
+// NewRunService takes the arguments of [NewConn].
+func NewRunService(client connect.HTTPClient, url string, options ...connect.ClientOption) RunService {
+	return &runService{NewConn(client, url, options...)}
+}
+
+type runService struct{ conn Conn }
+
+func (s *runService) Plan(ctx context.Context, q *v1.PlanRunRequest) (*v1.RunResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RunService/Plan", q, new(v1.RunResponse))
+}
+
+func (s *runService) Start(ctx context.Context, q *v1.StartRunRequest) (*v1.RunResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RunService/Start", q, new(v1.RunResponse))
+}
+
+func (s *runService) Get(ctx context.Context, q *v1.GetRunRequest) (*v1.RunResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RunService/Get", q, new(v1.RunResponse))
+}
+
+func (s *runService) List(ctx context.Context, q *v1.ListRunsRequest) (*v1.ListRunsResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RunService/List", q, new(v1.ListRunsResponse))
+}
+
+func (s *runService) Cancel(ctx context.Context, q *v1.CancelRunRequest) (*v1.RunResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.RunService/Cancel", q, new(v1.RunResponse))
+}
+
 // ClusterService is a client of holdfast.v1.ClusterService.
 type ClusterService interface {
 	Status(ctx context.Context, q *v1.StatusRequest) (*v1.StatusResponse, error)
@@ -852,6 +1009,7 @@ type ClusterService interface {
 	Snapshot(ctx context.Context, q *v1.SnapshotRequest) (*v1.SnapshotResponse, error)
 	Certify(ctx context.Context, q *v1.CertifyRequest) (*v1.CertifyResponse, error)
 	Readdress(ctx context.Context, q *v1.ReaddressRequest) (*v1.ReaddressResponse, error)
+	Acknowledge(ctx context.Context, q *v1.AcknowledgeRequest) (*v1.AcknowledgeResponse, error)
 }
 
 // NewClusterService takes the arguments of [NewConn].
@@ -903,6 +1061,10 @@ func (s *clusterService) Certify(ctx context.Context, q *v1.CertifyRequest) (*v1
 
 func (s *clusterService) Readdress(ctx context.Context, q *v1.ReaddressRequest) (*v1.ReaddressResponse, error) {
 	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Readdress", q, new(v1.ReaddressResponse))
+}
+
+func (s *clusterService) Acknowledge(ctx context.Context, q *v1.AcknowledgeRequest) (*v1.AcknowledgeResponse, error) {
+	return call(ctx, s.conn, "/holdfast.v1.ClusterService/Acknowledge", q, new(v1.AcknowledgeResponse))
 }
 
 // UserService is a client of holdfast.v1.UserService.

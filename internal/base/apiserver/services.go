@@ -173,6 +173,136 @@ func (UnimplementedSignInServiceHandler) SetPassword(context.Context, *connect.R
 	return nil, unimplemented("holdfast.v1.SignInService.SetPassword")
 }
 
+// The names of holdfast.v1.ContentService and its procedures.
+const (
+	ContentServiceName                         = "holdfast.v1.ContentService"
+	ContentServiceShowFSProcedure              = "/holdfast.v1.ContentService/ShowFS"
+	ContentServiceListQuotasProcedure          = "/holdfast.v1.ContentService/ListQuotas"
+	ContentServiceSetQuotaProcedure            = "/holdfast.v1.ContentService/SetQuota"
+	ContentServiceForgetClientsProcedure       = "/holdfast.v1.ContentService/ForgetClients"
+	ContentServiceFillVolumeProcedure          = "/holdfast.v1.ContentService/FillVolume"
+	ContentServiceCheckFSProcedure             = "/holdfast.v1.ContentService/CheckFS"
+	ContentServiceFormatFSProcedure            = "/holdfast.v1.ContentService/FormatFS"
+	ContentServiceExamineFSProcedure           = "/holdfast.v1.ContentService/ExamineFS"
+	ContentServiceMakePlainProcedure           = "/holdfast.v1.ContentService/MakePlain"
+	ContentServiceReplayLogProcedure           = "/holdfast.v1.ContentService/ReplayLog"
+	ContentServiceCheckGuestProcedure          = "/holdfast.v1.ContentService/CheckGuest"
+	ContentServiceWriteSeedProcedure           = "/holdfast.v1.ContentService/WriteSeed"
+	ContentServiceCreateGuestStateProcedure    = "/holdfast.v1.ContentService/CreateGuestState"
+	ContentServiceResetGuestVariablesProcedure = "/holdfast.v1.ContentService/ResetGuestVariables"
+)
+
+// ContentServiceHandler answers the calls of holdfast.v1.ContentService.
+type ContentServiceHandler interface {
+	ShowFS(context.Context, *connect.Request[v1.ShowFSRequest]) (*connect.Response[v1.ClusterFSDetails], error)
+	ListQuotas(context.Context, *connect.Request[v1.ListFSQuotasRequest]) (*connect.Response[v1.FSQuotas], error)
+	SetQuota(context.Context, *connect.Request[v1.SetFSQuotaRequest]) (*connect.Response[v1.FSQuotas], error)
+	ForgetClients(context.Context, *connect.Request[v1.ForgetFSClientsRequest]) (*connect.Response[v1.ContentResponse], error)
+	FillVolume(context.Context, *connect.Request[v1.FillVolumeRequest]) (*connect.Response[v1.ContentResponse], error)
+	CheckFS(context.Context, *connect.Request[v1.CheckFSRequest], *connect.ServerStream[v1.CheckFSResponse]) error
+	FormatFS(context.Context, *connect.Request[v1.FormatFSRequest]) (*connect.Response[v1.ContentResponse], error)
+	ExamineFS(context.Context, *connect.Request[v1.ExamineFSRequest]) (*connect.Response[v1.ContentResponse], error)
+	MakePlain(context.Context, *connect.Request[v1.MakePlainFSRequest]) (*connect.Response[v1.ContentResponse], error)
+	ReplayLog(context.Context, *connect.Request[v1.ReplayFSLogRequest]) (*connect.Response[v1.ContentResponse], error)
+	CheckGuest(context.Context, *connect.Request[v1.CheckGuestRequest]) (*connect.Response[v1.CheckGuestResponse], error)
+	WriteSeed(context.Context, *connect.Request[v1.WriteSeedRequest]) (*connect.Response[v1.ContentResponse], error)
+	CreateGuestState(context.Context, *connect.Request[v1.CreateGuestStateRequest]) (*connect.Response[v1.ContentResponse], error)
+	ResetGuestVariables(context.Context, *connect.Request[v1.ResetGuestVariablesRequest]) (*connect.Response[v1.ContentResponse], error)
+}
+
+// NewContentServiceHandler returns the path of the service, and what serves it.
+func NewContentServiceHandler(h ContentServiceHandler, options ...connect.HandlerOption) (string, http.Handler) {
+	s := newService(ContentServiceName, options)
+	s.handlers[ContentServiceShowFSProcedure] = connect.NewUnaryHandler(
+		ContentServiceShowFSProcedure, h.ShowFS, s.optionsOf("ShowFS", connect.IdempotencyNoSideEffects))
+	s.handlers[ContentServiceListQuotasProcedure] = connect.NewUnaryHandler(
+		ContentServiceListQuotasProcedure, h.ListQuotas, s.optionsOf("ListQuotas", connect.IdempotencyNoSideEffects))
+	s.handlers[ContentServiceSetQuotaProcedure] = connect.NewUnaryHandler(
+		ContentServiceSetQuotaProcedure, h.SetQuota, s.optionsOf("SetQuota", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceForgetClientsProcedure] = connect.NewUnaryHandler(
+		ContentServiceForgetClientsProcedure, h.ForgetClients, s.optionsOf("ForgetClients", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceFillVolumeProcedure] = connect.NewUnaryHandler(
+		ContentServiceFillVolumeProcedure, h.FillVolume, s.optionsOf("FillVolume", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceCheckFSProcedure] = connect.NewServerStreamHandler(
+		ContentServiceCheckFSProcedure, h.CheckFS, s.optionsOf("CheckFS", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceFormatFSProcedure] = connect.NewUnaryHandler(
+		ContentServiceFormatFSProcedure, h.FormatFS, s.optionsOf("FormatFS", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceExamineFSProcedure] = connect.NewUnaryHandler(
+		ContentServiceExamineFSProcedure, h.ExamineFS, s.optionsOf("ExamineFS", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceMakePlainProcedure] = connect.NewUnaryHandler(
+		ContentServiceMakePlainProcedure, h.MakePlain, s.optionsOf("MakePlain", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceReplayLogProcedure] = connect.NewUnaryHandler(
+		ContentServiceReplayLogProcedure, h.ReplayLog, s.optionsOf("ReplayLog", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceCheckGuestProcedure] = connect.NewUnaryHandler(
+		ContentServiceCheckGuestProcedure, h.CheckGuest, s.optionsOf("CheckGuest", connect.IdempotencyNoSideEffects))
+	s.handlers[ContentServiceWriteSeedProcedure] = connect.NewUnaryHandler(
+		ContentServiceWriteSeedProcedure, h.WriteSeed, s.optionsOf("WriteSeed", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceCreateGuestStateProcedure] = connect.NewUnaryHandler(
+		ContentServiceCreateGuestStateProcedure, h.CreateGuestState, s.optionsOf("CreateGuestState", connect.IdempotencyUnknown))
+	s.handlers[ContentServiceResetGuestVariablesProcedure] = connect.NewUnaryHandler(
+		ContentServiceResetGuestVariablesProcedure, h.ResetGuestVariables, s.optionsOf("ResetGuestVariables", connect.IdempotencyUnknown))
+	return "/" + ContentServiceName + "/", s
+}
+
+// UnimplementedContentServiceHandler refuses each call.
+type UnimplementedContentServiceHandler struct{}
+
+func (UnimplementedContentServiceHandler) ShowFS(context.Context, *connect.Request[v1.ShowFSRequest]) (*connect.Response[v1.ClusterFSDetails], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.ShowFS")
+}
+
+func (UnimplementedContentServiceHandler) ListQuotas(context.Context, *connect.Request[v1.ListFSQuotasRequest]) (*connect.Response[v1.FSQuotas], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.ListQuotas")
+}
+
+func (UnimplementedContentServiceHandler) SetQuota(context.Context, *connect.Request[v1.SetFSQuotaRequest]) (*connect.Response[v1.FSQuotas], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.SetQuota")
+}
+
+func (UnimplementedContentServiceHandler) ForgetClients(context.Context, *connect.Request[v1.ForgetFSClientsRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.ForgetClients")
+}
+
+func (UnimplementedContentServiceHandler) FillVolume(context.Context, *connect.Request[v1.FillVolumeRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.FillVolume")
+}
+
+func (UnimplementedContentServiceHandler) CheckFS(context.Context, *connect.Request[v1.CheckFSRequest], *connect.ServerStream[v1.CheckFSResponse]) error {
+	return unimplemented("holdfast.v1.ContentService.CheckFS")
+}
+
+func (UnimplementedContentServiceHandler) FormatFS(context.Context, *connect.Request[v1.FormatFSRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.FormatFS")
+}
+
+func (UnimplementedContentServiceHandler) ExamineFS(context.Context, *connect.Request[v1.ExamineFSRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.ExamineFS")
+}
+
+func (UnimplementedContentServiceHandler) MakePlain(context.Context, *connect.Request[v1.MakePlainFSRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.MakePlain")
+}
+
+func (UnimplementedContentServiceHandler) ReplayLog(context.Context, *connect.Request[v1.ReplayFSLogRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.ReplayLog")
+}
+
+func (UnimplementedContentServiceHandler) CheckGuest(context.Context, *connect.Request[v1.CheckGuestRequest]) (*connect.Response[v1.CheckGuestResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.CheckGuest")
+}
+
+func (UnimplementedContentServiceHandler) WriteSeed(context.Context, *connect.Request[v1.WriteSeedRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.WriteSeed")
+}
+
+func (UnimplementedContentServiceHandler) CreateGuestState(context.Context, *connect.Request[v1.CreateGuestStateRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.CreateGuestState")
+}
+
+func (UnimplementedContentServiceHandler) ResetGuestVariables(context.Context, *connect.Request[v1.ResetGuestVariablesRequest]) (*connect.Response[v1.ContentResponse], error) {
+	return nil, unimplemented("holdfast.v1.ContentService.ResetGuestVariables")
+}
+
 // The names of holdfast.v1.FenceService and its procedures.
 const (
 	FenceServiceName                 = "holdfast.v1.FenceService"
@@ -839,27 +969,37 @@ func (UnimplementedPathServiceHandler) SetPolicy(context.Context, *connect.Reque
 
 // The names of holdfast.v1.RecipeService and its procedures.
 const (
-	RecipeServiceName                  = "holdfast.v1.RecipeService"
-	RecipeServiceListProcedure         = "/holdfast.v1.RecipeService/List"
-	RecipeServiceListServicesProcedure = "/holdfast.v1.RecipeService/ListServices"
-	RecipeServiceCreateProcedure       = "/holdfast.v1.RecipeService/Create"
-	RecipeServiceTestProcedure         = "/holdfast.v1.RecipeService/Test"
-	RecipeServiceDeleteProcedure       = "/holdfast.v1.RecipeService/Delete"
-	RecipeServiceGetRunProcedure       = "/holdfast.v1.RecipeService/GetRun"
-	RecipeServiceListRunsProcedure     = "/holdfast.v1.RecipeService/ListRuns"
-	RecipeServiceCancelRunProcedure    = "/holdfast.v1.RecipeService/CancelRun"
+	RecipeServiceName                    = "holdfast.v1.RecipeService"
+	RecipeServiceListProcedure           = "/holdfast.v1.RecipeService/List"
+	RecipeServiceListServicesProcedure   = "/holdfast.v1.RecipeService/ListServices"
+	RecipeServiceShowServiceProcedure    = "/holdfast.v1.RecipeService/ShowService"
+	RecipeServiceCreateProcedure         = "/holdfast.v1.RecipeService/Create"
+	RecipeServiceTestProcedure           = "/holdfast.v1.RecipeService/Test"
+	RecipeServiceDeleteProcedure         = "/holdfast.v1.RecipeService/Delete"
+	RecipeServiceGetRunProcedure         = "/holdfast.v1.RecipeService/GetRun"
+	RecipeServiceListRunsProcedure       = "/holdfast.v1.RecipeService/ListRuns"
+	RecipeServiceCancelRunProcedure      = "/holdfast.v1.RecipeService/CancelRun"
+	RecipeServiceListPoolProcedure       = "/holdfast.v1.RecipeService/ListPool"
+	RecipeServiceAddToPoolProcedure      = "/holdfast.v1.RecipeService/AddToPool"
+	RecipeServiceRemoveFromPoolProcedure = "/holdfast.v1.RecipeService/RemoveFromPool"
+	RecipeServiceTakeFromPoolProcedure   = "/holdfast.v1.RecipeService/TakeFromPool"
 )
 
 // RecipeServiceHandler answers the calls of holdfast.v1.RecipeService.
 type RecipeServiceHandler interface {
 	List(context.Context, *connect.Request[v1.ListRecipesRequest]) (*connect.Response[v1.ListRecipesResponse], error)
 	ListServices(context.Context, *connect.Request[v1.ListServicesRequest]) (*connect.Response[v1.ListServicesResponse], error)
+	ShowService(context.Context, *connect.Request[v1.ShowServiceRequest]) (*connect.Response[v1.ShowServiceResponse], error)
 	Create(context.Context, *connect.Request[v1.CreateServiceRequest]) (*connect.Response[v1.ServiceRunResponse], error)
 	Test(context.Context, *connect.Request[v1.TestServiceRequest]) (*connect.Response[v1.ServiceRunResponse], error)
 	Delete(context.Context, *connect.Request[v1.DeleteServiceRequest]) (*connect.Response[v1.ServiceRunResponse], error)
 	GetRun(context.Context, *connect.Request[v1.GetServiceRunRequest]) (*connect.Response[v1.ServiceRunResponse], error)
 	ListRuns(context.Context, *connect.Request[v1.ListServiceRunsRequest]) (*connect.Response[v1.ListServiceRunsResponse], error)
 	CancelRun(context.Context, *connect.Request[v1.CancelServiceRunRequest]) (*connect.Response[v1.ServiceRunResponse], error)
+	ListPool(context.Context, *connect.Request[v1.ListPoolRequest]) (*connect.Response[v1.ListPoolResponse], error)
+	AddToPool(context.Context, *connect.Request[v1.AddToPoolRequest]) (*connect.Response[v1.AddToPoolResponse], error)
+	RemoveFromPool(context.Context, *connect.Request[v1.RemoveFromPoolRequest]) (*connect.Response[v1.RemoveFromPoolResponse], error)
+	TakeFromPool(context.Context, *connect.Request[v1.TakeFromPoolRequest]) (*connect.Response[v1.TakeFromPoolResponse], error)
 }
 
 // NewRecipeServiceHandler returns the path of the service, and what serves it.
@@ -869,6 +1009,8 @@ func NewRecipeServiceHandler(h RecipeServiceHandler, options ...connect.HandlerO
 		RecipeServiceListProcedure, h.List, s.optionsOf("List", connect.IdempotencyNoSideEffects))
 	s.handlers[RecipeServiceListServicesProcedure] = connect.NewUnaryHandler(
 		RecipeServiceListServicesProcedure, h.ListServices, s.optionsOf("ListServices", connect.IdempotencyNoSideEffects))
+	s.handlers[RecipeServiceShowServiceProcedure] = connect.NewUnaryHandler(
+		RecipeServiceShowServiceProcedure, h.ShowService, s.optionsOf("ShowService", connect.IdempotencyNoSideEffects))
 	s.handlers[RecipeServiceCreateProcedure] = connect.NewUnaryHandler(
 		RecipeServiceCreateProcedure, h.Create, s.optionsOf("Create", connect.IdempotencyUnknown))
 	s.handlers[RecipeServiceTestProcedure] = connect.NewUnaryHandler(
@@ -881,6 +1023,14 @@ func NewRecipeServiceHandler(h RecipeServiceHandler, options ...connect.HandlerO
 		RecipeServiceListRunsProcedure, h.ListRuns, s.optionsOf("ListRuns", connect.IdempotencyNoSideEffects))
 	s.handlers[RecipeServiceCancelRunProcedure] = connect.NewUnaryHandler(
 		RecipeServiceCancelRunProcedure, h.CancelRun, s.optionsOf("CancelRun", connect.IdempotencyUnknown))
+	s.handlers[RecipeServiceListPoolProcedure] = connect.NewUnaryHandler(
+		RecipeServiceListPoolProcedure, h.ListPool, s.optionsOf("ListPool", connect.IdempotencyNoSideEffects))
+	s.handlers[RecipeServiceAddToPoolProcedure] = connect.NewUnaryHandler(
+		RecipeServiceAddToPoolProcedure, h.AddToPool, s.optionsOf("AddToPool", connect.IdempotencyUnknown))
+	s.handlers[RecipeServiceRemoveFromPoolProcedure] = connect.NewUnaryHandler(
+		RecipeServiceRemoveFromPoolProcedure, h.RemoveFromPool, s.optionsOf("RemoveFromPool", connect.IdempotencyUnknown))
+	s.handlers[RecipeServiceTakeFromPoolProcedure] = connect.NewUnaryHandler(
+		RecipeServiceTakeFromPoolProcedure, h.TakeFromPool, s.optionsOf("TakeFromPool", connect.IdempotencyUnknown))
 	return "/" + RecipeServiceName + "/", s
 }
 
@@ -893,6 +1043,10 @@ func (UnimplementedRecipeServiceHandler) List(context.Context, *connect.Request[
 
 func (UnimplementedRecipeServiceHandler) ListServices(context.Context, *connect.Request[v1.ListServicesRequest]) (*connect.Response[v1.ListServicesResponse], error) {
 	return nil, unimplemented("holdfast.v1.RecipeService.ListServices")
+}
+
+func (UnimplementedRecipeServiceHandler) ShowService(context.Context, *connect.Request[v1.ShowServiceRequest]) (*connect.Response[v1.ShowServiceResponse], error) {
+	return nil, unimplemented("holdfast.v1.RecipeService.ShowService")
 }
 
 func (UnimplementedRecipeServiceHandler) Create(context.Context, *connect.Request[v1.CreateServiceRequest]) (*connect.Response[v1.ServiceRunResponse], error) {
@@ -919,17 +1073,39 @@ func (UnimplementedRecipeServiceHandler) CancelRun(context.Context, *connect.Req
 	return nil, unimplemented("holdfast.v1.RecipeService.CancelRun")
 }
 
+func (UnimplementedRecipeServiceHandler) ListPool(context.Context, *connect.Request[v1.ListPoolRequest]) (*connect.Response[v1.ListPoolResponse], error) {
+	return nil, unimplemented("holdfast.v1.RecipeService.ListPool")
+}
+
+func (UnimplementedRecipeServiceHandler) AddToPool(context.Context, *connect.Request[v1.AddToPoolRequest]) (*connect.Response[v1.AddToPoolResponse], error) {
+	return nil, unimplemented("holdfast.v1.RecipeService.AddToPool")
+}
+
+func (UnimplementedRecipeServiceHandler) RemoveFromPool(context.Context, *connect.Request[v1.RemoveFromPoolRequest]) (*connect.Response[v1.RemoveFromPoolResponse], error) {
+	return nil, unimplemented("holdfast.v1.RecipeService.RemoveFromPool")
+}
+
+func (UnimplementedRecipeServiceHandler) TakeFromPool(context.Context, *connect.Request[v1.TakeFromPoolRequest]) (*connect.Response[v1.TakeFromPoolResponse], error) {
+	return nil, unimplemented("holdfast.v1.RecipeService.TakeFromPool")
+}
+
 // The names of holdfast.v1.RecipeWorkService and its procedures.
 const (
-	RecipeWorkServiceName            = "holdfast.v1.RecipeWorkService"
-	RecipeWorkServiceSurveyProcedure = "/holdfast.v1.RecipeWorkService/Survey"
-	RecipeWorkServiceWorkProcedure   = "/holdfast.v1.RecipeWorkService/Work"
+	RecipeWorkServiceName                = "holdfast.v1.RecipeWorkService"
+	RecipeWorkServiceSurveyProcedure     = "/holdfast.v1.RecipeWorkService/Survey"
+	RecipeWorkServiceWorkProcedure       = "/holdfast.v1.RecipeWorkService/Work"
+	RecipeWorkServiceSurveyNodeProcedure = "/holdfast.v1.RecipeWorkService/SurveyNode"
+	RecipeWorkServiceWorkOnNodeProcedure = "/holdfast.v1.RecipeWorkService/WorkOnNode"
+	RecipeWorkServiceEquipProcedure      = "/holdfast.v1.RecipeWorkService/Equip"
 )
 
 // RecipeWorkServiceHandler answers the calls of holdfast.v1.RecipeWorkService.
 type RecipeWorkServiceHandler interface {
 	Survey(context.Context, *connect.Request[v1.SurveyRequest]) (*connect.Response[v1.SurveyResponse], error)
 	Work(context.Context, *connect.Request[v1.WorkRequest], *connect.ServerStream[v1.WorkResponse]) error
+	SurveyNode(context.Context, *connect.Request[v1.SurveyNodeRequest]) (*connect.Response[v1.SurveyResponse], error)
+	WorkOnNode(context.Context, *connect.Request[v1.WorkOnNodeRequest]) (*connect.Response[v1.WorkResponse], error)
+	Equip(context.Context, *connect.Request[v1.EquipRequest]) (*connect.Response[v1.EquipResponse], error)
 }
 
 // NewRecipeWorkServiceHandler returns the path of the service, and what serves it.
@@ -939,6 +1115,12 @@ func NewRecipeWorkServiceHandler(h RecipeWorkServiceHandler, options ...connect.
 		RecipeWorkServiceSurveyProcedure, h.Survey, s.optionsOf("Survey", connect.IdempotencyUnknown))
 	s.handlers[RecipeWorkServiceWorkProcedure] = connect.NewServerStreamHandler(
 		RecipeWorkServiceWorkProcedure, h.Work, s.optionsOf("Work", connect.IdempotencyUnknown))
+	s.handlers[RecipeWorkServiceSurveyNodeProcedure] = connect.NewUnaryHandler(
+		RecipeWorkServiceSurveyNodeProcedure, h.SurveyNode, s.optionsOf("SurveyNode", connect.IdempotencyNoSideEffects))
+	s.handlers[RecipeWorkServiceWorkOnNodeProcedure] = connect.NewUnaryHandler(
+		RecipeWorkServiceWorkOnNodeProcedure, h.WorkOnNode, s.optionsOf("WorkOnNode", connect.IdempotencyUnknown))
+	s.handlers[RecipeWorkServiceEquipProcedure] = connect.NewUnaryHandler(
+		RecipeWorkServiceEquipProcedure, h.Equip, s.optionsOf("Equip", connect.IdempotencyUnknown))
 	return "/" + RecipeWorkServiceName + "/", s
 }
 
@@ -951,6 +1133,18 @@ func (UnimplementedRecipeWorkServiceHandler) Survey(context.Context, *connect.Re
 
 func (UnimplementedRecipeWorkServiceHandler) Work(context.Context, *connect.Request[v1.WorkRequest], *connect.ServerStream[v1.WorkResponse]) error {
 	return unimplemented("holdfast.v1.RecipeWorkService.Work")
+}
+
+func (UnimplementedRecipeWorkServiceHandler) SurveyNode(context.Context, *connect.Request[v1.SurveyNodeRequest]) (*connect.Response[v1.SurveyResponse], error) {
+	return nil, unimplemented("holdfast.v1.RecipeWorkService.SurveyNode")
+}
+
+func (UnimplementedRecipeWorkServiceHandler) WorkOnNode(context.Context, *connect.Request[v1.WorkOnNodeRequest]) (*connect.Response[v1.WorkResponse], error) {
+	return nil, unimplemented("holdfast.v1.RecipeWorkService.WorkOnNode")
+}
+
+func (UnimplementedRecipeWorkServiceHandler) Equip(context.Context, *connect.Request[v1.EquipRequest]) (*connect.Response[v1.EquipResponse], error) {
+	return nil, unimplemented("holdfast.v1.RecipeWorkService.Equip")
 }
 
 // The names of holdfast.v1.RehearsalService and its procedures.
@@ -1347,20 +1541,79 @@ func (UnimplementedLoadServiceHandler) Advise(context.Context, *connect.Request[
 	return nil, unimplemented("holdfast.v1.LoadService.Advise")
 }
 
+// The names of holdfast.v1.RunService and its procedures.
+const (
+	RunServiceName            = "holdfast.v1.RunService"
+	RunServicePlanProcedure   = "/holdfast.v1.RunService/Plan"
+	RunServiceStartProcedure  = "/holdfast.v1.RunService/Start"
+	RunServiceGetProcedure    = "/holdfast.v1.RunService/Get"
+	RunServiceListProcedure   = "/holdfast.v1.RunService/List"
+	RunServiceCancelProcedure = "/holdfast.v1.RunService/Cancel"
+)
+
+// RunServiceHandler answers the calls of holdfast.v1.RunService.
+type RunServiceHandler interface {
+	Plan(context.Context, *connect.Request[v1.PlanRunRequest]) (*connect.Response[v1.RunResponse], error)
+	Start(context.Context, *connect.Request[v1.StartRunRequest]) (*connect.Response[v1.RunResponse], error)
+	Get(context.Context, *connect.Request[v1.GetRunRequest]) (*connect.Response[v1.RunResponse], error)
+	List(context.Context, *connect.Request[v1.ListRunsRequest]) (*connect.Response[v1.ListRunsResponse], error)
+	Cancel(context.Context, *connect.Request[v1.CancelRunRequest]) (*connect.Response[v1.RunResponse], error)
+}
+
+// NewRunServiceHandler returns the path of the service, and what serves it.
+func NewRunServiceHandler(h RunServiceHandler, options ...connect.HandlerOption) (string, http.Handler) {
+	s := newService(RunServiceName, options)
+	s.handlers[RunServicePlanProcedure] = connect.NewUnaryHandler(
+		RunServicePlanProcedure, h.Plan, s.optionsOf("Plan", connect.IdempotencyNoSideEffects))
+	s.handlers[RunServiceStartProcedure] = connect.NewUnaryHandler(
+		RunServiceStartProcedure, h.Start, s.optionsOf("Start", connect.IdempotencyUnknown))
+	s.handlers[RunServiceGetProcedure] = connect.NewUnaryHandler(
+		RunServiceGetProcedure, h.Get, s.optionsOf("Get", connect.IdempotencyNoSideEffects))
+	s.handlers[RunServiceListProcedure] = connect.NewUnaryHandler(
+		RunServiceListProcedure, h.List, s.optionsOf("List", connect.IdempotencyNoSideEffects))
+	s.handlers[RunServiceCancelProcedure] = connect.NewUnaryHandler(
+		RunServiceCancelProcedure, h.Cancel, s.optionsOf("Cancel", connect.IdempotencyUnknown))
+	return "/" + RunServiceName + "/", s
+}
+
+// UnimplementedRunServiceHandler refuses each call.
+type UnimplementedRunServiceHandler struct{}
+
+func (UnimplementedRunServiceHandler) Plan(context.Context, *connect.Request[v1.PlanRunRequest]) (*connect.Response[v1.RunResponse], error) {
+	return nil, unimplemented("holdfast.v1.RunService.Plan")
+}
+
+func (UnimplementedRunServiceHandler) Start(context.Context, *connect.Request[v1.StartRunRequest]) (*connect.Response[v1.RunResponse], error) {
+	return nil, unimplemented("holdfast.v1.RunService.Start")
+}
+
+func (UnimplementedRunServiceHandler) Get(context.Context, *connect.Request[v1.GetRunRequest]) (*connect.Response[v1.RunResponse], error) {
+	return nil, unimplemented("holdfast.v1.RunService.Get")
+}
+
+func (UnimplementedRunServiceHandler) List(context.Context, *connect.Request[v1.ListRunsRequest]) (*connect.Response[v1.ListRunsResponse], error) {
+	return nil, unimplemented("holdfast.v1.RunService.List")
+}
+
+func (UnimplementedRunServiceHandler) Cancel(context.Context, *connect.Request[v1.CancelRunRequest]) (*connect.Response[v1.RunResponse], error) {
+	return nil, unimplemented("holdfast.v1.RunService.Cancel")
+}
+
 // The names of holdfast.v1.ClusterService and its procedures.
 const (
-	ClusterServiceName               = "holdfast.v1.ClusterService"
-	ClusterServiceStatusProcedure    = "/holdfast.v1.ClusterService/Status"
-	ClusterServiceShowProcedure      = "/holdfast.v1.ClusterService/Show"
-	ClusterServiceSetProcedure       = "/holdfast.v1.ClusterService/Set"
-	ClusterServiceSecurityProcedure  = "/holdfast.v1.ClusterService/Security"
-	ClusterServiceRotateProcedure    = "/holdfast.v1.ClusterService/Rotate"
-	ClusterServiceSeedProcedure      = "/holdfast.v1.ClusterService/Seed"
-	ClusterServiceDestroyProcedure   = "/holdfast.v1.ClusterService/Destroy"
-	ClusterServiceBackupProcedure    = "/holdfast.v1.ClusterService/Backup"
-	ClusterServiceSnapshotProcedure  = "/holdfast.v1.ClusterService/Snapshot"
-	ClusterServiceCertifyProcedure   = "/holdfast.v1.ClusterService/Certify"
-	ClusterServiceReaddressProcedure = "/holdfast.v1.ClusterService/Readdress"
+	ClusterServiceName                 = "holdfast.v1.ClusterService"
+	ClusterServiceStatusProcedure      = "/holdfast.v1.ClusterService/Status"
+	ClusterServiceShowProcedure        = "/holdfast.v1.ClusterService/Show"
+	ClusterServiceSetProcedure         = "/holdfast.v1.ClusterService/Set"
+	ClusterServiceSecurityProcedure    = "/holdfast.v1.ClusterService/Security"
+	ClusterServiceRotateProcedure      = "/holdfast.v1.ClusterService/Rotate"
+	ClusterServiceSeedProcedure        = "/holdfast.v1.ClusterService/Seed"
+	ClusterServiceDestroyProcedure     = "/holdfast.v1.ClusterService/Destroy"
+	ClusterServiceBackupProcedure      = "/holdfast.v1.ClusterService/Backup"
+	ClusterServiceSnapshotProcedure    = "/holdfast.v1.ClusterService/Snapshot"
+	ClusterServiceCertifyProcedure     = "/holdfast.v1.ClusterService/Certify"
+	ClusterServiceReaddressProcedure   = "/holdfast.v1.ClusterService/Readdress"
+	ClusterServiceAcknowledgeProcedure = "/holdfast.v1.ClusterService/Acknowledge"
 )
 
 // ClusterServiceHandler answers the calls of holdfast.v1.ClusterService.
@@ -1376,6 +1629,7 @@ type ClusterServiceHandler interface {
 	Snapshot(context.Context, *connect.Request[v1.SnapshotRequest]) (*connect.Response[v1.SnapshotResponse], error)
 	Certify(context.Context, *connect.Request[v1.CertifyRequest]) (*connect.Response[v1.CertifyResponse], error)
 	Readdress(context.Context, *connect.Request[v1.ReaddressRequest]) (*connect.Response[v1.ReaddressResponse], error)
+	Acknowledge(context.Context, *connect.Request[v1.AcknowledgeRequest]) (*connect.Response[v1.AcknowledgeResponse], error)
 }
 
 // NewClusterServiceHandler returns the path of the service, and what serves it.
@@ -1403,6 +1657,8 @@ func NewClusterServiceHandler(h ClusterServiceHandler, options ...connect.Handle
 		ClusterServiceCertifyProcedure, h.Certify, s.optionsOf("Certify", connect.IdempotencyUnknown))
 	s.handlers[ClusterServiceReaddressProcedure] = connect.NewUnaryHandler(
 		ClusterServiceReaddressProcedure, h.Readdress, s.optionsOf("Readdress", connect.IdempotencyUnknown))
+	s.handlers[ClusterServiceAcknowledgeProcedure] = connect.NewUnaryHandler(
+		ClusterServiceAcknowledgeProcedure, h.Acknowledge, s.optionsOf("Acknowledge", connect.IdempotencyUnknown))
 	return "/" + ClusterServiceName + "/", s
 }
 
@@ -1451,6 +1707,10 @@ func (UnimplementedClusterServiceHandler) Certify(context.Context, *connect.Requ
 
 func (UnimplementedClusterServiceHandler) Readdress(context.Context, *connect.Request[v1.ReaddressRequest]) (*connect.Response[v1.ReaddressResponse], error) {
 	return nil, unimplemented("holdfast.v1.ClusterService.Readdress")
+}
+
+func (UnimplementedClusterServiceHandler) Acknowledge(context.Context, *connect.Request[v1.AcknowledgeRequest]) (*connect.Response[v1.AcknowledgeResponse], error) {
+	return nil, unimplemented("holdfast.v1.ClusterService.Acknowledge")
 }
 
 // The names of holdfast.v1.UserService and its procedures.

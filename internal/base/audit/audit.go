@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
@@ -20,49 +21,68 @@ import (
 const maxLine = 600
 
 // Line makes unchecked text fit for an event: one line, bounded, without secrets.
-func Line(text string) string {
+func Line(text string) string { return bounded(text, maxLine) }
+
+func bounded(text string, most int) string {
 	line := []rune(secret.InText(text[:min(len(text), 8*maxLine)]))
 	for i, r := range line {
 		if !unicode.IsPrint(r) {
 			line[i] = '?'
 		}
 	}
-	if len(line) > maxLine {
-		return string(line[:maxLine]) + "…"
+	if len(line) > most {
+		return string(line[:most]) + "…"
 	}
 	return string(line)
 }
 
-// Fields lists what a request sets, "volume dg/data", "force", without the named fields, keys and tokens.
-func Fields(request proto.Message, except ...protoreflect.Name) (parts []string) {
+// fields lists what a request sets, such as "force" and "size 10", without the named fields, keys and tokens.
+func fields(request proto.Message, except []string) (parts []string) {
 	m := request.ProtoReflect()
-	fields := m.Descriptor().Fields()
-	for i := range fields.Len() {
-		f := fields.Get(i)
-		// Of a switch, false says as much as true.
-		set := m.Has(f) || f.Kind() == protoreflect.BoolKind && (f.Name() == "on" || f.Name() == "online")
-		if !set || f.Kind() == protoreflect.BytesKind || secret.Name(f.JSONName()) ||
-			slices.Contains(except, f.Name()) {
+	all := m.Descriptor().Fields()
+	for i := range all.Len() {
+		f := all.Get(i)
+		name := string(f.Name())
+		if !m.Has(f) || isWithheld(f) || slices.Contains(except, name) {
 			continue
 		}
-		var words []string
-		switch v := m.Get(f); {
-		case f.IsMap():
-			v.Map().Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
-				words = append(words, k.String()+"="+value(f.MapValue(), v))
-				return len(words) < maxLine
-			})
-			slices.Sort(words)
-		case f.IsList():
-			for j := range min(v.List().Len(), maxLine) {
-				words = append(words, value(f, v.List().Get(j)))
-			}
-		case f.Kind() != protoreflect.BoolKind || !v.Bool():
-			words = append(words, value(f, v))
+		if slices.Contains(except, name+".name") { // the message is the object
+			parts = append(parts, fields(m.Get(f).Message().Interface(), []string{"name"})...)
+			continue
 		}
-		parts = append(parts, strings.TrimSpace(f.JSONName()+" "+strings.Join(words, " ")))
+		part := strings.ReplaceAll(name, "_", " ") + " " + values(f, m.Get(f))
+		parts = append(parts, Line(strings.TrimSpace(part)))
 	}
 	return parts
+}
+
+// isWithheld: the field may be secret, or is too long.
+func isWithheld(f protoreflect.FieldDescriptor) bool {
+	withheld := []protoreflect.Name{"Configuration", "Resource", "Any"}
+	if f.Message() != nil && slices.Contains(withheld, f.Message().Name()) {
+		return true
+	}
+	options, _ := f.Options().(*descriptorpb.FieldOptions)
+	return f.Kind() == protoreflect.BytesKind || secret.Name(f.JSONName()) || options.GetDebugRedact()
+}
+
+func values(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
+	var words []string
+	switch {
+	case f.IsMap():
+		v.Map().Range(func(k protoreflect.MapKey, v protoreflect.Value) bool {
+			words = append(words, k.String()+"="+value(f.MapValue(), v))
+			return len(words) < maxLine
+		})
+		slices.Sort(words)
+	case f.IsList():
+		for j := range min(v.List().Len(), maxLine) {
+			words = append(words, value(f, v.List().Get(j)))
+		}
+	case f.Kind() != protoreflect.BoolKind || !v.Bool():
+		words = append(words, value(f, v))
+	}
+	return strings.Join(words, " ")
 }
 
 func value(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
@@ -75,7 +95,7 @@ func value(f protoreflect.FieldDescriptor, v protoreflect.Value) string {
 		if d, ok := v.Message().Interface().(*durationpb.Duration); ok {
 			return d.AsDuration().String()
 		}
-		return "(" + strings.Join(Fields(v.Message().Interface()), ", ") + ")"
+		return "(" + strings.Join(fields(v.Message().Interface(), nil), ", ") + ")"
 	}
 	return fmt.Sprint(v.Interface())
 }

@@ -42,3 +42,15 @@ func Size(n int64) string {
 	}
 	return strconv.FormatFloat(f, 'f', precision, 64) + " " + unit
 }
+
+// ExactSize writes a size as a flag takes it, without rounding.
+func ExactSize(bytes int64) string {
+	unit := ""
+	for _, larger := range []string{"K", "M", "G", "T"} {
+		if bytes%1024 != 0 {
+			break
+		}
+		bytes, unit = bytes/1024, larger
+	}
+	return strconv.FormatInt(bytes, 10) + unit
+}

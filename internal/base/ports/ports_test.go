@@ -119,7 +119,7 @@ func TestInstallPage(t *testing.T) {
 }
 
 func TestPortsPage(t *testing.T) {
-	page := read(t, root+"docs/tasks/ports-and-files.md")
+	page := read(t, root+"docs/reference/ports-and-files.md")
 	for _, p := range All {
 		if name := fmt.Sprint(p.Number, "/", p.Protocol); !strings.Contains(page, name) {
 			t.Errorf("the page lacks %s", name)

@@ -42,6 +42,8 @@ type Fault struct {
 	Path string
 	// Problem, without a full stop.
 	Problem string
+	// Choice marks a note on how the cluster is laid out, which an import has only taken over.
+	Choice bool `json:"-"`
 	// Fix says what to write instead; may be empty.
 	Fix string
 	// OnKey: the place is the key's, not the value's.

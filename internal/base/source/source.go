@@ -14,10 +14,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 )
 
@@ -53,8 +53,8 @@ type Errors []protoyaml.Fault
 
 // Add notes a problem and its fix, which may be empty. Beyond protoyaml.MaxFaults it says once that there are more.
 func (e *Errors) Add(at Pos, problem, fix string) {
-	f := protoyaml.Fault{File: at.File, Line: at.Line, Column: at.Column, Problem: Printable(problem),
-		Fix: Printable(fix)}
+	f := protoyaml.Fault{File: at.File, Line: at.Line, Column: at.Column, Problem: printable.Line(problem),
+		Fix: printable.Line(fix)}
 	switch {
 	case len(*e) == protoyaml.MaxFaults:
 		f.Problem, f.Fix = "there are more errors", "correct those above, and try again"
@@ -112,16 +112,6 @@ func wide(b []byte, order binary.ByteOrder) string {
 		units[i] = order.Uint16(b[2*i:])
 	}
 	return string(utf16.Decode(units))
-}
-
-// Printable replaces control characters, so that a file's text stays on one line of a terminal.
-func Printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, s)
 }
 
 // Clip shortens a text for a message.

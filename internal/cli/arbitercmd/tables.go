@@ -7,8 +7,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
-	"github.com/holdfast-ha/holdfast/internal/cluster/witness"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
 )
 
@@ -130,7 +130,7 @@ func showTable(m *arbiterpb.Cluster, now time.Time) string {
 				suspected = "yes"
 			}
 			id := number(s.GetRaftId())
-			if s.GetRaftId() >= witness.FirstBootID {
+			if s.GetRaftId() >= terms.FirstBootID {
 				id = "starting"
 			}
 			list = append(list, []string{s.GetNode(), id, short(s.GetAge().AsDuration()) + " ago", suspected})

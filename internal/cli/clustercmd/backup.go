@@ -2,20 +2,16 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin/statedir"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 func backupCommand(a *kit.App) *cobra.Command {
@@ -94,50 +90,11 @@ no majority answers; --despite-points overrides that.`,
 			if node == "" || out == "" {
 				return kit.Usage("name the first node with --node, and a new directory with --out")
 			}
-			raw, err := kit.ReadFile(args[0])
-			if err != nil {
-				return &kit.Failure{Code: errcode.Usage, Message: err.Error()}
+			o := statedir.Restoration{File: args[0], Node: node, Out: out, DespitePoints: despite}
+			if passphraseFile != "" {
+				o.Passphrase = func() (string, error) { return passphrase(a, passphraseFile) }
 			}
-			s, sealed, err := state.FromBackup(raw)
-			if err != nil {
-				return &kit.Failure{Code: errcode.Usage, Message: args[0] + ": " + err.Error()}
-			}
-			authority, err := sealedAuthority(a, args[0], s, sealed, passphraseFile)
-			if err != nil {
-				return err
-			}
-			plan, err := identity.Restore(s, node, authority, nil)
-			if err != nil {
-				return &kit.Failure{Code: errcode.NotFound, Message: err.Error()}
-			}
-			dir := filepath.Join(out, node)
-			if err := plan.WriteNodeDir(node, dir); err != nil {
-				return err
-			}
-			if authority != nil {
-				id, err := identity.Load(dir)
-				if err == nil {
-					err = othersAreGone(c.Context(), a, id, s, false, despite)
-				}
-				if err != nil {
-					return errors.Join(err, os.RemoveAll(dir))
-				}
-			}
-			if err := plan.Authority.Write(filepath.Join(out, authorityDir)); err != nil {
-				return errors.Join(err, os.RemoveAll(dir))
-			}
-			how := "with a new uuid and new keys"
-			if authority != nil {
-				how = "with its own authority"
-			}
-			fmt.Fprintf(a.Out, "made cluster %s anew, %s: %s\n", plan.Configuration.GetCluster().GetName(), how,
-				plan.Configuration.GetCluster().GetUuid())
-			fmt.Fprintf(a.Out, "  %s: move it to %s as /var/lib/holdfast; the other nodes join it with tokens\n", dir,
-				node)
-			if len(s.DiskGroups) > 0 {
-				fmt.Fprintln(a.Out, "  then share the disks of its disk groups, and import them: docs/tasks/backup.md")
-			}
-			return nil
+			return statedir.Restore(c.Context(), a.Session(nil, nil), o)
 		},
 	}
 	c.Flags().StringVar(&node, "node", "", "node that the cluster begins with")
@@ -148,32 +105,4 @@ no majority answers; --despite-points overrides that.`,
 		"keep the backup's authority; file with the passphrase (- for standard input)")
 	c.Flags().BoolVar(&despite, "despite-points", false, "continue even if coordination points object or do not answer")
 	return c
-}
-
-// sealedAuthority of a backup, nil: the cluster gets another one.
-func sealedAuthority(
-	a *kit.App, file string, s *statepb.State, sealed *statepb.SealedAuthority, passphraseFile string,
-) (*identity.Authority, error) {
-	switch {
-	case passphraseFile == "" && sealed != nil:
-		fmt.Fprintln(a.Err,
-			"the backup has the cluster's authority: with --passphrase-file, users' certificates would stay valid")
-		return nil, nil
-	case passphraseFile == "":
-		return nil, nil
-	case sealed == nil:
-		return nil, &kit.Failure{Code: errcode.Usage,
-			Message: file + " holds no authority: it was made without --passphrase-file",
-			Next:    "leave --passphrase-file out: the cluster gets new keys"}
-	}
-	passphrase, err := passphrase(a, passphraseFile)
-	if err != nil {
-		return nil, err
-	}
-	authority, err := identity.OpenAuthority(sealed, s.GetCluster().GetUuid(), passphrase)
-	if err != nil {
-		return nil, &kit.Failure{Code: errcode.Usage, Message: err.Error(),
-			Next: "without --passphrase-file the cluster can be restored with new keys"}
-	}
-	return authority, nil
 }

@@ -2,11 +2,8 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -14,7 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/admin/statedir"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cli/groupcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -22,9 +19,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/config"
 )
-
-// authorityDir is where init puts the authority, beside the nodes' directories.
-const authorityDir = "authority"
 
 func clusterCommand(a *kit.App) *cobra.Command {
 	show := a.WithOutput(&cobra.Command{
@@ -82,7 +76,7 @@ func clusterInitCommand(a *kit.App) *cobra.Command {
 		Args: kit.Args(0, 0),
 		Long: `Make a new cluster from a complete configuration. DIR/NODE becomes the state
 directory of that node (/var/lib/holdfast there): copy it over a safe path, for
-it has the node's key and the cluster's secrets. DIR/` + authorityDir + ` is the authority that
+it has the node's key and the cluster's secrets. DIR/` + statedir.AuthorityDir + ` is the authority that
 signs certificates, for you to keep; the nodes have it too.`,
 		Example: "  holdfast cluster init -f cluster.yaml --out new\n  scp -r new/n1 n1:/var/lib/holdfast",
 		RunE: func(*cobra.Command, []string) error {
@@ -93,54 +87,13 @@ signs certificates, for you to keep; the nodes have it too.`,
 			if err != nil {
 				return err
 			}
-			plan, err := identity.Init(identity.Spec{Configuration: cfg})
-			if err != nil {
-				return &kit.Failure{Code: errcode.BadConfig, Message: err.Error()}
-			}
-			for _, n := range plan.Nodes() {
-				if n == authorityDir {
-					return &kit.Failure{Code: errcode.BadConfig,
-						Message: fmt.Sprintf("no node can be called %s: the authority gets that directory",
-							authorityDir)}
-				}
-			}
-			if err := writeNew(plan, out); err != nil {
-				return err
-			}
-			fmt.Fprintf(a.Out, "made cluster %s, %s\n", plan.Configuration.GetCluster().GetName(),
-				plan.Configuration.GetCluster().GetUuid())
-			for _, n := range plan.Nodes() {
-				fmt.Fprintf(a.Out, "  %s: move it to %s as /var/lib/holdfast\n", filepath.Join(out, n), n)
-			}
-			fmt.Fprintf(a.Out, "  %s: keep it safe; it signs certificates of the cluster\n",
-				filepath.Join(out, authorityDir))
-			return nil
+			return statedir.Init(a.Session(nil, nil), cfg, out)
 		},
 	}
 	kit.FileFlag(c, &files)
 	c.Flags().StringVar(&out, "out", "", "output directory")
 	kit.Must(c.MarkFlagDirname("out"))
 	return c
-}
-
-// writeNew writes all of a new cluster, or nothing.
-func writeNew(plan *identity.Plan, out string) error {
-	authority := filepath.Join(out, authorityDir)
-	if _, err := os.Lstat(authority); err == nil {
-		return &kit.Failure{Code: errcode.Usage, Message: authority + " exists already; nothing was changed",
-			Next: "choose another directory, or move it away"}
-	}
-	if err := plan.WriteNodeDirs(out); err != nil {
-		return err
-	}
-	err := plan.Authority.Write(authority)
-	if err == nil {
-		return nil
-	}
-	for _, n := range plan.Nodes() {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(out, n)))
-	}
-	return err
 }
 
 func clusterClientCommand(a *kit.App) *cobra.Command {

@@ -12,6 +12,7 @@ import (
 func Commands(a *kit.App) []*cobra.Command {
 	return []*cobra.Command{
 		statusCommand(a),
+		conditionCommand(a),
 		clusterCommand(a),
 		nodeCommand(a),
 		linkCommand(a),

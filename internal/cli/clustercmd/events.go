@@ -49,7 +49,7 @@ stores its own history. A line marks events that this node lacks.`,
 			if err != nil {
 				return err
 			}
-			return a.Show("events/1", m, func(w io.Writer) { writeEventLog(w, m) })
+			return a.Show("events/1", m, func(w io.Writer) { writeEventLog(w, m, q) })
 		}),
 	})
 	f := c.Flags()
@@ -94,7 +94,7 @@ func allEvents(ctx context.Context, c *kit.Client, q *v1.ListEventsRequest) (*v1
 }
 
 // writeEventLog has a line per event, and one where events are missing.
-func writeEventLog(w io.Writer, m *v1.ListEventsResponse) {
+func writeEventLog(w io.Writer, m *v1.ListEventsResponse, q *v1.ListEventsRequest) {
 	kit.Heading(w, m.GetSource())
 	gaps := m.GetGaps()
 	tell := func(before uint64) {
@@ -106,9 +106,17 @@ func writeEventLog(w io.Writer, m *v1.ListEventsResponse) {
 	}
 	for _, e := range m.GetEvents() {
 		tell(e.GetNumber())
-		fmt.Fprintln(w, groupcmd.EventLine(e))
+		fmt.Fprintln(w, eventLine(e, q))
 	}
 	tell(0)
+}
+
+// eventLine adds the API's procedure for somebody who has asked for audit events. Scripts search for that.
+func eventLine(e *v1.Event, q *v1.ListEventsRequest) string {
+	if len(q.GetCodes()) == 0 || e.GetProcedure() == "" {
+		return groupcmd.EventLine(e)
+	}
+	return groupcmd.EventLine(e) + "  [" + e.GetProcedure() + "]"
 }
 
 // eventFilter reads --since, --until and --severity.
@@ -198,7 +206,7 @@ func writeEvents(a *kit.App, m *v1.FollowEventsResponse, q *v1.ListEventsRequest
 		case "yaml":
 			line = append([]byte("---\n"), opts.YAML(e)...)
 		default:
-			line = []byte(groupcmd.EventLine(e) + "\n")
+			line = []byte(eventLine(e, q) + "\n")
 		}
 		if _, err := a.Out.Write(line); err != nil {
 			return err

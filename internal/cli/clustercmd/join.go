@@ -1,23 +1,21 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin/statedir"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
 )
 
 // How nodes come and go for good.
@@ -150,9 +148,9 @@ becomes a member.`,
 				}
 				token = string(raw)
 			}
-			node, cluster, err := JoinCluster(cmd.Context(), token, stateDir)
+			node, cluster, err := statedir.Join(cmd.Context(), token, stateDir)
 			if err != nil {
-				return JoinFailure(err)
+				return statedir.JoinFailure(err)
 			}
 			fmt.Fprintf(a.Out, "this machine is %s of cluster %s; its state is in %s\n", node, cluster, stateDir)
 			fmt.Fprintln(a.Out, "start it with: systemctl start holdfast")
@@ -164,57 +162,6 @@ becomes a member.`,
 	c.Flags().StringVar(&stateDir, "state-dir", kit.DefaultStateDir, "state directory of the new node")
 	kit.Must(c.MarkFlagDirname("state-dir"))
 	return c
-}
-
-func JoinFailure(err error) error {
-	f := &kit.Failure{Code: errcode.Unreachable, Message: "no member has let this machine join: " + err.Error(),
-		Next: "nothing was changed; check that a member is reachable over TCP, and retry with the same token"}
-	switch {
-	case errors.Is(err, peer.ErrToken):
-		f = &kit.Failure{Code: errcode.Usage, Message: err.Error(),
-			Next: "holdfast node token NODE on a member makes one"}
-	case errors.Is(err, peer.ErrRefused):
-		f = &kit.Failure{Code: errcode.Conflict, Message: err.Error()}
-	case errors.Is(err, errTokenSpent):
-		f.Message, f.Next = err.Error(), "fix that, and make a new token with holdfast node token NODE on a member"
-	case errors.Is(err, errNotEmpty):
-		f = &kit.Failure{Code: errcode.Conflict, Message: err.Error(),
-			Next: "if this machine has left its cluster, move the directory aside and retry"}
-	}
-	return f
-}
-
-var errTokenSpent = errors.New("the token is used up, but the state directory could not be written")
-
-var errNotEmpty = errors.New("is not empty: this machine may be a node already; nothing was changed")
-
-// JoinCluster makes this machine a node with a token, and writes its state directory.
-func JoinCluster(ctx context.Context, token, stateDir string) (node, cluster string, err error) {
-	inv, err := peer.ParseToken(token)
-	if err != nil {
-		return "", "", err
-	}
-	if identity.Occupied(stateDir) {
-		return "", "", fmt.Errorf("%s %w", stateDir, errNotEmpty)
-	}
-	applicant, err := identity.NewApplicant()
-	if err != nil {
-		return "", "", err
-	}
-	r, err := peer.Enroll(ctx, inv, applicant)
-	if err != nil {
-		return "", "", err
-	}
-	err = applicant.Write(filepath.Clean(stateDir), identity.Enrolled{
-		Node: r.GetNode(), ClusterName: r.GetClusterName(), ClusterUUID: r.GetClusterUuid(), Lineage: r.GetLineage(),
-		Certificate: r.GetCertificate(), Authority: r.GetAuthority(), AuthorityKey: r.GetAuthorityKey(),
-		Key: identity.Key{Generation: r.GetHeartbeatKeyGeneration(), Secret: r.GetHeartbeatKey()}, Nodes: r.GetNodes(),
-		GuardIncarnation: r.GetGuardIncarnation(),
-	})
-	if err != nil {
-		return "", "", fmt.Errorf("%w: %w", errTokenSpent, err)
-	}
-	return r.GetNode(), r.GetClusterName(), nil
 }
 
 func nodeLeaveCommand(a *kit.App) *cobra.Command {
@@ -229,36 +176,22 @@ the cluster. It stays configured and joins again when its daemon is started.
 With --remove it is taken out of the configuration too, and its certificate is
 refused from then on: ask another node than the one that leaves.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
+			if remove {
+				return retireNode(ctx, a, c, args[0], w)
+			}
 			n, err := kit.Call(ctx, c, c.Nodes.Show, &v1.ShowNodeRequest{Node: args[0]})
 			if err != nil {
 				return err
 			}
-			if remove && n.GetNode().GetSelf() {
-				return &kit.Failure{Code: errcode.Conflict,
-					Message: args[0] + " can't remove itself: its daemon ends when it leaves",
-					Next:    "run this on another node, or name its API with --api"}
-			}
-			if remove && w.No {
-				return kit.Usage("--remove waits until the node has left: leave out --no-wait")
-			}
 			phase := n.GetNode().GetPhase()
-			if phase == v1.NodePhase_NODE_PHASE_RUNNING || phase == v1.NodePhase_NODE_PHASE_LEAVING {
-				m, err := kit.Call(ctx, c, c.Nodes.Stop, &v1.StopNodeRequest{Node: args[0], Evacuate: true})
-				if err != nil {
-					return err
-				}
-				gone := ""
-				if n.GetNode().GetSelf() {
-					gone = args[0]
-				}
-				if err := a.Finish(ctx, c, m.GetOperation(), w, gone); err != nil {
-					return err
-				}
-			}
-			if !remove {
+			if phase != v1.NodePhase_NODE_PHASE_RUNNING && phase != v1.NodePhase_NODE_PHASE_LEAVING {
 				return nil
 			}
-			return removeNode(ctx, a, c, args[0], true)
+			m, err := kit.Call(ctx, c, c.Nodes.Stop, &v1.StopNodeRequest{Node: args[0], Evacuate: true})
+			if err != nil {
+				return err
+			}
+			return a.Finish(ctx, c, m.GetOperation(), w, kit.Either(n.GetNode().GetSelf(), args[0], ""))
 		}),
 	})
 	c.Flags().BoolVar(&remove, "remove", false, "take it out of the configuration and off the system lists too")
@@ -291,29 +224,28 @@ func removeNode(ctx context.Context, a *kit.App, c *kit.Client, node string, fro
 	return a.Did(node, node+" was removed; its certificate is refused from now on")
 }
 
-// stopGroups takes every group that is not offline offline, and waits.
-func stopGroups(ctx context.Context, a *kit.App, c *kit.Client) error {
-	m, err := kit.Call(ctx, c, c.Groups.List, &v1.ListGroupsRequest{})
+func retireNode(ctx context.Context, a *kit.App, c *kit.Client, node string, w *kit.Waiting) error {
+	if w.No {
+		return kit.Usage("--remove waits until the node has left: leave out --no-wait")
+	}
+	if w.Timeout > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, w.Timeout)
+		defer cancel()
+	}
+	done, err := runOrders(ctx, a, c, &v1.RetireNodeRequest{Node: node}, nil)
 	if err != nil {
 		return err
 	}
-	var groups []*v1.GroupInfo
-	for _, g := range m.GetGroups() {
-		off := func(s v1.GroupState) bool {
-			return s == v1.GroupState_GROUP_STATE_OFFLINE || s == v1.GroupState_GROUP_STATE_FAULTED
-		}
-		if slices.ContainsFunc(g.GetNodes(), func(n *v1.GroupOnNodeInfo) bool { return !off(n.GetState()) }) {
-			groups = append(groups, g)
-		}
+	return a.Did(node, done.GetMessage())
+}
+
+// runOrders runs an operation, and prints the orders that it has given to the planner.
+func runOrders(ctx context.Context, a *kit.App, c *kit.Client, q proto.Message, accepted *v1.Run) (*v1.Run, error) {
+	orders := &v1.ListOperationsResponse{}
+	run, err := a.Run(ctx, c, q, accepted, orders)
+	for _, op := range orders.GetOperations() {
+		err = cmp.Or(err, a.ShowEnd(op))
 	}
-	for _, g := range groups {
-		r, err := kit.Call(ctx, c, c.Groups.Offline, &v1.OfflineGroupRequest{Group: g.GetName()})
-		if err != nil {
-			return err
-		}
-		if err := a.Finish(ctx, c, r.GetOperation(), &kit.Waiting{}, ""); err != nil {
-			return err
-		}
-	}
-	return nil
+	return run, err
 }

@@ -11,12 +11,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/monitoring"
@@ -92,9 +92,9 @@ The exit status is 1 if a check has failed. Warnings alone give 0.`,
 				stateDir = ""
 			}
 			findings := m.Examine(cmd.Context(), stateDir)
-			alone := stateDir == kit.DefaultStateDir && !kit.IsNode()
+			alone := stateDir == kit.DefaultStateDir && !admin.IsNode()
 			for i, f := range findings {
-				if alone && strings.HasPrefix(f.Message, "clusterd does not answer") {
+				if alone && f.Daemon == "clusterd" {
 					findings[i].Next = "this machine is in no cluster; " + kit.WithoutNode()
 				}
 			}

@@ -2,17 +2,13 @@ package clustercmd
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/admin/signing"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 )
 
 const nextAuthorityHelp = "keep the new authority's key off all nodes, in this new `directory`"
@@ -54,14 +50,10 @@ Certificates of users end with the authority that has signed them: issue new one
 // A rotation replaces one kind of secret.
 type rotation struct {
 	a       *kit.App
-	c       *kit.Client
 	what    v1.Rotatable
 	timeout time.Duration
 	// dir has the key of an offline authority, which signs here; empty: the nodes sign.
-	dir       string
-	authority *identity.Authority
-	// before and last are the cluster's answers.
-	before, last *v1.SecurityResponse
+	dir string
 }
 
 func (r *rotation) command(use, short, long string) *cobra.Command {
@@ -72,17 +64,21 @@ func (r *rotation) command(use, short, long string) *cobra.Command {
 			if noWait && r.dir != "" {
 				return kit.Usage("--authority signs while the command waits: leave out --no-wait")
 			}
-			r.c = c
-			if err := r.begin(ctx); err != nil {
+			s := r.a.Session(c, nil)
+			change, err := signing.Prepare(ctx, s, r.what, r.dir, nil)
+			if err != nil {
+				return err
+			}
+			if err := change.Begin(ctx); err != nil {
 				return err
 			}
 			if noWait {
 				return r.a.Did(use, "begun; holdfast cluster security shows its progress")
 			}
-			if err := r.await(ctx); err != nil {
+			if err := change.SignDuring(ctx, func() error { return change.Await(ctx, s, r.timeout) }); err != nil {
 				return err
 			}
-			return r.a.Did("cluster", "done on all nodes"+r.remark())
+			return r.a.Did("cluster", "done on all nodes"+r.remark(change.Last))
 		}),
 	})
 	c.Flags().BoolVar(&noWait, "no-wait", false, "only begin")
@@ -91,8 +87,8 @@ func (r *rotation) command(use, short, long string) *cobra.Command {
 }
 
 // remark is what the administrator must know afterwards.
-func (r *rotation) remark() string {
-	keyless := nodesWhere(r.last, (*v1.NodeSecurity).GetKeyless)
+func (r *rotation) remark(last *v1.SecurityResponse) string {
+	keyless := nodesWhere(last, (*v1.NodeSecurity).GetKeyless)
 	switch {
 	case r.what == v1.Rotatable_ROTATABLE_CERTIFICATES:
 		return "; the old certificates count until they end, or until rotate-authority"
@@ -102,139 +98,4 @@ func (r *rotation) remark() string {
 		return "; only " + r.dir + " has ca.key: keep it safe"
 	}
 	return "; ca.key stays off " + keyless
-}
-
-func (r *rotation) look(ctx context.Context) (err error) {
-	r.last, err = kit.Call(ctx, r.c, r.c.Cluster.Security, &v1.SecurityRequest{})
-	return err
-}
-
-func (r *rotation) begin(ctx context.Context) error {
-	if err := r.look(ctx); err != nil {
-		return err
-	}
-	r.before = r.last
-	q := &v1.RotateRequest{What: r.what}
-	if r.dir != "" {
-		if err := r.openAuthority(ctx); err != nil {
-			return err
-		}
-		q.OfflineAuthority = r.authority.Certificate()
-	}
-	_, err := kit.Call(ctx, r.c, r.c.Cluster.Rotate, q)
-	return err
-}
-
-// openAuthority reads the directory, or makes the next authority there.
-func (r *rotation) openAuthority(ctx context.Context) (err error) {
-	if len(r.last.GetCredentials()) == 0 { // it would ignore the offline authority
-		return &kit.Failure{Code: errcode.Conflict, Message: "that node runs an older release: upgrade it first"}
-	}
-	replaces, present := r.what == v1.Rotatable_ROTATABLE_AUTHORITY, r.last.GetAuthority()
-	underWay := replaces && present.GetProgress() != ""
-	if _, err := os.Stat(r.dir); errors.Is(err, fs.ErrNotExist) && replaces {
-		generation := present.GetGeneration() + 1
-		if underWay {
-			generation++ // it overtakes the one that may be on its way to the nodes
-		}
-		return r.makeAuthority(ctx, generation)
-	}
-	if r.authority, err = identity.LoadAuthority(r.dir); err != nil {
-		return kit.Usage("%s has no authority that can be used: %v", r.dir, err)
-	}
-	if replaces && !underWay && r.authority.Generation <= present.GetGeneration() {
-		return kit.Usage("%s has an authority that was in use: name a new directory for the next one", r.dir)
-	}
-	return nil
-}
-
-// makeAuthority stores its key before any node depends on it.
-func (r *rotation) makeAuthority(ctx context.Context, generation uint64) error {
-	m, err := kit.Call(ctx, r.c, r.c.Cluster.Show, &v1.ShowClusterRequest{})
-	if err != nil {
-		return err
-	}
-	if r.authority, err = identity.NewAuthority(m.GetCluster().GetUuid(), generation); err != nil {
-		return err
-	}
-	return r.authority.Write(r.dir)
-}
-
-func (r *rotation) await(ctx context.Context) error {
-	end := time.Now().Add(r.timeout)
-	var unsigned error
-	return r.a.Wait(ctx, func(p *kit.Progress) (bool, error) {
-		if err := r.look(ctx); err != nil {
-			return false, err
-		}
-		open := r.open()
-		if open == "" {
-			return true, nil
-		}
-		// A node may have made another request meanwhile, so a refusal counts only if it lasts.
-		if unsigned != nil {
-			open += "; " + unsigned.Error()
-		}
-		p.Show(open)
-		if time.Now().After(end) {
-			return false, &kit.Failure{Code: errcode.WaitedTooLong, Message: "not done yet: " + open, Next: r.next()}
-		}
-		unsigned = r.sign(ctx)
-		return false, nil
-	})
-}
-
-func (r *rotation) next() string {
-	if r.authority != nil {
-		return "repeat the command when those nodes are up"
-	}
-	return "the rotation continues; holdfast status on a node that it waits for says why"
-}
-
-// sign what the nodes ask for, with the offline authority.
-func (r *rotation) sign(ctx context.Context) error {
-	if r.authority == nil || r.authority.Generation > r.last.GetAuthority().GetGeneration() {
-		return nil
-	}
-	for _, n := range r.last.GetNodes() {
-		if len(n.GetCertificateRequest()) == 0 || n.GetAbsent() {
-			continue
-		}
-		formerEnd := time.UnixMilli(n.GetCertificateEndsMs())
-		answer, err := r.authority.Answer(n.GetNode(), n.GetCertificateGeneration(), n.CertificateRequest, formerEnd)
-		if err != nil {
-			return err
-		}
-		q := &v1.CertifyRequest{Node: n.GetNode(), Certificates: answer}
-		if _, err := kit.Call(ctx, r.c, r.c.Cluster.Certify, q); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// open says what is still waited for, empty: nothing.
-func (r *rotation) open() string {
-	switch r.what {
-	case v1.Rotatable_ROTATABLE_HEARTBEAT_KEY:
-		return r.last.GetHeartbeatKey().GetProgress()
-	case v1.Rotatable_ROTATABLE_AUTHORITY:
-		return r.last.GetAuthority().GetProgress()
-	case v1.Rotatable_ROTATABLE_SITE_KEY:
-		return r.last.GetSiteKey().GetProgress()
-	}
-	was := map[string]int64{}
-	for _, n := range r.before.GetNodes() {
-		was[n.GetNode()] = n.GetCertificateEndsMs()
-	}
-	waits := func(n *v1.NodeSecurity) bool {
-		return n.GetProtocolMax() != 0 && n.GetCertificateEndsMs() == was[n.GetNode()]
-	}
-	if down := nodesWhere(r.last, func(n *v1.NodeSecurity) bool { return waits(n) && n.GetAbsent() }); down != "" {
-		return "waiting for " + nodesWhere(r.last, waits) + "; not in the cluster now: " + down
-	}
-	if nodes := nodesWhere(r.last, waits); nodes != "" {
-		return "waiting for " + nodes
-	}
-	return ""
 }

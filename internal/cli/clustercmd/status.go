@@ -22,7 +22,7 @@ const (
 )
 
 func statusCommand(a *kit.App) *cobra.Command {
-	var all, check bool
+	var all, check, promises bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show the cluster's health on one screen", Args: kit.Args(0, 0),
 		Long: `Show the cluster's health on one screen, with one cause for each unhealthy group. For
@@ -31,17 +31,23 @@ the other causes and what to do, run holdfast explain group GROUP.
 --check prints one line and exits like a monitoring plugin: 0 healthy, 1 degraded, 2
 failed, 3 unknown because no daemon answers.`,
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
-			m, err := kit.Call(ctx, c, c.Cluster.Status, &v1.StatusRequest{})
+			m, err := kit.Call(ctx, c, c.Cluster.Status, &v1.StatusRequest{Promises: promises})
 			if check {
 				return Checked(a, m, err)
 			}
 			if err != nil {
 				return err
 			}
-			return a.Show("status/1", m, func(w io.Writer) { writeStatus(w, m, all, a.Width) })
+			return a.Show("status/1", m, func(w io.Writer) {
+				writeStatus(w, m, all, a.Width)
+				if promises {
+					kit.WritePromises(w, m.GetPromises(), all, a.Width)
+				}
+			})
 		}),
 	}
 	c.Flags().BoolVar(&all, "all", false, "list all causes and conditions, and healthy objects of a large cluster")
+	c.Flags().BoolVar(&promises, "promises", false, "say what survives the loss of each node, and on what evidence")
 	c.Flags().BoolVar(&check, "check", false,
 		"print one line, and exit as monitoring plugins do: 0 healthy, 1 degraded, 2 failed, 3 not known")
 	return a.WithOutput(c)
@@ -80,6 +86,9 @@ func writeStatus(w io.Writer, m *v1.StatusResponse, all bool, width int) {
 	}
 	fmt.Fprintf(w, "Cluster %s, view %d%s, as %s sees it\n%s\n", m.GetCluster(), m.GetEpoch(), leader,
 		m.GetSource().GetNode(), kit.Wrap(m.GetVerdict(), width))
+	for _, note := range m.GetNotes() {
+		fmt.Fprintf(w, "  %s\n", kit.Wrap(note, width-2))
+	}
 
 	rows := [][]string{{"NODE", "STATE", "LINKS", "GROUPS"}}
 	loaded := anyLoad(m.GetNodes())
@@ -130,10 +139,11 @@ func writeStatus(w io.Writer, m *v1.StatusResponse, all bool, width int) {
 	kit.Fit(rows, width)
 	kit.Section(w, "Operations under way", rows...)
 
-	if len(m.GetConditions()) > 0 {
+	lines := conditionLines(m.GetConditions(), all)
+	if len(lines) > 0 {
 		fmt.Fprintln(w, "\nConditions")
 	}
-	for _, line := range conditionLines(m.GetConditions(), all) {
+	for _, line := range lines {
 		fmt.Fprintf(w, "  %s\n", kit.Wrap(line, width-2))
 	}
 }
@@ -164,13 +174,16 @@ func failedRows(m *v1.StatusResponse, all bool) [][]string {
 	return rows
 }
 
-// conditionLines has one line for several conditions of a kind, unless all are asked for.
+// conditionLines leaves out what the verdict has told, and has few lines of a kind, unless all are asked for.
 func conditionLines(conditions []*v1.Condition, all bool) (lines []string) {
 	const most = 2 // of a kind
 	count := map[string]int{}
 	for _, c := range conditions {
+		if c.GetInVerdict() && c.GetAcknowledged() == nil && !all {
+			continue
+		}
 		if count[c.GetCode()]++; all || count[c.GetCode()] <= most {
-			lines = append(lines, kit.Word(c.GetSeverity())+": "+c.GetMessage())
+			lines = append(lines, kit.Word(c.GetSeverity())+": "+conditionText(c))
 		}
 	}
 	hidden := 0

@@ -16,10 +16,10 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 var Roles = map[string]v1.Role{"guest": v1.Role_ROLE_GUEST, "operator": v1.Role_ROLE_OPERATOR,
@@ -37,7 +37,7 @@ func userCommand(a *kit.App) *cobra.Command {
 				kit.Heading(w, m.GetSource())
 				rows := [][]string{{"USER", "ROLES"}}
 				for _, u := range m.GetUsers() {
-					rows = append(rows, []string{u.GetName(), state.RolesOf(u)})
+					rows = append(rows, []string{u.GetName(), terms.RolesOf(u)})
 				}
 				kit.Table(w, rows...)
 			})
@@ -59,7 +59,7 @@ func userCommand(a *kit.App) *cobra.Command {
 			return a.Show("whoami/1", m, func(w io.Writer) {
 				roles := "administrator"
 				if m.GetUser() != nil {
-					roles = state.RolesOf(m.GetUser())
+					roles = terms.RolesOf(m.GetUser())
 				}
 				fmt.Fprintf(w, "%s: %s\n", m.GetWho(), roles)
 			})
@@ -112,7 +112,7 @@ What the user may do already stays, unless --only is given.`,
 			if m.GetWarning() != "" {
 				fmt.Fprintln(a.Err, "warning:", m.GetWarning())
 			}
-			return a.Did(args[0], fmt.Sprintf("%s is %s", args[0], state.RolesOf(m.GetUser())))
+			return a.Did(args[0], fmt.Sprintf("%s is %s", args[0], terms.RolesOf(m.GetUser())))
 		}),
 	})
 	c.Flags().StringVar(&role, "role", "", "guest, operator or administrator")

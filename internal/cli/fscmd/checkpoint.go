@@ -3,9 +3,7 @@ package fscmd
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -14,8 +12,9 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/failure"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/clusterfs/xfs"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fsconfig"
 )
 
 // A checkpoint is a read-only snapshot of a file system's volume. The checkpoint NAME is the snapshot VOLUME.NAME.
@@ -61,7 +60,7 @@ To end that, use holdfast snapshot schedule delete.`,
 // checkpoints of one file system.
 type checkpoints struct {
 	run
-	vold volume
+	vold *kit.VolumeClient
 	// group and source are the two parts of the volume's name.
 	group, source string
 }
@@ -69,20 +68,30 @@ type checkpoints struct {
 func withCheckpoints(a *kit.App, c *cobra.Command, do func(context.Context, checkpoints, []string) error,
 ) *cobra.Command {
 	return withFS(a, c, func(ctx context.Context, r run, more []string) (err error) {
-		err = r.refuseForGFS2("keep checkpoints of it", "on a volume, use holdfast snapshot create with --no-freeze")
+		err = fsconfig.RefuseForGFS2(r.fs, "keep checkpoints of it",
+			"on a volume, use holdfast snapshot create with --no-freeze")
 		if err != nil {
 			return err
 		}
 		k := checkpoints{run: r}
 		k.group, k.source, _ = strings.Cut(r.fs.GetVolume(), "/")
-		if k.vold, err = r.openVolume(r.fs.GetVolume()); err != nil {
+		if k.vold, err = r.DialVolumes(); err != nil {
 			return err
 		}
-		if _, err = k.vold.shared(ctx); err != nil {
+		if err = k.importGroup(ctx); err != nil {
 			return err
 		}
 		return do(ctx, k, more)
 	})
+}
+
+// importGroup if it has no master, which alone knows its snapshots.
+func (k checkpoints) importGroup(ctx context.Context) error {
+	m, err := kit.Call(ctx, k.vold.Client, k.vold.Groups.ShowCluster, &v1.ShowVolumeClusterRequest{})
+	if g := kit.ByName(m.GetGroups(), k.group); g != nil && g.GetMaster() == "" {
+		_, err = kit.Call(ctx, k.vold.Client, k.vold.Groups.Import, &v1.ImportDiskGroupRequest{Group: k.group})
+	}
+	return err
 }
 
 // withCheckpoint makes a command whose second argument names a checkpoint.
@@ -94,19 +103,12 @@ func withCheckpoint(a *kit.App, c *cobra.Command, do func(context.Context, check
 		if err != nil {
 			return err
 		}
-		var names []string
-		for _, s := range all {
-			if k.nameOf(s) == args[0] {
-				return do(ctx, k, s)
-			}
-			names = append(names, k.nameOf(s))
+		s, err := fsconfig.FindCheckpoint(all, args[0])
+		if err != nil {
+			return err
 		}
-		return kit.NotThere("checkpoint", args[0], names)
+		return do(ctx, k, s)
 	})
-}
-
-func (k checkpoints) nameOf(s *v1.SnapshotInfo) string {
-	return strings.TrimPrefix(s.GetName(), k.source+".")
 }
 
 func volumeOf(s *v1.SnapshotInfo) string { return s.GetGroup() + "/" + s.GetName() }
@@ -117,7 +119,7 @@ func (k checkpoints) take(ctx context.Context, name string, noFreeze bool) error
 		NoFreeze: noFreeze,
 	}
 	if k.Rehearses {
-		return k.Rehearse(ctx, k.vold.VolumeClient, q)
+		return k.Rehearse(ctx, k.vold, q)
 	}
 	m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Create, q)
 	if err != nil {
@@ -139,23 +141,22 @@ func (k checkpoints) schedule(ctx context.Context, name string, every time.Durat
 
 // explainLoss says what to do if a daemon has gone while it took a checkpoint.
 func (k checkpoints) explainLoss(err error) error {
-	failure := kit.FailureOf(err)
-	switch failure.Code {
+	f := kit.FailureOf(err)
+	switch f.Code {
 	case errcode.Unreachable:
-		failure.Code = errcode.Unknown
-		failure.Message = "this node's vold has stopped answering, so the command may or may not have taken effect"
+		f.Code = errcode.Unknown
+		f.Message = "this node's vold has stopped answering, so the command may or may not have taken effect"
 	case errcode.Unknown:
 	default:
 		return err
 	}
-	return failure.Then("a checkpoint is whole or missing: repeat the command if holdfast fs checkpoint list " +
+	return f.Then("a checkpoint is whole or missing: repeat the command if holdfast fs checkpoint list " +
 		k.fs.GetVolume() + " lacks it")
 }
 
 func (k checkpoints) list(ctx context.Context) ([]*v1.SnapshotInfo, error) {
 	m, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.List, &v1.ListSnapshotsRequest{Group: k.group})
-	other := func(s *v1.SnapshotInfo) bool { return s.GetSource() != k.source || s.GetState() == "deleted" }
-	return slices.DeleteFunc(m.GetSnapshots(), other), err
+	return fsconfig.Checkpoints(m.GetSnapshots(), k.fs.GetVolume()), err
 }
 
 func (k checkpoints) show(ctx context.Context, list []*v1.SnapshotInfo) error {
@@ -175,7 +176,8 @@ func (k checkpoints) show(ctx context.Context, list []*v1.SnapshotInfo) error {
 		rows := [][]string{{"CHECKPOINT", "STATE", "TAKEN", "USED", "MOUNTED AT", "NOTE"}}
 		for _, s := range list {
 			rows = append(rows, []string{
-				k.nameOf(s), s.GetState(), s.GetTaken().AsTime().Local().Format(time.DateTime), kit.Size(s.GetUsed()),
+				fsconfig.CheckpointName(s), s.GetState(), s.GetTaken().AsTime().Local().Format(time.DateTime),
+				kit.Size(s.GetUsed()),
 				points[volumeOf(s)], s.GetReason(),
 			})
 		}
@@ -195,57 +197,19 @@ func listCheckpoints(a *kit.App) *cobra.Command {
 }
 
 func mountCheckpoint(a *kit.App) *cobra.Command {
-	adoption := creation{adopt: true, options: "ro"}
+	q := &v1.MountCheckpointRequest{}
 	c := &cobra.Command{
 		Use: "mount FS NAME --mount DIRECTORY", Short: "Mount a checkpoint for reading",
 		Long:    "Mount a checkpoint for reading. It is a cluster file system of its own until you unmount it.",
 		Example: "  holdfast fs checkpoint mount data/home monday --mount /srv/monday",
 	}
-	c.Flags().StringVar(&adoption.point, "mount", "", "directory to mount it at; it must be empty or missing")
-	c.Flags().StringSliceVar(&adoption.nodes, "nodes", nil, "nodes that mount it (default: those of the file system)")
+	c.Flags().StringVar(&q.MountPoint, "mount", "", "directory to mount it at; it must be empty or missing")
+	c.Flags().StringSliceVar(&q.Nodes, "nodes", nil, "nodes that mount it (default: those of the file system)")
 	a.NamesFlag(c, "nodes", kit.NodeNames)
 	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
-		adoption.run, adoption.volume = k.run, volumeOf(s)
-		if len(adoption.nodes) == 0 {
-			adoption.nodes = nodes(k.fs, func(*v1.ClusterFSMount) bool { return true })
-		}
-		if err := adoption.checkFlags(); err != nil {
-			return err
-		}
-		if s.GetState() == "broken" {
-			return conflict("checkpoint %s is broken: %s", k.nameOf(s), s.GetReason())
-		}
-		if err := k.replayLog(ctx, s); err != nil {
-			return err
-		}
-		return adoption.create(ctx)
+		q.Fs, q.Checkpoint = k.fs.GetVolume(), fsconfig.CheckpointName(s)
+		return k.runAndShow(ctx, q, volumeOf(s))
 	})
-}
-
-// replayLog is for a checkpoint whose log vold has not replayed, since that took too long. The files stay the same.
-func (k checkpoints) replayLog(ctx context.Context, s *v1.SnapshotInfo) error {
-	v, unreplayed := volume{k.vold.VolumeClient, k.App, volumeOf(s)}, false
-	_ = v.use(ctx, func(device string) error { // the mount reports all other trouble
-		if !s.GetReadOnly() {
-			return nil
-		}
-		disk, err := xfs.Mount(device)
-		if unreplayed = errors.Is(err, xfs.ErrUnreplayed); err == nil {
-			disk.Close()
-		}
-		return err
-	})
-	if !unreplayed {
-		return nil
-	}
-	protect := func(ctx context.Context, readOnly bool) error {
-		_, err := kit.Call(ctx, v.Client, v.Volumes.Set, &v1.SetVolumeRequest{Volume: v.name, ReadOnly: &readOnly})
-		return err
-	}
-	if err := protect(ctx, false); err != nil {
-		return err
-	}
-	return errors.Join(v.use(ctx, xfs.ReplayLog), protect(context.WithoutCancel(ctx), true))
 }
 
 func unmountCheckpoint(a *kit.App) *cobra.Command {
@@ -253,22 +217,11 @@ func unmountCheckpoint(a *kit.App) *cobra.Command {
 		Use: "unmount FS NAME", Aliases: []string{"umount"}, Short: "Unmount a checkpoint on all nodes, and keep it",
 	}
 	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
-		quiet := *k.App
-		quiet.Out, quiet.Err = io.Discard, io.Discard
-		mounted := run{App: &quiet, cluster: k.cluster}
-		if mounted.find(ctx, volumeOf(s)) != nil {
-			return conflict("checkpoint %s is not mounted", k.nameOf(s))
-		}
-		if err := mounted.unmount(ctx, nil); err != nil {
+		q := &v1.UnmountCheckpointRequest{Fs: k.fs.GetVolume(), Checkpoint: fsconfig.CheckpointName(s)}
+		if _, err := k.Run(ctx, k.cluster, q, nil, nil); err != nil {
 			return err
 		}
-		if err := mounted.find(ctx, volumeOf(s)); err != nil {
-			return err
-		}
-		if err := mounted.remove(ctx, true); err != nil {
-			return err
-		}
-		return k.Did(volumeOf(s), "checkpoint "+k.nameOf(s)+" is unmounted")
+		return k.Did(volumeOf(s), "checkpoint "+fsconfig.CheckpointName(s)+" is unmounted")
 	})
 }
 
@@ -279,7 +232,7 @@ func restoreCheckpoint(a *kit.App) *cobra.Command {
 The state before stays as the checkpoint undo-TIME, until you delete it.`,
 	}
 	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
-		if err := k.requireUnmounted(); err != nil {
+		if err := fsconfig.RequireUnmounted(k.fs); err != nil {
 			return err
 		}
 		restore := &v1.RestoreSnapshotsRequest{Group: k.group, Snapshots: []string{s.GetName()}}
@@ -300,13 +253,14 @@ func deleteCheckpoint(a *kit.App) *cobra.Command {
 	c := &cobra.Command{Use: "delete FS NAME", Short: "Delete a checkpoint, and free its space"}
 	return withCheckpoint(a, c, func(ctx context.Context, k checkpoints, s *v1.SnapshotInfo) error {
 		if mounted := k.run; mounted.find(ctx, volumeOf(s)) == nil {
-			return conflict("checkpoint %s is mounted", k.nameOf(s)).
-				Then("unmount it first: holdfast fs checkpoint unmount " + k.fs.GetVolume() + " " + k.nameOf(s))
+			return failure.Conflict("checkpoint %s is mounted", fsconfig.CheckpointName(s)).
+				Then("unmount it first: holdfast fs checkpoint unmount " + k.fs.GetVolume() + " " +
+					fsconfig.CheckpointName(s))
 		}
 		remove := &v1.DeleteSnapshotsRequest{Group: k.group, Snapshots: []string{s.GetName()}}
 		if _, err := kit.Call(ctx, k.vold.Client, k.vold.Snapshots.Delete, remove); err != nil {
 			return err
 		}
-		return k.Did(volumeOf(s), "checkpoint "+k.nameOf(s)+" is deleted")
+		return k.Did(volumeOf(s), "checkpoint "+fsconfig.CheckpointName(s)+" is deleted")
 	})
 }

@@ -5,17 +5,17 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/clusterfs"
-	"github.com/holdfast-ha/holdfast/internal/clusterfs/fspb"
-	"github.com/holdfast-ha/holdfast/internal/clusterfs/locks"
+	"github.com/holdfast-ha/holdfast/internal/clusterfs/fsconfig"
 )
 
 func list(a *kit.App) *cobra.Command {
@@ -40,7 +40,7 @@ func writeList(w io.Writer, all []*v1.ClusterFS) {
 	for _, fs := range all {
 		rows = append(rows, []string{
 			fs.GetVolume(), strings.Join(pointsOf(fs), " "), stateOf(fs), fs.GetServer(),
-			strings.Join(nodes(fs, (*v1.ClusterFSMount).GetMounted), " "),
+			strings.Join(fsconfig.Nodes(fs, (*v1.ClusterFSMount).GetMounted), " "),
 		})
 	}
 	kit.Table(w, rows...)
@@ -58,8 +58,8 @@ func pointsOf(fs *v1.ClusterFS) (points []string) {
 }
 
 func stateOf(fs *v1.ClusterFS) string {
-	faulted := nodes(fs, func(m *v1.ClusterFSMount) bool { return m.GetState() == "faulted" })
-	impaired := nodes(fs, func(m *v1.ClusterFSMount) bool { return m.GetMounted() && m.GetMessage() != "" })
+	faulted := fsconfig.Nodes(fs, func(m *v1.ClusterFSMount) bool { return m.GetState() == states.MountFaulted })
+	impaired := fsconfig.Nodes(fs, func(m *v1.ClusterFSMount) bool { return m.GetMounted() && m.GetMessage() != "" })
 	switch {
 	case fs.GetTrouble() != "":
 		return "waiting"
@@ -67,7 +67,7 @@ func stateOf(fs *v1.ClusterFS) string {
 		return "faulted on " + strings.Join(faulted, " ")
 	case len(impaired) > 0:
 		return "impaired on " + strings.Join(impaired, " ")
-	case isGFS2(fs) && len(nodes(fs, (*v1.ClusterFSMount).GetMounted)) > 0:
+	case fsconfig.IsGFS2(fs) && len(fsconfig.Nodes(fs, (*v1.ClusterFSMount).GetMounted)) > 0:
 		return "mounted"
 	case fs.GetServer() == "":
 		return "unmounted"
@@ -84,48 +84,11 @@ func show(a *kit.App) *cobra.Command {
 }
 
 func (r run) show(ctx context.Context) error {
-	d := &v1.ClusterFSDetails{FileSystem: r.fs}
-	if isGFS2(r.fs) {
-		d.Unknown = "ask df and lslocks on each node"
-	} else if err := r.addDetails(ctx, d); err != nil {
-		d.Unknown = err.Error()
+	d, err := kit.Call(ctx, r.cluster, r.cluster.Contents.ShowFS, &v1.ShowFSRequest{Fs: r.fs.GetVolume()})
+	if err != nil {
+		d = &v1.ClusterFSDetails{FileSystem: r.fs, Unknown: err.Error()}
 	}
 	return r.Show("fs/1", d, func(w io.Writer) { writeDetails(w, d) })
-}
-
-func (r run) addDetails(ctx context.Context, d *v1.ClusterFSDetails) error {
-	reply, err := r.askNow(ctx, &fspb.Request{Op: &fspb.Request_Space{Space: &fspb.Empty{}}})
-	if err != nil {
-		return err
-	}
-	space, block := reply.GetSpace(), uint64(reply.GetSpace().GetBlockSize())
-	d.Size, d.Free = space.GetBlocks()*block, space.GetAvailableBlocks()*block
-	d.Files = space.GetFiles() - space.GetFreeFiles()
-	if reply, err = r.askNow(ctx, &fspb.Request{Op: &fspb.Request_Inspect{Inspect: &fspb.Empty{}}}); err != nil {
-		return err
-	}
-	d.MoreLocks = reply.GetInspection().GetMore()
-	for _, item := range reply.GetInspection().GetLocks() {
-		lock := r.lockOf(item, item.GetLock())
-		if item.GetBlocker() != nil {
-			lock.WaitsFor = r.lockOf(item, item.GetBlocker())
-		}
-		d.Locks = append(d.Locks, lock)
-	}
-	return nil
-}
-
-func (r run) lockOf(item *fspb.Inspection_Item, l *fspb.Lock) *v1.FSLock {
-	lock := &v1.FSLock{
-		Path: strings.ToValidUTF8(string(item.GetPath()), "\uFFFD"), Inode: clusterfs.Inode(item.GetFile()),
-		Pid: l.GetPid(), Exclusive: l.GetKind() == locks.Exclusive, Flock: l.GetFlock(),
-		First: l.GetFirst(), Last: l.GetLast(),
-	}
-	holds := func(m *v1.ClusterFSMount) bool { return m.GetSession() == l.GetSession() && l.GetSession() != 0 }
-	if i := slices.IndexFunc(r.fs.GetMounts(), holds); i >= 0 {
-		lock.Node = r.fs.Mounts[i].GetNode()
-	}
-	return lock
 }
 
 func writeDetails(w io.Writer, d *v1.ClusterFSDetails) {
@@ -140,14 +103,14 @@ func writeDetails(w io.Writer, d *v1.ClusterFSDetails) {
 	case fs.GetServer() != "":
 		pairs = append(pairs, [2]string{"Size, locks", "not known: " + d.GetUnknown()})
 	}
-	if isGFS2(fs) {
+	if fsconfig.IsGFS2(fs) {
 		pairs[2] = [2]string{"Type", fs.GetType()}
 	}
 	kit.Pairs(w, pairs...)
 	rows := [][]string{{"NODE", "MOUNT POINT", "OPTIONS", "STATE", "GROUP", "NOTE"}}
 	for _, m := range fs.GetMounts() {
 		state, note := m.GetState(), m.GetMessage()
-		if state == "offline" {
+		if state == states.MountOffline {
 			note = ""
 		}
 		if next := m.GetNextMountPoint(); next != "" && note == "" {
@@ -179,13 +142,7 @@ func isReservation(l *v1.FSLock) bool { return l != nil && l.GetNode() == "" && 
 
 // fileOf names a lock's file.
 func fileOf(l *v1.FSLock) string {
-	return cmp.Or(printable(l.GetPath()), fmt.Sprint("inode ", l.GetInode()))
-}
-
-// printable keeps a name, which may have any bytes, from acting on the terminal.
-func printable(name string) string {
-	quoted := strconv.Quote(name)
-	return quoted[1 : len(quoted)-1]
+	return cmp.Or(printable.Name(l.GetPath()), fmt.Sprint("inode ", l.GetInode()))
 }
 
 func kindOf(l *v1.FSLock) string {
@@ -193,9 +150,9 @@ func kindOf(l *v1.FSLock) string {
 	switch {
 	case l.GetFlock():
 		return kind + " flock"
-	case l.GetFirst() == 0 && l.GetLast() == locks.End:
+	case l.GetFirst() == 0 && l.GetLast() == math.MaxInt64:
 		return kind
-	case l.GetLast() == locks.End:
+	case l.GetLast() == math.MaxInt64:
 		return fmt.Sprintf("%s, from byte %d", kind, l.GetFirst())
 	}
 	return fmt.Sprintf("%s, bytes %d to %d", kind, l.GetFirst(), l.GetLast())

@@ -12,15 +12,26 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
+	"github.com/holdfast-ha/holdfast/internal/cli/servicecmd"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/storage"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
+	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
 // read parses the files.
 func read(a *kit.App, names []string) (*config.Documents, error) {
+	files, err := readFiles(a, names)
+	if err != nil {
+		return nil, err
+	}
+	return config.Parse(files...), nil
+}
+
+func readFiles(a *kit.App, names []string) ([]config.File, error) {
 	if len(names) == 0 {
 		return nil, kit.Usage("name the files with -f")
 	}
@@ -30,16 +41,28 @@ func read(a *kit.App, names []string) (*config.Documents, error) {
 		var err error
 		if name == "-" {
 			f.Name = "standard input"
-			f.Text, err = io.ReadAll(io.LimitReader(a.In, kit.MaxFile))
+			f.Text, err = io.ReadAll(io.LimitReader(a.In, admin.MaxFile))
 		} else {
-			f.Text, err = kit.ReadFile(name)
+			f.Text, err = admin.ReadFile(name)
 		}
 		if err != nil {
 			return nil, &kit.Failure{Code: errcode.Usage, Message: err.Error()}
 		}
 		files = append(files, f)
 	}
-	return config.Parse(files...), nil
+	return files, nil
+}
+
+// servicesIn returns the services of files that have any.
+func servicesIn(files []config.File, hasOtherFlags bool) ([]*v1.ApplyServiceRequest, error) {
+	services, faults := recipe.ParseServices(files...)
+	switch {
+	case len(faults) > 0:
+		return nil, admin.BadConfig(faults)
+	case services != nil && hasOtherFlags:
+		return nil, kit.Usage("--prune and --base-revision are not for services")
+	}
+	return services, nil
 }
 
 // Located puts the faults that a call was refused for in their places.
@@ -56,7 +79,7 @@ func Located(c *kit.Client, err error, docs *config.Documents) error {
 	for _, f := range d.GetFaults() {
 		faults = append(faults, kit.LocalFault(f))
 	}
-	return kit.BadConfig(docs.Locate(faults))
+	return admin.BadConfig(docs.Locate(faults))
 }
 
 // checkReading reports everything that is wrong, if anything is wrong with the
@@ -72,9 +95,9 @@ func checkReading(ctx context.Context, c *kit.Client, docs *config.Documents, pr
 				types = append(types, t)
 			}
 		}
-		return kit.BadConfig(docs.Check(m.GetConfiguration(), types, prune, catalog.Check))
+		return admin.BadConfig(docs.Check(m.GetConfiguration(), types, prune, catalog.Check))
 	}
-	f := kit.BadConfig(docs.Faults())
+	f := admin.BadConfig(docs.Faults())
 	f.Next = "the cluster does not answer, so checks that need its configuration were skipped"
 	return f
 }
@@ -92,7 +115,7 @@ func Notes(a *kit.App, docs *config.Documents, list []*v1.Fault) {
 
 func applyCommand(a *kit.App) *cobra.Command {
 	var files []string
-	var dryRun, prune bool
+	var dryRun, prune, acceptRecipe bool
 	var base uint64
 	c := a.WithOutput(&cobra.Command{
 		Use: "apply -f FILE", Short: "Apply configuration documents: all of them or none", Args: kit.Args(0, 0),
@@ -100,14 +123,23 @@ func applyCommand(a *kit.App) *cobra.Command {
 objects stay, unless you pass --prune. If there are errors, the command lists them all
 and changes nothing.
 
-Frozen groups and nodes stay frozen until you unfreeze them.`,
+Frozen groups and nodes stay frozen until you unfreeze them.
+
+Documents of the kind Service stand by themselves. Each is an operation with a plan.`,
 		Example: "  holdfast apply -f cluster.yaml\n  holdfast export > all.yaml; editor all.yaml; holdfast apply -f " +
 			"all.yaml --prune",
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
-			docs, err := read(a, files)
+			texts, err := readFiles(a, files)
 			if err != nil {
 				return err
 			}
+			switch services, err := servicesIn(texts, prune || base != 0); {
+			case err != nil:
+				return err
+			case services != nil:
+				return servicecmd.Apply(ctx, a, c, services, dryRun, acceptRecipe)
+			}
+			docs := config.Parse(texts...)
 			if err := checkReading(ctx, c, docs, prune); err != nil {
 				return err
 			}
@@ -131,6 +163,7 @@ Frozen groups and nodes stay frozen until you unfreeze them.`,
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "check and show what would change, but change nothing")
 	c.Flags().BoolVar(&prune, "prune", false, "remove the objects that the files do not have")
 	c.Flags().Uint64Var(&base, "base-revision", 0, "refuse if the configuration is not at this revision any more")
+	servicecmd.AcceptRecipeFlag(c, &acceptRecipe)
 	return a.WithYes(c)
 }
 
@@ -177,10 +210,17 @@ func diffCommand(a *kit.App) *cobra.Command {
 	c := a.WithOutput(&cobra.Command{
 		Use: "diff -f FILE", Short: "Show what apply would change", Args: kit.Args(0, 0),
 		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, _ []string) error {
-			docs, err := read(a, files)
+			texts, err := readFiles(a, files)
 			if err != nil {
 				return err
 			}
+			switch services, err := servicesIn(texts, prune); {
+			case err != nil:
+				return err
+			case services != nil:
+				return servicecmd.Apply(ctx, a, c, services, true, false)
+			}
+			docs := config.Parse(texts...)
 			if err := checkReading(ctx, c, docs, prune); err != nil {
 				return err
 			}
@@ -261,7 +301,7 @@ func NewCluster(a *kit.App, files []string) (*v1.Configuration, error) {
 	}
 	types := catalog.Types()
 	if faults := docs.Check(nil, types, false, catalog.Check); len(faults) > 0 {
-		return nil, kit.BadConfig(faults)
+		return nil, admin.BadConfig(faults)
 	}
 	cfg := docs.Configuration()
 	for _, f := range docs.Locate(append(config.LintQuorum(cfg, 0), config.Lint(cfg, types, storage.Together)...)) {

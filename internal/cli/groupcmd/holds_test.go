@@ -5,18 +5,18 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
-	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 )
 
 func TestOfflineThatSetItsHoldIsNoRefusal(t *testing.T) {
 	for message, want := range map[string]string{
 		"web is frozen":                         errcode.Conflict,
-		"web" + state.HeldBut + "n1 can't tell": errcode.Failed,
+		"web" + terms.HeldBut + "n1 can't tell": errcode.Failed,
 	} {
 		op := &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_OFFLINE, Group: "web", Message: message}
-		if f := kit.OperationFailure(op, false); f.Code != want {
+		if f := apiview.OrderFailure(op, false); f.Code != want {
 			t.Errorf("%s: %s, want %s", f.Message, f.Code, want)
 		}
 	}
@@ -37,5 +37,11 @@ func TestLongReasonStandsBelowTheHolds(t *testing.T) {
 	}
 	if note != why+"\n" {
 		t.Errorf("the reason is not there once:\n%s", out.String())
+	}
+}
+
+func TestAHoldNeedsNoWords(t *testing.T) {
+	if f := apiview.OrderFailure(&v1.Operation{Held: true}, false); f.Code != errcode.Failed {
+		t.Error(f)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/base/cf"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
@@ -144,7 +145,7 @@ func importer(a *kit.App, f *importFlags, translate foreign.Importer, c *cobra.C
 		}
 		r := translate(files, o)
 		if len(r.Errors) > 0 {
-			failed := kit.BadConfig(r.Errors)
+			failed := admin.BadConfig(r.Errors)
 			failed.Message = foreign.Plural(len(r.Errors), "error") + "; nothing was written"
 			return failed
 		}
@@ -198,7 +199,7 @@ func importOptions(ctx context.Context, a *kit.App, f *importFlags) (o foreign.O
 			return o, err
 		}
 		if faults := docs.Check(nil, catalog.Types(), false); len(faults) > 0 {
-			return o, kit.BadConfig(faults)
+			return o, admin.BadConfig(faults)
 		}
 		o.Base = config.Complete(docs.Configuration(), catalog.Types())
 	}
@@ -235,7 +236,7 @@ func ForeignFiles(a *kit.App, paths []string, walk bool, out string) (files []so
 		case info.IsDir():
 			err = fmt.Errorf("%s is a directory: name the file in it", path)
 		default:
-			f.Bytes, err = kit.ReadFile(path)
+			f.Bytes, err = admin.ReadFile(path)
 		}
 		if err != nil {
 			return nil, err

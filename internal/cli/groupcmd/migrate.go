@@ -9,9 +9,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 func migrateCommand(a *kit.App) *cobra.Command {
@@ -60,19 +59,19 @@ func previewMigration(ctx context.Context, a *kit.App, c *kit.Client, target *v1
 	// What only a start would need does not hold up a guest that keeps its hardware.
 	migrates := map[string]bool{}
 	for _, check := range drill.GetChecks() {
-		if check.GetCheck() == api.MigrationCheck {
+		if check.GetCheck() == terms.MigrationCheck {
 			migrates[check.GetResource()] = true
 		}
 	}
 	for _, check := range drill.GetChecks() {
 		failed := check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED
 		switch check.GetCheck() {
-		case api.DrillAction:
+		case terms.DrillAction:
 			failed = failed && !migrates[check.GetResource()]
-		case state.LeftBehindCheck:
+		case terms.LeftBehindCheck:
 			failed = false
-		case api.MigrationCheck:
-			failed = strings.HasPrefix(check.GetMessage(), state.CannotMigrate)
+		case terms.MigrationCheck:
+			failed = check.GetHindersMigration()
 		}
 		if check.GetResource() != "" && failed {
 			reason, _, _ := strings.Cut(check.GetMessage(), "\n") // what has passed follows

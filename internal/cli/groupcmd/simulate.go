@@ -6,19 +6,15 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/admin"
+	"github.com/holdfast-ha/holdfast/internal/admin/offline"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/sitecmd"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/group/catalog"
-	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 // stepFlag appends a step each time it is given, so that the order of the
@@ -209,13 +205,13 @@ func (s *simulation) apply(name, rest string) (*v1.SimulateStep, error) {
 	if rest != "" {
 		name += "@" + rest
 	}
-	text, err := kit.ReadFile(name)
+	text, err := admin.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
 	docs := config.Parse(config.File{Name: name, Text: text})
 	if f := docs.Faults(); len(f) > 0 {
-		return nil, kit.BadConfig(f)
+		return nil, admin.BadConfig(f)
 	}
 	s.applied = append(s.applied, docs)
 	return &v1.SimulateStep{Step: &v1.SimulateStep_Apply{Apply: &v1.ApplyRequest{Documents: docs.Configuration()}}}, nil
@@ -240,7 +236,7 @@ func (s *simulation) run(ctx context.Context, a *kit.App) (*v1.SimulateResponse,
 	if err != nil {
 		return nil, err
 	}
-	m, err := api.Simulate(st, time.Now(), req)
+	m, err := st.Simulate(req)
 	if err != nil {
 		return nil, s.located(&kit.Client{}, err)
 	}
@@ -256,32 +252,18 @@ func (s *simulation) located(c *kit.Client, err error) error {
 }
 
 // state that the simulation begins with, of no live cluster.
-func (s *simulation) state(a *kit.App) (*statepb.State, error) {
+func (s *simulation) state(a *kit.App) (*offline.Cluster, error) {
 	if s.snapshot != "" && len(s.files) > 0 {
 		return nil, kit.Usage("a simulation begins with one state: give either --snapshot or -f")
 	}
 	if s.snapshot != "" {
-		raw, err := kit.ReadFile(s.snapshot)
-		if err != nil {
-			return nil, &kit.Failure{Code: errcode.Usage, Message: err.Error()}
-		}
-		st, err := api.FromSnapshot(s.snapshot, raw)
-		if err != nil {
-			lines := strings.Split(err.Error(), "\n")
-			return nil, &kit.Failure{Code: errcode.BadConfig, Message: lines[0], Faults: lines[1:],
-				Next: "holdfast cluster snapshot FILE writes one of a live cluster"}
-		}
-		return st, nil
+		return offline.FromSnapshot(s.snapshot)
 	}
 	docs, err := read(a, s.files)
 	if err != nil {
 		return nil, err
 	}
-	types := catalog.Types()
-	if faults := docs.Check(nil, types, false, catalog.Check); len(faults) > 0 {
-		return nil, kit.BadConfig(faults)
-	}
-	st, err := api.Started(proto.CloneOf(docs.Configuration()))
+	st, err := offline.FromDocuments(docs)
 	if err != nil {
 		return nil, Located((&kit.Client{}), err, docs)
 	}

@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/holdfast-ha/holdfast/internal/admin/offline"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/cli"
@@ -108,7 +109,8 @@ disk01  *  8388608  yes   n1:*
 			Site struct{ Name, Key string }
 		}
 	}
-	if err := json.Unmarshal([]byte(out), &v); err != nil || status != 0 || v.Schema != DiskSchema || v.Configuration.Name != "data" {
+	if err := json.Unmarshal([]byte(out), &v); err != nil || status != 0 || v.Schema != offline.DiskSchema ||
+		v.Configuration.Name != "data" {
 		t.Error(err, status, out)
 	}
 	if site := v.Configuration.Site; site.Name != "east" || site.Key != "" {

@@ -11,23 +11,21 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 )
 
-func (a *App) cancelCommand(number func(string) (uint64, error)) *cobra.Command {
-	return a.WithOutput(&cobra.Command{
-		Use: "cancel NUMBER", Short: "Cancel a switch, a migration or an evacuation",
-		Long: `Cancel a switch, a migration or an evacuation. No stop and no start is interrupted.
+func (a *App) cancelCommand() *cobra.Command {
+	c := a.onOperation("cancel ID", "Cancel an operation", a.cancelOperation, a.cancelRun)
+	c.Long = `Cancel an operation. What it has done stays. No stop and no start of a group is interrupted.
 
 A switched group that has begun to stop starts again on its old node. Once it starts on
 the new one, it is too late. A migrating guest keeps running where it is. An evacuation
-moves no further group, and brings none back. A switch with --propagate can't be cancelled.`,
-		Args: Args(1, 1), ValidArgsFunction: cobra.NoFileCompletions,
-		RunE: a.WithClient(func(ctx context.Context, c *Client, args []string) error {
-			id, err := number(args[0])
-			if err != nil {
-				return err
-			}
-			return a.cancelOperation(ctx, c, id)
-		}),
-	})
+moves no further group, and brings none back. A switch with --propagate can't be cancelled.`
+	return c
+}
+
+func (a *App) cancelRun(ctx context.Context, c *Client, r *v1.Run) error {
+	if _, err := Call(ctx, c, c.Runs.Cancel, &v1.CancelRunRequest{Id: r.GetId()}); err != nil {
+		return err
+	}
+	return a.awaitRun(ctx, c, r, v1.Run_STATE_CANCELLED)
 }
 
 func (a *App) cancelOperation(ctx context.Context, c *Client, id uint64) error {

@@ -18,6 +18,9 @@ func (a *App) WithYes(c *cobra.Command) *cobra.Command {
 	return c
 }
 
+// Agreed reports whether the command has got --yes.
+func (a *App) Agreed() bool { return a.agreed }
+
 // Asks reports whether a command should ask before it destroys something.
 func (a *App) Asks() bool {
 	return !a.agreed && os.Getenv("HOLDFAST_YES") != "1" && a.Typed != nil && a.Typed()

@@ -20,16 +20,18 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
-	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag/calltag"
+	"github.com/holdfast-ha/holdfast/internal/base/failure"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
-	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
 const (
-	DefaultAPI = "/run/holdfast/api.sock"
+	DefaultAPI = admin.DefaultAPI
 	// CallLimit is how long one answer may take.
 	CallLimit = 30 * time.Second
 	// CompleteLimit is how long a shell may have to wait for names.
@@ -40,6 +42,7 @@ const (
 type Client struct {
 	Address    string
 	start      string // how its daemon is started; empty: as a node is
+	conn       apiclient.Conn
 	Cluster    apiclient.ClusterService
 	Users      apiclient.UserService
 	SignIn     apiclient.SignInService
@@ -59,34 +62,33 @@ type Client struct {
 	Maps       apiclient.MapService
 	Simulate   apiclient.SimulateService
 	Operations apiclient.OperationService
+	Runs       apiclient.RunService
 	ClusterFS  apiclient.ClusterFSService
 	Lockspaces apiclient.LockspaceService
 	Global     apiclient.GlobalService
 	Recipes    apiclient.RecipeService
 	Machine    apiclient.MachineService
-	Monitor    apiclient.MonitorService
+	Contents   apiclient.ContentService
 }
 
 // Dial makes clients for the address that was asked for. It connects with the
 // first call.
 func (a *App) Dial() (*Client, error) {
-	address := cmp.Or(a.API, os.Getenv("HOLDFAST_API"), DefaultAPI)
-	h, base, err := a.Transport(address)
+	address := a.address()
+	h, base, err := a.transportToSite(address)
 	if err != nil {
 		return nil, err
 	}
-	if a.Site != "" {
-		h.Transport = toSite{a.Site, h.Transport}
-	}
 	return &Client{
 		Address:    address,
+		conn:       apiclient.NewConn(h, base),
 		Cluster:    apiclient.NewClusterService(h, base),
 		Users:      apiclient.NewUserService(h, base),
 		SignIn:     apiclient.NewSignInService(h, base),
 		Nodes:      apiclient.NewNodeService(h, base),
 		Links:      apiclient.NewLinkService(h, base),
 		Quorum:     apiclient.NewQuorumService(h, base),
-		Monitor:    apiclient.NewMonitorService(h, base),
+		Contents:   apiclient.NewContentService(h, base),
 		Fence:      apiclient.NewFenceService(h, base),
 		Groups:     apiclient.NewGroupService(h, base),
 		Resources:  apiclient.NewResourceService(h, base),
@@ -100,12 +102,23 @@ func (a *App) Dial() (*Client, error) {
 		Maps:       apiclient.NewMapService(h, base),
 		Simulate:   apiclient.NewSimulateService(h, base),
 		Operations: apiclient.NewOperationService(h, base),
+		Runs:       apiclient.NewRunService(h, base),
 		ClusterFS:  apiclient.NewClusterFSService(h, base),
 		Lockspaces: apiclient.NewLockspaceService(h, base),
 		Global:     apiclient.NewGlobalService(h, base),
 		Recipes:    apiclient.NewRecipeService(h, base),
 		Machine:    apiclient.NewMachineService(h, base),
 	}, nil
+}
+
+func (a *App) address() string { return cmp.Or(a.API, os.Getenv("HOLDFAST_API"), DefaultAPI) }
+
+func (a *App) transportToSite(address string) (*http.Client, string, error) {
+	h, base, err := a.Transport(address)
+	if err == nil && a.Site != "" {
+		h.Transport = toSite{a.Site, h.Transport}
+	}
+	return h, base, err
 }
 
 // toSite asks the daemon to pass each call on to another site.
@@ -116,13 +129,22 @@ type toSite struct {
 
 func (t toSite) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	r.Header.Set(api.SiteHeader, t.site)
+	r.Header.Set(terms.SiteHeader, t.site)
 	return t.next.RoundTrip(r)
 }
 
-// restartPatience with a socket that is there and that nobody serves: its daemon has died a moment ago, and is started
-// again at once.
+// restartPatience is how long a command waits for a daemon that is starting.
 const restartPatience = time.Second
+
+// isStarting says whether a socket is about to be served. Either its daemon has died a moment ago, and is started
+// again at once. Or the node has just booted, and guard is starting its first clusterd.
+func isStarting(socket string, err error) bool {
+	if errors.Is(err, unix.ENOENT) && filepath.Base(socket) == filepath.Base(DefaultAPI) {
+		_, err := os.Stat(filepath.Join(filepath.Dir(socket), "guard.sock"))
+		return err == nil
+	}
+	return errors.Is(err, unix.ECONNREFUSED)
+}
 
 func (a *App) Transport(address string) (*http.Client, string, error) {
 	socket, isSocket := strings.CutPrefix(address, "unix:")
@@ -130,7 +152,7 @@ func (a *App) Transport(address string) (*http.Client, string, error) {
 		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 			for end := time.Now().Add(restartPatience); ; {
 				c, err := (&net.Dialer{}).DialContext(ctx, "unix", socket)
-				if !errors.Is(err, unix.ECONNREFUSED) || time.Now().After(end) {
+				if !isStarting(socket, err) || time.Now().After(end) {
 					return c, err
 				}
 				select {
@@ -180,10 +202,7 @@ func Call[Q, R any](
 }
 
 // NotThere is the failure for a name of which this program has found out that it does not exist.
-func NotThere(what, name string, names []string) *Failure {
-	return &Failure{Code: errcode.NotFound, Message: fmt.Sprintf("there is no %s %q", what, name),
-		Next: protoyaml.DidYouMean(name, names, what+"s")}
-}
+func NotThere(what, name string, names []string) *Failure { return failure.NotThere(what, name, names) }
 
 // WithClient makes what a command does from what it does with a client.
 func (a *App) WithClient(
@@ -216,7 +235,7 @@ func (c *Client) Failed(err error) error {
 		return err
 	}
 	if d := DetailOf(e); d != nil {
-		f := &Failure{Code: d.GetCode(), Message: e.Message(), Next: d.GetNextStep()}
+		f := &Failure{Code: d.GetCode(), Message: e.Message(), Next: d.GetNextStep(), Tags: calltag.Of(e)}
 		for _, fault := range d.GetFaults() {
 			f.Faults = append(f.Faults, LocalFault(fault).String())
 		}
@@ -234,7 +253,7 @@ func (c *Client) Failed(err error) error {
 	case e.Code() == connect.CodeDeadlineExceeded:
 		return &Failure{Code: errcode.Unknown, Message: fmt.Sprintf("the daemon at %s did not answer in %s", c.Address,
 			CallLimit), Next: "try again, or ask another node"}
-	case e.Code() == connect.CodeUnavailable && c.Address == DefaultAPI && !IsNode():
+	case e.Code() == connect.CodeUnavailable && c.Address == DefaultAPI && !admin.IsNode():
 		return &Failure{Code: errcode.Unreachable,
 			Message: "no daemon answers at " + c.Address + ": this machine is in no cluster",
 			Next:    WithoutNode() + ", or name a node's API with --api or HOLDFAST_API"}
@@ -243,6 +262,8 @@ func (c *Client) Failed(err error) error {
 			Message: fmt.Sprintf("no daemon answers at %s: %s", c.Address, e.Message()),
 			Next: cmp.Or(c.start,
 				"start it with systemctl start holdfast, or name another node's API with --api or HOLDFAST_API")}
+	case e.Code() == connect.CodeUnimplemented && !connect.IsWireError(e):
+		return c.tooOld()
 	}
 	return &Failure{Code: errcode.Internal, Message: e.Message()}
 }
@@ -258,7 +279,7 @@ func DetailOf(e *connect.Error) *v1.ErrorDetail {
 	return nil
 }
 
-const DefaultStateDir = "/var/lib/holdfast"
+const DefaultStateDir = admin.DefaultStateDir
 
 // agentOptions mark the calls of an OCF agent.
 func agentOptions() []connect.ClientOption {
@@ -266,12 +287,6 @@ func agentOptions() []connect.ClientOption {
 		return nil
 	}
 	return []connect.ClientOption{audit.AsAgent}
-}
-
-// IsNode says whether this machine was set up, or may have been: only root can tell.
-func IsNode() bool {
-	_, err := os.Stat(filepath.Join(DefaultStateDir, identity.FileIdentity))
-	return !errors.Is(err, os.ErrNotExist)
 }
 
 // WithoutNode says what to type on a machine that is in no cluster.

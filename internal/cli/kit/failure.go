@@ -1,17 +1,12 @@
 package kit
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"strings"
-
-	"github.com/spf13/cobra"
 
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/failure"
 )
-
-func (f *Failure) Error() string { return f.Message }
 
 func (e *Exit) Error() string {
 	if e.Err == nil {
@@ -22,19 +17,8 @@ func (e *Exit) Error() string {
 
 func (e *Exit) Unwrap() error { return e.Err }
 
-func (f *Failure) Hint(c *cobra.Command) *Failure {
-	f.Next = c.CommandPath() + " --help shows how it is used"
-	return f
-}
-
 // Failure is an error as it is shown.
-type Failure struct {
-	Code    string
-	Message string
-	Next    string
-	// All faults of a configuration, one line each.
-	Faults []string
-}
+type Failure = failure.Error
 
 // An Exit is an error of a command beside those of this package that ends the
 // program with a status of its own. Without Err all has been said.
@@ -43,9 +27,7 @@ type Exit struct {
 	Err    error
 }
 
-func Usage(format string, args ...any) *Failure {
-	return &Failure{Code: errcode.Usage, Message: fmt.Sprintf(format, args...)}
-}
+func Usage(format string, args ...any) *Failure { return failure.Usage(format, args...) }
 
 // Fail prints an error and returns the exit status (C3).
 func (a *App) Fail(err error) int {
@@ -72,23 +54,9 @@ func (a *App) Fail(err error) int {
 }
 
 // FailureOf turns any error into a failure.
-func FailureOf(err error) *Failure {
-	var f *Failure
-	switch {
-	case errors.As(err, &f):
-		return f
-	case errors.Is(err, context.Canceled):
-		return &Failure{Code: "", Message: "interrupted"}
-	}
-	return &Failure{Message: strings.TrimSpace(err.Error())}
-}
+func FailureOf(err error) *Failure { return failure.Of(err) }
 
 func HasCode(err error, code string) bool {
 	f := new(Failure)
 	return errors.As(err, &f) && f.Code == code
-}
-
-func (f *Failure) Then(next string) *Failure {
-	f.Next = next
-	return f
 }

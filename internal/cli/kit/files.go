@@ -2,13 +2,13 @@ package kit
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"os"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/config"
 )
@@ -20,31 +20,6 @@ func FileFlag(c *cobra.Command, files *[]string) {
 	Must(c.MarkFlagFilename("file", "yaml", "yml"))
 }
 
-const MaxFile = 64 << 20
-
-func ReadFile(name string) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, MaxFile))
-}
-
-// BadConfig is the failure for a configuration with faults.
-func BadConfig(faults []config.Fault) *Failure {
-	f := &Failure{Code: errcode.BadConfig}
-	for _, fault := range faults {
-		f.Faults = append(f.Faults, fault.String())
-	}
-	n := fmt.Sprintf("%d faults", len(faults))
-	if len(faults) == 1 {
-		n = "1 fault"
-	}
-	f.Message = n + "; nothing was changed"
-	return f
-}
-
 func LocalFault(f *v1.Fault) config.Fault {
 	return config.Fault{Path: f.GetPath(), Problem: f.GetProblem(), Fix: f.GetFix(), Note: f.GetNote()}
 }
@@ -53,7 +28,7 @@ func (a *App) ReadToken(name string) ([]byte, error) {
 	if name == "-" {
 		return io.ReadAll(io.LimitReader(a.In, 64<<10))
 	}
-	return ReadFile(name)
+	return admin.ReadFile(name)
 }
 
 // WriteNewFile makes a file that did not exist.

@@ -1,18 +1,9 @@
 package kit
 
 import (
-	"slices"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/named"
 )
-
-// ByName is the object of a list with that name, or nil.
-func ByName[T interface{ GetName() string }](list []T, name string) (none T) {
-	if i := slices.IndexFunc(list, func(o T) bool { return o.GetName() == name }); i >= 0 {
-		return list[i]
-	}
-	return none
-}
 
 func IsMember(n *v1.NodeInfo) bool {
 	return n.GetPhase() == v1.NodePhase_NODE_PHASE_RUNNING || n.GetPhase() == v1.NodePhase_NODE_PHASE_LEAVING
@@ -43,3 +34,6 @@ func IsHeard(n *v1.NodeInfo) bool { return n.GetSelf() || LinkWorks(n.GetLinkSta
 func IsDisabled(v *v1.VolumeInfo) bool {
 	return v.GetState() == v1.VolumeState_VOLUME_STATE_STOPPED || v.GetState() == v1.VolumeState_VOLUME_STATE_FAILED
 }
+
+// ByName is the object of a list with that name, or nil.
+func ByName[T interface{ GetName() string }](list []T, name string) T { return named.Find(list, name) }

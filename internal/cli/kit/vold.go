@@ -1,7 +1,6 @@
 package kit
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"os"
@@ -41,30 +40,32 @@ type VolumeClient struct {
 	// HTTP and URL reach vold, for a client of another kind.
 	HTTP *http.Client
 	URL  string
+	// Remote: vold runs on another machine.
+	Remote bool
 }
 
-// Beside is a socket in the directory of the node's API.
+// Remote says whether another machine answers.
+func (a *App) Remote() bool { return a.Site != "" || strings.HasPrefix(a.address(), "https:") }
+
+// Beside is a file in the directory of the node's API. Commands that need one are listed in docs/tasks/api.md.
 func (a *App) Beside(name string) (string, error) {
-	if a.Site != "" {
-		return "", Usage("disk and volume commands work only on the local machine, not at site %s", a.Site)
+	if a.Remote() {
+		return "", Usage("this command works only on the node itself").
+			Then("run it there, without --api or with the path of its unix socket")
 	}
-	address := strings.TrimPrefix(cmp.Or(a.API, os.Getenv("HOLDFAST_API"), DefaultAPI), "unix:")
-	if strings.HasPrefix(address, "https:") {
-		return "", &Failure{Code: errcode.Usage, Message: "disk and volume commands work only on the local machine",
-			Next: "run the command on that machine, without --api or with the path of its unix socket"}
-	}
-	return filepath.Join(filepath.Dir(address), name), nil
+	return filepath.Join(filepath.Dir(strings.TrimPrefix(a.address(), "unix:")), name), nil
 }
 
 const startVolumes = "volumes need holdfast volumed on their machine: run systemctl enable --now holdfast-volumes, " +
 	"or in a cluster add a resource of type VolumeDaemon (docs/tasks/database.md)"
 
+// DialVolumes reaches vold at its own socket, which needs no cluster. For other machines clusterd passes the calls on.
 func (a *App) DialVolumes() (*VolumeClient, error) {
-	address, err := a.Beside("vold.sock")
-	if err != nil {
-		return nil, err
+	address, start := a.address(), ""
+	if socket, err := a.Beside("vold.sock"); err == nil {
+		address, start = socket, startVolumes
 	}
-	h, base, err := a.Transport(address)
+	h, base, err := a.transportToSite(address)
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +82,8 @@ func (a *App) DialVolumes() (*VolumeClient, error) {
 		Messages: apiclient.NewMessageService(h, base),
 		Loads:    apiclient.NewLoadService(h, base),
 
-		Client:  &Client{Address: address, start: startVolumes},
+		Client: &Client{Address: address, start: start, conn: apiclient.NewConn(h, base),
+			Runs: apiclient.NewRunService(h, base)},
 		Moves:   apiclient.NewMoveService(h, base),
 		Tiers:   apiclient.NewTierService(h, base),
 		Disks:   apiclient.NewDiskService(h, base),
@@ -89,8 +91,9 @@ func (a *App) DialVolumes() (*VolumeClient, error) {
 		Volumes: apiclient.NewVolumeService(h, base),
 		Tasks:   apiclient.NewTaskService(h, base),
 
-		HTTP: h,
-		URL:  base,
+		HTTP:   h,
+		URL:    base,
+		Remote: a.Remote(),
 	}, nil
 }
 
@@ -167,13 +170,6 @@ func ParseSize(text string) (int64, error) {
 
 func Size(n int64) string { return human.Size(n) }
 
-// HasVolumes says whether a volume manager has run on this machine since it booted.
-func (a *App) HasVolumes() bool {
-	lock, _ := a.Beside("vold.lock")
-	_, err := os.Stat(lock)
-	return err == nil
-}
-
 // RotateSiteKey replaces the key of a disk group. It fails while another site may still accept the old one.
 func (v *VolumeClient) RotateSiteKey(ctx context.Context, group string) error {
 	m, err := Call(ctx, v.Client, v.Sites.RotateKey, &v1.RotateSiteKeyRequest{Group: group})
@@ -182,4 +178,11 @@ func (v *VolumeClient) RotateSiteKey(ctx context.Context, group string) error {
 			Message: "the key is replaced, but some may still accept the old one: " + strings.Join(untold, "; ")}
 	}
 	return err
+}
+
+// HasVolumes says whether a volume manager has run on this machine since it booted.
+func (a *App) HasVolumes() bool {
+	lock, _ := a.Beside("vold.lock")
+	_, err := os.Stat(lock)
+	return err == nil
 }

@@ -6,15 +6,8 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 )
-
-// Either is one of two words.
-func Either(is bool, then, otherwise string) string {
-	if is {
-		return then
-	}
-	return otherwise
-}
 
 func OnNodeOr(node, otherwise string) string {
 	if node == "" {
@@ -44,3 +37,6 @@ func Few(names []string, most int) string {
 func Percent(t *v1.TaskInfo) string {
 	return fmt.Sprintf("%.1f %%", 100*float64(t.GetDone())/float64(max(t.GetTotal(), 1)))
 }
+
+// Either is one of two words.
+func Either(is bool, then, otherwise string) string { return human.Either(is, then, otherwise) }

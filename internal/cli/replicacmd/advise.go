@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -136,12 +137,12 @@ func gatherLoad(ctx context.Context, a *kit.App, o *adviceFlags, args []string) 
 		var text []byte
 		var err error
 		if name == "-" {
-			text, err = io.ReadAll(io.LimitReader(a.In, kit.MaxFile))
+			text, err = io.ReadAll(io.LimitReader(a.In, admin.MaxFile))
 		} else {
-			text, err = kit.ReadFile(name)
+			text, err = admin.ReadFile(name)
 		}
-		if len(text) >= kit.MaxFile {
-			err = fmt.Errorf("it has %s or more: use a longer interval", kit.Size(kit.MaxFile))
+		if len(text) >= admin.MaxFile {
+			err = fmt.Errorf("it has %s or more: use a longer interval", kit.Size(admin.MaxFile))
 		}
 		var r advisor.Record
 		if err == nil {

@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
@@ -109,12 +110,12 @@ func replicaVerify(a *kit.App) *cobra.Command {
 				kit.Section(w, "Differences", rows...)
 			})
 			switch result.GetState() {
-			case "different":
+			case states.VerifyDifferent:
 				return &kit.Failure{Code: errcode.Failed, Message: "the copy at " + member.GetSite() + " differs",
 					Next: fmt.Sprintf("check which copy is right, and take snapshots at %[2]s first. To overwrite "+
 						"its copy: holdfast replica remove %[1]s --site %[2]s, then holdfast replica add %[1]s "+
 						"--to %[2]s --existing", r, member.GetSite())}
-			case "running", "equal":
+			case states.VerifyRunning, states.VerifyEqual:
 				return err
 			}
 			return &kit.Exit{Status: errcode.ExitError}
@@ -130,7 +131,7 @@ their hashes. The exit status is 1 if they differ. An interrupt ends only the wa
 func awaitVerification(
 	ctx context.Context, a *kit.App, v *kit.VolumeClient, r volumecmd.ReplicaRef, m *v1.ReplicaMember,
 ) (*v1.ReplicaMember, error) {
-	if m.GetVerification().GetState() != "running" {
+	if m.GetVerification().GetState() != states.VerifyRunning {
 		return m, nil
 	}
 	err := a.Wait(ctx, func(p *kit.Progress) (bool, error) {
@@ -138,7 +139,7 @@ func awaitVerification(
 		if err != nil {
 			return false, err
 		}
-		if m, err = memberOf(info, m.GetSite()); err != nil || m.GetVerification().GetState() != "running" {
+		if m, err = memberOf(info, m.GetSite()); err != nil || m.GetVerification().GetState() != states.VerifyRunning {
 			return true, err
 		}
 		p.ShowCalmly(describeVerification(m.GetVerification()))
@@ -149,14 +150,14 @@ func awaitVerification(
 
 func describeVerification(v *v1.ReplicaVerification) string {
 	switch v.GetState() {
-	case "running":
+	case states.VerifyRunning:
 		return fmt.Sprintf("%s of %s compared", kit.Size(v.GetDone()), kit.Size(v.GetSize()))
-	case "equal":
+	case states.VerifyEqual:
 		return fmt.Sprintf("all %s were equal at %s", kit.Size(v.GetSize()), TimeOf(v.GetStarted()))
-	case "different":
+	case states.VerifyDifferent:
 		return fmt.Sprintf("%s of %s differed at %s", kit.Size(v.GetDifferent()), kit.Size(v.GetSize()),
 			TimeOf(v.GetStarted()))
-	case "failed":
+	case states.VerifyFailed:
 		return "the comparison has failed: " + v.GetFailure()
 	}
 	return "not compared"

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
@@ -22,7 +23,7 @@ func replicaElect(a *kit.App) *cobra.Command {
 				return showConflict(ctx, a, v, ref)
 			}
 			q.Group, q.Replica = ref.Group, ref.Name
-			m, err := TakeOver(ctx, a, v, q)
+			m, err := takeOver(ctx, a, v, q, false)
 			if err != nil {
 				return err
 			}
@@ -44,7 +45,7 @@ func showConflict(ctx context.Context, a *kit.App, v *kit.VolumeClient, ref volu
 	if err != nil {
 		return err
 	}
-	name, rivals := volumecmd.RefOf(r).String(), Rivals(r)
+	name, rivals := volumecmd.RefOf(r).String(), apiview.Rivals(r)
 	if len(rivals) == 0 {
 		return &kit.Failure{Code: errcode.Conflict, Next: "holdfast replica status " + name,
 			Message: "this site is not one of two connected Primaries of " + name}
@@ -54,16 +55,6 @@ func showConflict(ctx context.Context, a *kit.App, v *kit.VolumeClient, ref volu
 		fmt.Fprintf(w, "\nAt the site whose writes are to count, run:\n  holdfast replica elect %s --conflict %s\n",
 			name, rivals[0].GetConflict().GetId())
 	})
-}
-
-// Rivals of a Primary are the connected members that are Primary, too.
-func Rivals(r *v1.ReplicaInfo) (rivals []*v1.ReplicaMember) {
-	for _, m := range r.GetMembers() {
-		if m.GetConflict() != nil {
-			rivals = append(rivals, m)
-		}
-	}
-	return rivals
 }
 
 // WriteConflicts writes what the Primaries of some replicas have written since they parted.
@@ -79,7 +70,7 @@ func WriteConflicts(w io.Writer, replicas ...*v1.ReplicaInfo) {
 			}
 			rows = append(rows, row)
 		}
-		for _, m := range Rivals(r) {
+		for _, m := range apiview.Rivals(r) {
 			add(r.GetSite()+" (here)", m.GetConflict().GetHere())
 			add(m.GetSite(), m.GetConflict().GetThere())
 		}

@@ -9,12 +9,26 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
+
+// askAndRun runs the plan whose risks a person accepts, now or with --yes.
+func askAndRun(ctx context.Context, a *kit.App, v *kit.VolumeClient, q, result proto.Message, yes bool) error {
+	plan, err := kit.Plan(ctx, v.Client, q, nil)
+	if err == nil && !yes {
+		err = acceptRisks(a, apiview.Risks(plan))
+	}
+	if err == nil {
+		_, err = a.Run(ctx, v.Client, q, plan, result)
+	}
+	return err
+}
 
 // acceptRisks asks a person at a terminal.
 func acceptRisks(a *kit.App, risks []string) error {
@@ -48,14 +62,12 @@ func replicaRepair(a *kit.App) *cobra.Command {
 			if q.Volumes, err = r.Volumes(args...); err != nil {
 				return err
 			}
-			q.Group, q.Replica, q.DryRun = r.Group, r.Name, dry || !q.Force
-			m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Repair, q)
-			if err == nil && q.DryRun && !dry {
-				if err := acceptRisks(a, m.GetRisks()); err != nil {
-					return err
-				}
-				q.Force, q.DryRun = len(m.GetRisks()) > 0, false
-				m, err = kit.CallUnlimited(ctx, v.Client, v.Replicas.Repair, q)
+			q.Group, q.Replica = r.Group, r.Name
+			m := &v1.RepairReplicaResponse{}
+			if dry {
+				_, err = kit.Plan(ctx, v.Client, q, m)
+			} else {
+				err = askAndRun(ctx, a, v, q, m, q.Force)
 			}
 			if err == nil && wait && !dry {
 				m.Replica, err = awaitReplica(ctx, a, v, r, "", 0)
@@ -96,15 +108,9 @@ func replicaResync(a *kit.App) *cobra.Command {
 			if !without {
 				return kit.Usage("--no-snapshots is missing: with snapshots, a Secondary resynchronises by itself")
 			}
-			q.Group, q.Replica, q.DryRun = r.Group, r.Name, !q.Force
-			m, err := kit.CallUnlimited(ctx, v.Client, v.Replicas.Resync, q)
-			if err == nil && q.DryRun {
-				if err := acceptRisks(a, m.GetRisks()); err != nil {
-					return err
-				}
-				q.Force, q.DryRun = true, false
-				m, err = kit.CallUnlimited(ctx, v.Client, v.Replicas.Resync, q)
-			}
+			q.Group, q.Replica = r.Group, r.Name
+			m := &v1.ResyncReplicaResponse{}
+			err := askAndRun(ctx, a, v, q, m, q.Force)
 			return changed(a, m.GetReplica(), err)
 		})
 	c.Long = `Resynchronise this Secondary without room for snapshots. These keep its last usable state, so

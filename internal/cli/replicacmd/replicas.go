@@ -18,7 +18,8 @@ func Command(a *kit.App) *cobra.Command {
 	c := kit.Grouped(&cobra.Command{Use: "replica", Short: "Copy volumes to other sites, and change roles between them",
 		Long: `Copy volumes to other sites in the order of their writes, and change roles between them.
 
-A site is a disk group that is paired with others. A replica is a set of volumes with a log.
+A site is a cluster or a lone machine. Pair a disk group of each first.
+A replica is a set of volumes with a log.
 REPLICA is GROUP/NAME, or GROUP if that has only one. Change a replica at its Primary's site.`,
 		Example: `  holdfast replica pair data --name east
   holdfast replica create data/db data/log --to west

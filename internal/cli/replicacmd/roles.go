@@ -4,13 +4,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
@@ -41,20 +38,17 @@ Writes wait for the hand-over. After it the old Primary refuses them, and follow
 }
 
 func replicaTakeover(a *kit.App) *cobra.Command {
-	q := &v1.TakeoverReplicaRequest{}
+	q, dry := &v1.TakeoverReplicaRequest{}, false
 	c := onReplica(a, "takeover REPLICA", "Make this Secondary the Primary, without the old one", 0, 0,
 		func(ctx context.Context, v *kit.VolumeClient, r volumecmd.ReplicaRef, _ []string) error {
 			q.Group, q.Replica = r.Group, r.Name
-			if err := requireTicket(ctx, a, r, q.Force); err != nil {
-				return err
-			}
-			m, err := TakeOver(ctx, a, v, q)
+			m, err := takeOver(ctx, a, v, q, dry)
 			if err != nil {
 				return err
 			}
 			return a.Show("takeover/1", m, func(w io.Writer) {
 				is := "is"
-				if q.DryRun {
+				if dry {
 					is = "can become"
 				}
 				fmt.Fprintf(w, "%s %s the Primary of %s%s\n", m.GetReplica().GetSite(), is,
@@ -67,7 +61,7 @@ func replicaTakeover(a *kit.App) *cobra.Command {
 lost; --dry-run shows how new the data is. Make sure that the old site's application has stopped.
 
 When the old Primary returns, it becomes a Secondary and keeps its last writes in snapshots.`
-	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "only check, and say what would be lost")
+	c.Flags().BoolVar(&dry, "dry-run", false, "only check, and say what would be lost")
 	c.Flags().BoolVar(&q.Force, "force", false,
 		"even if the Primary answers, another site is Primary too or has newer writes, or the copy is not usable")
 	c.Flags().BoolVar(&q.AcceptLoss, "accept-loss", false, AcceptLossHelp)
@@ -79,26 +73,17 @@ When the old Primary returns, it becomes a Secondary and keeps its last writes i
 // AcceptLossHelp describes the flag --accept-loss.
 const AcceptLossHelp = "do without a bunker that is lost or of no use, or end its replay early"
 
-// TakeOver gives the order, and shows how far the replay of a bunker's log is.
-func TakeOver(
-	ctx context.Context, a *kit.App, v *kit.VolumeClient, q *v1.TakeoverReplicaRequest,
+// takeOver asks no question: the command is the consent.
+func takeOver(
+	ctx context.Context, a *kit.App, v *kit.VolumeClient, q *v1.TakeoverReplicaRequest, dry bool,
 ) (*v1.TakeoverReplicaResponse, error) {
-	const every = time.Second
-	watching, stop := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	defer watcher.Wait()
-	defer stop()
-	watcher.Go(func() {
-		p := &kit.Progress{A: a}
-		defer p.End()
-		for !q.DryRun && retry.Sleep(watching, every) == nil {
-			// The order itself reports what fails.
-			r, _ := ShowReplica(watching, v, volumecmd.ReplicaRef{Group: q.Group, Name: q.Replica})
-			if replay := r.GetReplay(); replay != nil {
-				p.ShowCalmly(listed(fmt.Sprintf("replaying the log of bunker %s: %s left", replay.GetBunker(),
-					kit.Size(replay.GetMissingBytes())), replay.GetObstacle()))
-			}
-		}
-	})
-	return kit.CallUnlimited(ctx, v.Client, v.Replicas.Takeover, q)
+	m := &v1.TakeoverReplicaResponse{}
+	plan, err := kit.Plan(ctx, v.Client, q, m)
+	for _, note := range plan.GetNotes() {
+		fmt.Fprintln(a.Err, note)
+	}
+	if err == nil && !dry {
+		_, err = a.Run(ctx, v.Client, q, plan, m)
+	}
+	return m, err
 }

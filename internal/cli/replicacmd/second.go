@@ -3,11 +3,15 @@ package replicacmd
 import (
 	"context"
 	"fmt"
+	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview/secondreplica"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
+
+// clusterPatience is short, because a replica needs no cluster.
+const clusterPatience = 3 * time.Second
 
 // warnOfSecondReplica finds resources that mean "the only replica" of a disk group. They can't start beside a second.
 func warnOfSecondReplica(ctx context.Context, a *kit.App, v *kit.VolumeClient, diskGroup string) {
@@ -15,29 +19,14 @@ func warnOfSecondReplica(ctx context.Context, a *kit.App, v *kit.VolumeClient, d
 	if len(list.GetReplicas()) == 0 {
 		return
 	}
-	if unnamed := resourcesWithoutReplica(ctx, a, diskGroup); len(unnamed) > 0 {
-		fmt.Fprintf(a.Err, "warning: beside a second replica, %s can't start, so no failover works. Give these "+
-			"resources the attribute Replica: %s, at each site.\n", human.List(unnamed),
-			list.GetReplicas()[0].GetName())
-	}
-}
-
-// resourcesWithoutReplica are those of a disk group that name none. A machine without a cluster has no resources.
-func resourcesWithoutReplica(ctx context.Context, a *kit.App, diskGroup string) (names []string) {
 	ctx, cancel := context.WithTimeout(ctx, clusterPatience)
 	defer cancel()
 	c, err := a.Dial()
 	if err != nil {
-		return nil
+		return // a machine without a cluster has no resources
 	}
 	export, _ := kit.Call(ctx, c, c.Config.Export, &v1.ExportRequest{HideSecrets: true})
-	for _, g := range export.GetConfiguration().GetGroups() {
-		for _, r := range g.GetResources() {
-			usesOne := r.GetType() == "Replica" || r.GetType() == "ReplicaPrimary" || r.GetType() == "ReplicaSnapshot"
-			if usesOne && r.GetAttributes()["DiskGroup"] == diskGroup && r.GetAttributes()["Replica"] == "" {
-				names = append(names, r.GetName())
-			}
-		}
+	if warning := secondreplica.Warning(export.GetConfiguration(), list.Replicas[0]); warning != "" {
+		fmt.Fprintln(a.Err, warning)
 	}
-	return names
 }

@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
@@ -98,12 +99,13 @@ func allMembers(r *v1.ReplicaInfo) []*v1.ReplicaMember {
 func describeBehind(m *v1.ReplicaMember) string {
 	lag := m.GetBehind().AsDuration()
 	switch {
-	case m.GetState() == "conflict": // the two histories have no distance
+	case m.GetState() == states.LinkConflict: // the two histories have no distance
 		return ""
-	case m.GetState() == "resynchronising" && m.GetResyncBytes() > 0:
+	case m.GetState() == states.LinkResynchronising && m.GetResyncBytes() > 0:
 		return fmt.Sprintf("%d %% of %s done", int(100*float64(m.GetResyncDone())/float64(m.GetResyncBytes())),
 			kit.Size(m.GetResyncBytes()))
-	case m.GetBehindBytes() == 0 && m.GetState() != "replicating", m.GetRole() == "unknown" && m.GetOverflowed():
+	case m.GetBehindBytes() == 0 && m.GetState() != states.LinkReplicating,
+		m.GetRole() == states.RoleUnknown && m.GetOverflowed():
 		return ""
 	case m.GetOverflowed() && m.GetResyncBytes() > 0:
 		return listed(OnlyIf(lag > 0, roughly(lag)), kit.Size(m.GetResyncBytes())+" by the change map")
@@ -132,7 +134,7 @@ func writeReplicaStatus(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 		switch age := m.GetFitness().GetAge(); {
 		case age != nil:
 			row[2] += " (" + roughly(age.AsDuration()) + " ago)"
-		case !m.GetConnected() && m.GetRole() == "unknown":
+		case !m.GetConnected() && m.GetRole() == states.RoleUnknown:
 			row[2] = "unknown"
 		}
 		link := []string{m.GetState(), describeMode(m), listed(describeBehind(m), describeRest(m))}
@@ -141,7 +143,7 @@ func writeReplicaStatus(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 		}
 		switch {
 		case !slices.Contains(LinksOf(r), m) && !slices.Contains(bunkersOf(r), m):
-		case r.GetRole() == "primary":
+		case r.GetRole() == states.RolePrimary:
 			copy(row[3:], link)
 		default: // it is this site that is behind
 			row[3] = ""
@@ -154,7 +156,7 @@ func writeReplicaStatus(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 	}
 	kit.Table(w, rows...)
 	kit.Pairs(w, [2]string{"Log", describeLog(r)},
-		[2]string{"Newest write", OnlyIf(r.GetRole() != "primary", TimeOf(r.GetLastWrite()))})
+		[2]string{"Newest write", OnlyIf(r.GetRole() != states.RolePrimary, TimeOf(r.GetLastWrite()))})
 	for _, condition := range r.GetConditions() {
 		a.WriteNotes(w, "! "+condition)
 	}
@@ -237,7 +239,7 @@ func explainReplica(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 	}
 	for _, m := range LinksOf(r) {
 		from, to, s := r.GetSite(), m.GetSite(), m.GetSettings()
-		if r.GetRole() != "primary" {
+		if r.GetRole() != states.RolePrimary {
 			from, to = to, from
 		}
 		fmt.Fprintf(w, "\nThe link from %s to %s is %s.\n", from, to, describeMode(m))
@@ -265,7 +267,7 @@ func explainReplica(a *kit.App, w io.Writer, r *v1.ReplicaInfo) {
 // IfSiteIsLost says what the loss of a site means for a replica, with a line for each link that it concerns.
 func IfSiteIsLost(r *v1.ReplicaInfo, lost string) (lines []string) {
 	for _, m := range LinksOf(r) {
-		secondary := kit.Either(r.GetRole() == "primary", m.GetSite(), r.GetSite())
+		secondary := kit.Either(r.GetRole() == states.RolePrimary, m.GetSite(), r.GetSite())
 		switch lost {
 		case cmp.Or(m.GetReliesOn(), r.GetReliesOn()):
 			lines = append(lines, "a takeover at "+secondary+" then loses the writes that have not arrived there")
@@ -303,14 +305,14 @@ func explainLoss(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 	case r.GetReliesOn() != "" && r.GetBunkerObstacle() == "":
 		return "a takeover gets all that bunker " + r.GetReliesOn() + " has, if that survives. The Primary knows " +
 			"whether that is every flushed write"
-	case f.GetLoss() == "unflushed" && r.GetRole() != "primary" && !m.GetConnected():
+	case f.GetLoss() == "unflushed" && r.GetRole() != states.RolePrimary && !m.GetConnected():
 		return "a takeover loses nothing that was flushed while the link was up. Later writes are lost if somebody " +
 			"there has stopped the link, changed its setting or deleted the replica"
 	case f.GetLoss() == "unflushed" || m.GetSynchronous():
 		return "a takeover loses nothing that was flushed" + heard
-	case r.GetRole() != "primary":
+	case r.GetRole() != states.RolePrimary:
 		return "a takeover loses what was written after " + cmp.Or(TimeOf(r.GetLastWrite()), "the first copy")
-	case m.GetState() == "resynchronising":
+	case m.GetState() == states.LinkResynchronising:
 		return "a takeover loses all that was written since that site was last current"
 	case describeBehind(m) == "":
 		return "a takeover loses the writes that have not arrived; it is not known how many"
@@ -326,7 +328,7 @@ func losesTerm(r *v1.ReplicaInfo) string {
 
 func explainCut(m *v1.ReplicaMember) string {
 	switch s := m.GetSettings(); {
-	case m.GetState() == "stopped":
+	case m.GetState() == states.LinkStopped:
 		return "writes go on: no protection counts while the link is stopped"
 	case s.GetSynchronous() == "fail" && !m.GetSynchronous():
 		return "writes fail (synchronous is fail), but only if the link has been synchronous since the last " +

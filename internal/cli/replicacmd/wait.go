@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/volumecmd"
 )
@@ -30,27 +31,27 @@ func memberOf(r *v1.ReplicaInfo, site string) (*v1.ReplicaMember, error) {
 func LinksOf(r *v1.ReplicaInfo) []*v1.ReplicaMember {
 	return slices.DeleteFunc(slices.Clone(r.GetMembers()), func(m *v1.ReplicaMember) bool {
 		isIdleBunker := r.GetBunkerOf() != "" && r.GetBunkerOf() != r.GetPrimary()
-		return r.GetRole() != "primary" && m.GetSite() != r.GetPrimary() || isIdleBunker
+		return r.GetRole() != states.RolePrimary && m.GetSite() != r.GetPrimary() || isIdleBunker
 	})
 }
 
 // bunkersOf a member are those that take its log now.
 func bunkersOf(r *v1.ReplicaInfo) []*v1.ReplicaMember {
 	return slices.DeleteFunc(slices.Clone(r.GetBunkers()), func(m *v1.ReplicaMember) bool {
-		return r.GetRole() != "primary" || m.GetBunkerOf() != r.GetSite()
+		return r.GetRole() != states.RolePrimary || m.GetBunkerOf() != r.GetSite()
 	})
 }
 
 // SecondaryUsable is about the Secondary of a link, which may be this member.
 func SecondaryUsable(r *v1.ReplicaInfo, m *v1.ReplicaMember) bool {
-	if r.GetRole() == "primary" {
+	if r.GetRole() == states.RolePrimary {
 		return m.GetUsable()
 	}
 	return r.GetUsable()
 }
 
 func secondaryFitness(r *v1.ReplicaInfo, m *v1.ReplicaMember) *v1.ReplicaFitness {
-	if r.GetRole() == "primary" {
+	if r.GetRole() == states.RolePrimary {
 		return m.GetFitness()
 	}
 	return r.GetFitness()
@@ -139,10 +140,11 @@ func (w *catchUp) missing(r *v1.ReplicaInfo) ([]string, error) {
 			open, w.goal = append(open, fmt.Sprintf("%s: %s to copy", v.GetName(), kit.Size(v.GetUncopied()))), -1
 		}
 	}
-	if r.GetState() != "ok" && r.GetState() != "degraded" || r.GetRole() != "primary" && len(links) == 0 {
+	if r.GetState() != states.ReplicaOK && r.GetState() != states.ReplicaDegraded ||
+		r.GetRole() != states.RolePrimary && len(links) == 0 {
 		open, w.goal = append(open, r.GetSummary()), -1
 	}
-	if r.GetRole() == "primary" && !r.GetUsable() {
+	if r.GetRole() == states.RolePrimary && !r.GetUsable() {
 		open = append(open, "this copy is not usable: "+whyUnfit(r.GetFitness()))
 	}
 	steady := len(open) == 0
@@ -153,22 +155,22 @@ func (w *catchUp) missing(r *v1.ReplicaInfo) ([]string, error) {
 				Message: fmt.Sprintf("the link to %s does not catch up by itself: %s", m.GetSite(), m.GetSummary())}
 		}
 		has, end := r.GetPosition()-m.GetBehindBytes(), r.GetPosition()
-		if r.GetRole() != "primary" {
+		if r.GetRole() != states.RolePrimary {
 			has, end = r.GetPosition(), r.GetPosition()+m.GetBehindBytes()
 		}
-		if w.goal < 0 && steady && (r.GetRole() == "primary" || m.GetState() == "replicating") {
+		if w.goal < 0 && steady && (r.GetRole() == states.RolePrimary || m.GetState() == states.LinkReplicating) {
 			w.goal = end
 		}
 		usable := SecondaryUsable(r, m) || m.GetBunkerOf() != ""
 		uncovered := m.GetWhyNotCovered() != "" && slices.ContainsFunc(links, func(bunker *v1.ReplicaMember) bool {
 			return bunker.GetSite() == m.GetReliesOn() && bunker.GetSynchronous()
 		})
-		if m.GetState() != "replicating" || !usable || has < w.goal || uncovered ||
+		if m.GetState() != states.LinkReplicating || !usable || has < w.goal || uncovered ||
 			wantsSynchronous(m.GetSettings()) && !m.GetSynchronous() {
 			why := m.GetReason()
 			if m.GetBunkerOf() != "" {
 				why = cmp.Or(why, m.GetWhyNotSynchronous())
-			} else if m.GetState() == "replicating" {
+			} else if m.GetState() == states.LinkReplicating {
 				why = cmp.Or(whyUnfit(secondaryFitness(r, m)), why, m.GetWhyNotCovered())
 			}
 			open = append(open, m.GetSite()+": "+listed(m.GetState(), describeBehind(m), describeRest(m), why))

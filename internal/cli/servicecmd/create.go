@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
@@ -25,10 +26,11 @@ It checks all nodes, shows its plan, and asks before it erases or stops
 anything. Then it makes what is missing, starts the service, and prints the line
 that a client needs. After an interruption, the same command goes on.
 
+With --size and without --disk, the space comes from the pool: see holdfast pool.
+
 holdfast service recipes lists the recipes and their parameters. A RECIPE with a
 slash is a file.`,
-		Example: `  holdfast service create postgresql shop --disk n1:/dev/sdb --disk n2:/dev/sdb \
-      --size 100G --address 10.0.1.100/24
+		Example: `  holdfast service create postgresql shop --size 100G --address 10.0.1.100/24
   holdfast service create unit wiki --disk n1:/dev/sdc --disk n2:/dev/sdc \
       --set unit=wiki.service --set datadir=/var/lib/wiki --from /var/lib/wiki
   holdfast service create address front --address 10.0.1.101/24 --dry-run`,
@@ -46,7 +48,7 @@ slash is a file.`,
 	}
 	f := c.Flags()
 	f.StringArrayVar(&q.Disks, "disk", nil, "a disk for the mirror, as NODE:PATH; repeat it for each")
-	f.StringVar(&q.Size, "size", "", "size of the mirror, such as 100G (default: all that the disks hold)")
+	f.StringVar(&q.Size, "size", "", "size of the mirror, such as 100G (default: three quarters of the disks)")
 	f.StringVar(&q.Address, "address", "", "a free address for clients, with its prefix length")
 	f.StringSliceVar(&q.Nodes, "node", nil, "a node that may run it (default: those of the disks, or else all)")
 	f.StringVar(&q.Dir, "dir", "", "where its data are mounted or kept (default /srv/NAME)")
@@ -77,7 +79,7 @@ func complete(q *v1.CreateServiceRequest, settings []string) (err error) {
 	if !strings.Contains(q.Recipe, "/") {
 		return nil
 	}
-	if q.RecipeText, err = kit.ReadFile(q.Recipe); err != nil {
+	if q.RecipeText, err = admin.ReadFile(q.Recipe); err != nil {
 		return kit.Usage("%v", err)
 	}
 	if len(q.RecipeText) == 0 {

@@ -79,8 +79,8 @@ func flagsOf(r *v1.Recipe) [][]string {
 		rows = append(rows, []string{flag, audit.Line(cmp.Or(unset, "none")), audit.Line(meaning)})
 	}
 	if recipe.OnMirror(r.GetStorage()) {
-		add("--disk NODE:PATH", kit.Either(r.GetDisksOptional(), "", required), "A disk of each of two nodes or more.")
-		add("--size SIZE", "all", "Size of the mirror.")
+		add("--disk NODE:PATH", "", "A disk of each of two nodes or more, in place of the pool.")
+		add("--size SIZE", "", "Size of the mirror. The pool needs it; of disks it takes three quarters.")
 	}
 	if r.GetAddress() != v1.RecipeAddress_RECIPE_ADDRESS_UNSPECIFIED {
 		needed := r.GetAddress() == v1.RecipeAddress_RECIPE_ADDRESS_REQUIRED

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
@@ -90,10 +91,6 @@ var resultWords = map[v1.ServiceCheck_Result]string{
 
 func (r *runner) forPrograms() bool { return r.Output == "json" || r.Output == "yaml" }
 
-func checkText(c *v1.ServiceCheck) string {
-	return kit.Either(c.GetNode() == "", "", c.GetNode()+": ") + c.GetText()
-}
-
 // writeChecks puts the failures last, where the eye is.
 func (r *runner) writeChecks(plan *v1.ServiceRun) {
 	if r.forPrograms() {
@@ -102,7 +99,7 @@ func (r *runner) writeChecks(plan *v1.ServiceRun) {
 	checks := slices.Clone(plan.GetChecks())
 	slices.SortStableFunc(checks, func(a, b *v1.ServiceCheck) int { return int(a.GetResult() - b.GetResult()) })
 	for _, c := range checks {
-		fmt.Fprintf(r.Err, "  %-8s%s\n", resultWords[c.GetResult()], checkText(c))
+		fmt.Fprintf(r.Err, "  %-8s%s\n", resultWords[c.GetResult()], apiview.CheckText(c))
 	}
 }
 
@@ -110,7 +107,7 @@ func (r *runner) refusal(plan *v1.ServiceRun) error {
 	var failed []string
 	for _, c := range plan.GetChecks() {
 		if c.GetResult() == v1.ServiceCheck_RESULT_FAILED {
-			failed = append(failed, checkText(c))
+			failed = append(failed, apiview.CheckText(c))
 		}
 	}
 	f := &kit.Failure{Code: errcode.Conflict,

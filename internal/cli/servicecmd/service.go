@@ -18,13 +18,15 @@ import (
 // Command is holdfast service.
 func Command(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{
-		Use: "service", Short: "Make, test and delete whole services by recipes",
-		Long: `Make, test and delete whole services by recipes.
+		Use: "service", Short: "Make whole services by recipes, and look after them",
+		Long: `Make whole services by recipes, and look after them.
 
-A recipe makes all that a service needs, from the mirror to the group. The
-result is ordinary configuration: operate it with holdfast group, and change it
-with holdfast apply.`,
-	}, createCommand(a), testCommand(a), deleteCommand(a), listCommand(a), recipesCommand(a))
+A recipe makes all that a service needs, from the mirror to the group. Start, stop
+and move a service with holdfast group.`,
+	}, createCommand(a), listCommand(a), showCommand(a), setCommand(a), growCommand(a), restartCommand(a),
+		protectCommand(a), unprotectCommand(a),
+		snapshotCommand(a), scheduleCommand(a), restoreCommand(a), addNodeCommand(a), removeNodeCommand(a),
+		passwordCommand(a), upgradeCommand(a), testCommand(a), deleteCommand(a), recipesCommand(a))
 }
 
 // serviceNames completes an argument.
@@ -94,7 +96,10 @@ func listCommand(a *kit.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.Show("services/1", m, func(w io.Writer) { writeServices(w, m) })
+			return a.Show("services/1", m, func(w io.Writer) {
+				writeServices(w, m)
+				writeRemarks(a.Err, m)
+			})
 		}),
 	})
 }
@@ -111,4 +116,16 @@ func writeServices(w io.Writer, m *v1.ListServicesResponse) {
 			strings.Join(s.GetNodes(), " "), s.GetAddress()})
 	}
 	kit.Table(w, rows...)
+}
+
+func writeRemarks(w io.Writer, m *v1.ListServicesResponse) {
+	for _, s := range m.GetServices() {
+		for _, trouble := range s.GetTroubles() {
+			fmt.Fprintf(w, "warning: %s\n", audit.Line(trouble))
+		}
+	}
+	for _, k := range m.GetKept() {
+		fmt.Fprintf(w, "kept: %s of data of %s (%s), which no service uses\n", kit.Size(k.GetSize()), k.GetName(),
+			audit.Line(k.GetRecipe()))
+	}
 }

@@ -4,12 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/node/setup"
 )
 
 func TestSetupExampleAndUsage(t *testing.T) {
-	if kit.IsNode() {
+	if admin.IsNode() {
 		t.Skip("this machine is a node, or only root can tell")
 	}
 	run := func(args ...string) (string, int) {

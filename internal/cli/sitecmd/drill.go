@@ -11,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 const drillPoll = 250 * time.Millisecond
@@ -49,7 +49,7 @@ replication go on. The exit status is 1 unless the drill passes.`,
 			if err := a.Show("site-drill/1", d, func(w io.Writer) { writeDrill(w, d) }); err != nil {
 				return err
 			}
-			if err := writePage(page, nil, d); err != nil || d.GetState() == state.DrillPassed {
+			if err := writePage(page, nil, d); err != nil || d.GetState() == apiview.DrillPassed {
 				return err
 			}
 			return &kit.Exit{Status: errcode.Of(errcode.Failed).Exit}
@@ -74,7 +74,7 @@ func cancelDrill(ctx context.Context, a *kit.App, c *kit.Client, group string) e
 	if err != nil {
 		return err
 	}
-	if d.GetState() == state.DrillFailed {
+	if d.GetState() == apiview.DrillFailed {
 		return &kit.Failure{Code: errcode.Failed, Next: "holdfast site drills " + group,
 			Message: fmt.Sprintf("drill %d has failed: %s", d.GetNumber(), d.GetMessage())}
 	}
@@ -105,7 +105,7 @@ func dialStandby(ctx context.Context, a *kit.App, c *kit.Client, group, site str
 // awaitDrill outlasts the loss of the drill's node: another one then ends it.
 func awaitDrill(ctx context.Context, c *kit.Client, d *v1.SiteDrill) (*v1.SiteDrill, error) {
 	const patience = 10 * time.Second
-	for answered := time.Now(); d.GetState() == state.DrillRunning; {
+	for answered := time.Now(); d.GetState() == apiview.DrillRunning; {
 		if err := retry.Sleep(ctx, drillPoll); err != nil {
 			return nil, fmt.Errorf("drill %d goes on, and holdfast site drills shows its end: %w", d.GetNumber(), err)
 		}

@@ -4,15 +4,14 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/node/sitenet"
 )
 
 const addressHelp = "HOST or HOST:PORT at which other sites reach each node"
@@ -57,40 +56,16 @@ replicas; it needs the same name at both sites.`,
 	return c
 }
 
-// replicaSite is what a disk group calls itself: the cluster's name, and its hosts with the replicas' own port.
-func (j *joining) replicaSite(cluster string) *v1.SiteIdentity {
-	site := &v1.SiteIdentity{Name: cluster}
-	for _, address := range j.addresses {
-		endpoint := sitenet.Endpoint(address)
-		site.Addresses = append(site.Addresses, strings.Trim(endpoint[:strings.LastIndex(endpoint, ":")], "[]"))
-	}
-	return site
-}
-
 func (j *joining) invite(ctx context.Context) error {
-	if err := sitenet.CheckAddresses(j.addresses); err != nil {
-		return kit.Usage("%v", err)
-	}
-	cluster, err := kit.Call(ctx, j.c, j.c.Cluster.Show, &v1.ShowClusterRequest{})
-	if err != nil {
-		return err
-	}
-	q := &v1.InviteClusterRequest{Addresses: j.addresses, ReplicaTokens: map[string]string{}}
-	for _, group := range j.diskGroups {
-		v, err := j.DialVolumes()
-		if err != nil {
-			return err
-		}
-		invite := &v1.InviteSiteRequest{Group: group, Site: j.replicaSite(cluster.GetCluster().GetName())}
-		m, err := kit.Call(ctx, v.Client, v.Sites.Invite, invite)
-		if err != nil {
-			return err
-		}
-		q.ReplicaTokens[group] = m.GetToken()
-	}
+	q := &v1.InviteClusterRequest{Addresses: j.addresses, DiskGroups: j.diskGroups}
 	m, err := kit.Call(ctx, j.c, j.c.Global.Invite, q)
-	if err != nil {
+	switch {
+	case kit.HasCode(err, errcode.BadRequest):
+		return kit.Usage("%v", err)
+	case err != nil:
 		return err
+	case !slices.Equal(m.GetDiskGroups(), j.diskGroups):
+		return j.c.HandBack()
 	}
 	return j.Show("cluster-token/1", m, func(w io.Writer) {
 		fmt.Fprintln(w, m.GetToken())
@@ -101,36 +76,12 @@ func (j *joining) invite(ctx context.Context) error {
 }
 
 func (j *joining) join(ctx context.Context, text string) error {
-	m, err := kit.Call(ctx, j.c, j.c.Global.Join, &v1.JoinClusterRequest{Token: text, Addresses: j.addresses})
+	m := &v1.JoinClusterResponse{}
+	run, err := j.Run(ctx, j.c, &v1.JoinClusterRequest{Token: text, Addresses: j.addresses}, nil, m)
 	if err != nil {
 		return err
 	}
-	token, err := sitenet.ParseToken(text)
-	if err != nil {
-		return err
-	}
-	other := m.GetRemote().GetName()
-	lines := []string{fmt.Sprintf("%s has joined %s", m.GetLocal().GetName(), other)}
-	for _, group := range slices.Sorted(maps.Keys(token.GetReplicaTokens())) {
-		q := &v1.PairSiteRequest{
-			Group: group, Site: j.replicaSite(m.GetLocal().GetName()), Token: token.GetReplicaTokens()[group],
-		}
-		if err := j.pair(ctx, q); err != nil {
-			f := kit.FailureOf(err)
-			f.Message = fmt.Sprintf("%s, but disk group %s is not paired: %s", lines[0], group, f.Message)
-			return f.Then("repair that, and repeat this command with the same token")
-		}
-		lines = append(lines, fmt.Sprintf("disk group %s is paired with %s", group, other))
-	}
-	return j.Show("cluster-join/1", m, func(w io.Writer) { fmt.Fprintln(w, strings.Join(lines, "\n")) })
-}
-
-func (j *joining) pair(ctx context.Context, q *v1.PairSiteRequest) error {
-	v, err := j.DialVolumes()
-	if err == nil {
-		_, err = kit.Call(ctx, v.Client, v.Sites.Pair, q)
-	}
-	return err
+	return j.Show("cluster-join/1", m, func(w io.Writer) { fmt.Fprintln(w, run.GetMessage()) })
 }
 
 func setCommand(a *kit.App) *cobra.Command {
@@ -173,19 +124,4 @@ func setRole(ctx context.Context, a *kit.App, c *kit.Client, site, name string) 
 		return err
 	}
 	return a.Did(site, "callers from site "+site+" are at most "+kit.Word(role)+"s here")
-}
-
-func removeCommand(a *kit.App) *cobra.Command {
-	return a.WithOutput(&cobra.Command{
-		Use: "remove SITE", Short: "End the trust in another site", Args: kit.Args(1, 1),
-		ValidArgsFunction: completeSite(a),
-		Long: `End the trust in another site. Take it off all cluster lists first. The command changes only
-this cluster, and no replica.`,
-		RunE: a.WithClient(func(ctx context.Context, c *kit.Client, args []string) error {
-			if _, err := kit.Call(ctx, c, c.Global.Remove, &v1.RemoveClusterRequest{Name: args[0]}); err != nil {
-				return err
-			}
-			return a.Did(args[0], "site "+args[0]+" is removed")
-		}),
-	})
 }

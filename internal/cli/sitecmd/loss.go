@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/replicacmd"
 )
@@ -42,7 +43,7 @@ func askReplica(ctx context.Context, a *kit.App, replica string, loss *v1.SiteLo
 		return []string{"what is lost is not known here (" + kit.OneLine(err.Error()) + ")"}
 	}
 	r := shown.GetReplica()
-	if mayBeDeposed(r) && loss.GetStops() && r.GetSite() != loss.GetSite() {
+	if apiview.MayBeDeposed(r) && loss.GetStops() && r.GetSite() != loss.GetSite() {
 		return []string{"at " + r.GetSite() + ", a takeover loses all that was written since the group left that site"}
 	}
 	return replicacmd.IfSiteIsLost(r, loss.GetSite())

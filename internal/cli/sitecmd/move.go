@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -30,8 +31,8 @@ func Switch(ctx context.Context, a *kit.App, q *v1.SwitchSiteRequest, w *kit.Wai
 	if err != nil {
 		return err
 	}
-	for _, at := range globalGroup(global, q.GetGroup()).GetSites() {
-		if at.GetSite() == q.GetSite() && !q.GetElected() {
+	for _, at := range apiview.GlobalGroup(global, q.GetGroup()).GetSites() {
+		if at.GetSite() == q.GetSite() {
 			warnOfTarget(a.Err, q.GetGroup(), at)
 		}
 	}

@@ -13,18 +13,18 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/node/siteplan"
 )
 
 func planCommand(a *kit.App) *cobra.Command {
 	return kit.Grouped(&cobra.Command{Use: "plan", Short: "Move the tiers of a service to another site, in order"},
 		planRun(a), planList(a), planShow(a),
-		planSteer(a, siteplan.Continue, "Confirm the step that waits, or repeat the one that has failed"),
-		planSteer(a, siteplan.Skip, "Go on without the step that waits or has failed"), planCancel(a))
+		planSteer(a, apiview.DecideContinue, "Confirm the step that waits, or repeat the one that has failed"),
+		planSteer(a, apiview.DecideSkip, "Go on without the step that waits or has failed"), planCancel(a))
 }
 
 func planRun(a *kit.App) *cobra.Command {
@@ -61,7 +61,7 @@ and goes on without this command. The exit status is 0 only when the plan is don
 var negatedScript = regexp.MustCompile(`(?m)^[^#\n]*\brun:[ \t]+![ \t]`)
 
 func readPlan(file string) (*v1.SitePlan, error) {
-	text, err := kit.ReadFile(file)
+	text, err := admin.ReadFile(file)
 	if err != nil {
 		return nil, kit.Usage("%v", err)
 	}
@@ -77,7 +77,7 @@ func readPlan(file string) (*v1.SitePlan, error) {
 			Problem: "YAML drops the ! at the start of this script", Fix: "put the script in quotes"})
 	}
 	if len(d.Faults()) > 0 {
-		return nil, kit.BadConfig(d.Faults())
+		return nil, admin.BadConfig(d.Faults())
 	}
 	return plan, nil
 }
@@ -149,7 +149,8 @@ func planSteer(a *kit.App, decision, short string) *cobra.Command {
 func planCancel(a *kit.App) *cobra.Command {
 	const short = "End a run, and leave each group as it is"
 	return onRun(a, "cancel RUN", short, func(ctx context.Context, c *kit.Client, number uint64) error {
-		m, err := kit.Call(ctx, c, c.Global.SteerPlan, &v1.SteerPlanRequest{Number: number, Decision: siteplan.Cancel})
+		q := &v1.SteerPlanRequest{Number: number, Decision: apiview.DecideCancel}
+		m, err := kit.Call(ctx, c, c.Global.SteerPlan, q)
 		if err != nil {
 			return err
 		}
@@ -182,18 +183,18 @@ func followRun(ctx context.Context, a *kit.App, c *kit.Client, run *v1.PlanRun) 
 		} else if time.Since(answered) > patience {
 			return false, err
 		}
-		if step, number := state.PresentStep(run); run.GetState() == state.PlanRunning {
-			p.Show(fmt.Sprintf("step %d of %d: %s", number, len(run.GetSteps()), planText(siteplan.Describe(step))))
+		if step, number := apiview.PresentStep(run); run.GetState() == apiview.PlanRunning {
+			p.Show(fmt.Sprintf("step %d of %d: %s", number, len(run.GetSteps()), planText(apiview.PlanStep(step))))
 		}
-		return run.GetState() != state.PlanRunning, nil
+		return run.GetState() != apiview.PlanRunning, nil
 	})
 	if err != nil {
 		return fmt.Errorf("run %d goes on, and holdfast site plan show %[1]d follows it: %w", run.GetNumber(), err)
 	}
-	if err := showRun(a, run); err != nil || run.GetState() == state.PlanDone {
+	if err := showRun(a, run); err != nil || run.GetState() == apiview.PlanDone {
 		return err
 	}
-	if run.GetState() == state.PlanWaiting {
+	if run.GetState() == apiview.PlanWaiting {
 		return &kit.Exit{Status: errcode.Of(errcode.WaitedTooLong).Exit}
 	}
 	return &kit.Exit{Status: errcode.Of(errcode.Failed).Exit}
@@ -208,7 +209,7 @@ func showRun(a *kit.App, run *v1.PlanRun) error {
 		if step.GetStartedMs() > 0 && step.GetEndedMs() >= step.GetStartedMs() {
 			took = seconds(step.GetEndedMs() - step.GetStartedMs())
 		}
-		rows = append(rows, []string{fmt.Sprint(i + 1), planText(siteplan.Describe(step)), step.GetState(), took,
+		rows = append(rows, []string{fmt.Sprint(i + 1), planText(apiview.PlanStep(step)), step.GetState(), took,
 			planText(step.GetMessage())})
 	}
 	return a.Show("site-plan/1", run, func(w io.Writer) {
@@ -218,23 +219,23 @@ func showRun(a *kit.App, run *v1.PlanRun) error {
 }
 
 func runSummary(run *v1.PlanRun) string {
-	step, number := state.PresentStep(run)
+	step, number := apiview.PresentStep(run)
 	name := fmt.Sprintf("Run %d of plan %s", run.GetNumber(), run.GetName())
 	which := fmt.Sprintf("%d --step %d", run.GetNumber(), number)
 	switch {
 	case run.GetNumber() == 0:
 		return fmt.Sprintf("Plan %s could move to site %s. Nothing was changed.", run.GetName(), run.GetToSite())
-	case run.GetState() == state.PlanCancelled:
+	case run.GetState() == apiview.PlanCancelled:
 		return name + " is cancelled. Tiers that it has stopped stay offline: run the plan again, to either site."
-	case run.GetState() == state.PlanFailed:
+	case run.GetState() == apiview.PlanFailed:
 		return fmt.Sprintf("%s has failed at step %d: %s\nRepeat the step with holdfast site plan continue %s, or go "+
 			"on without it with holdfast site plan skip %[4]s.", name, number, kit.OneLine(step.GetMessage()), which)
-	case run.GetState() == state.PlanWaiting && step.GetKind() == siteplan.Confirm:
+	case run.GetState() == apiview.PlanWaiting && step.GetKind() == apiview.StepConfirm:
 		return fmt.Sprintf("%s waits at step %d: %s\nConfirm that with holdfast site plan continue %s.", name, number,
 			kit.OneLine(step.GetText()), which)
-	case run.GetState() == state.PlanWaiting:
+	case run.GetState() == apiview.PlanWaiting:
 		return fmt.Sprintf("%s waits at step %d: %s.", name, number, step.GetMessage())
-	case run.GetState() == state.PlanDone && skippedSteps(run) != "":
+	case run.GetState() == apiview.PlanDone && skippedSteps(run) != "":
 		return name + " has ended without these steps: " + skippedSteps(run) + "."
 	}
 	return name + " is " + run.GetState() + "."
@@ -243,8 +244,8 @@ func runSummary(run *v1.PlanRun) string {
 func skippedSteps(run *v1.PlanRun) string {
 	var skipped []string
 	for _, step := range run.GetSteps() {
-		if step.GetState() == state.PlanSkipped {
-			skipped = append(skipped, planText(siteplan.Describe(step)))
+		if step.GetState() == apiview.PlanSkipped {
+			skipped = append(skipped, planText(apiview.PlanStep(step)))
 		}
 	}
 	return strings.Join(skipped, "; ")

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/node/siteplan"
 )
 
@@ -25,8 +25,8 @@ func TestNegatedScriptNeedsQuotes(t *testing.T) {
 }
 
 func TestSummaryNamesASkippedStart(t *testing.T) {
-	start := &v1.PlanStep{Kind: siteplan.Move, Group: "web", Site: "west", State: state.PlanSkipped}
-	summary := runSummary(&v1.PlanRun{Number: 1, State: state.PlanDone, Steps: []*v1.PlanStep{start}})
+	start := &v1.PlanStep{Kind: siteplan.Move, Group: "web", Site: "west", State: apiview.PlanSkipped}
+	summary := runSummary(&v1.PlanRun{Number: 1, State: apiview.PlanDone, Steps: []*v1.PlanStep{start}})
 	if !strings.HasSuffix(summary, "without these steps: start web at site west.") {
 		t.Error(summary)
 	}

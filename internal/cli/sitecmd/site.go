@@ -158,7 +158,11 @@ site's last drill has failed, or if it would not take over by itself under the p
 					Message: strings.Join(append([]string{"there is no global group"}, args...), " ")}
 			}
 			rows, allReady := readyRows(m.GetGroups())
-			if err := a.Show("global/1", m, func(w io.Writer) { kit.Table(w, rows...) }); err != nil || allReady {
+			err = a.Show("global/1", m, func(w io.Writer) {
+				kit.Table(w, rows...)
+				writeUnproven(w, m.GetGroups())
+			})
+			if err != nil || allReady {
 				return err
 			}
 			return &kit.Exit{Status: errcode.Of(errcode.Failed).Exit}
@@ -199,8 +203,28 @@ func readyRows(groups []*v1.GlobalGroup) (rows [][]string, allReady bool) {
 	return rows, allReady
 }
 
+// writeUnproven says what a "yes" does not rest on.
+func writeUnproven(w io.Writer, groups []*v1.GlobalGroup) {
+	const unproven = v1.Assurance_ASSURANCE_UNPROVEN
+	for _, g := range groups {
+		for _, at := range g.GetSites() {
+			if at.GetPromise().GetState() != unproven {
+				continue
+			}
+			var reasons []string
+			for _, e := range at.GetPromise().GetEvidence() {
+				if e.GetState() == unproven && !slices.Contains(reasons, e.GetWhy()) {
+					reasons = append(reasons, e.GetWhy())
+				}
+			}
+			fmt.Fprintf(w, "\nIt is unproven that %s:\n  %s\n", at.GetPromise().GetMessage(),
+				strings.Join(reasons, "\n  "))
+		}
+	}
+}
+
 // passedOn are the commands that use nothing but the API.
-var passedOn = strings.Fields("status explain events simulate operation apply diff export group resource")
+var passedOn = strings.Fields("status explain events simulate operation apply diff export group resource service pool")
 
 func runCommand(a *kit.App) *cobra.Command {
 	c := &cobra.Command{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/clustercmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/groupcmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
@@ -204,7 +205,7 @@ func (f *TopFacts) volumePane() top.Pane {
 		p.Empty = f.noVolumes.Error()
 	}
 	for _, v := range f.Volumes.GetVolumes() {
-		if v.GetRole() == "log" && len(v.GetConditions()) == 0 {
+		if v.GetRole() == states.VolumeLog && len(v.GetConditions()) == 0 {
 			continue
 		}
 		name, stopped := v.GetGroup()+"/"+v.GetName(), v.GetState() == v1.VolumeState_VOLUME_STATE_STOPPED

@@ -17,7 +17,7 @@ import (
 )
 
 // absolute paths, for the daemon stands elsewhere. "NAME=PATH" keeps its name.
-func absolute(args []string) ([]string, error) {
+func absolute(a *kit.App, args []string) ([]string, error) {
 	var out []string
 	for _, arg := range args {
 		name, path, named := strings.Cut(arg, "=")
@@ -27,6 +27,9 @@ func absolute(args []string) ([]string, error) {
 		if strings.Contains(path, ":/") { // NODE:PATH
 			out = append(out, arg)
 			continue
+		}
+		if a.Remote() && !filepath.IsAbs(path) {
+			return nil, kit.Usage("%s is a path on another machine: write it in full", path)
 		}
 		path, err := filepath.Abs(path)
 		if err != nil {
@@ -205,7 +208,7 @@ func dgCreate(a *kit.App) *cobra.Command {
 		Example: "  holdfast dg create data --shared /dev/sdb n2:/dev/sdb\n  holdfast dg create data --init /dev/sdb " +
 			"/dev/sdc\n  holdfast dg create data left=/dev/sdb right=/dev/sdc",
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			disks, err := absolute(args[1:])
+			disks, err := absolute(a, args[1:])
 			if err != nil {
 				return err
 			}
@@ -243,7 +246,7 @@ Use --force if too many disks are missing, but only if they are lost for good. C
 that only those disks hold are lost.`,
 		Example: "  holdfast dg import data\n  holdfast dg import data /srv/disk1 /srv/disk2",
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			paths, err := absolute(args[1:])
+			paths, err := absolute(a, args[1:])
 			if err != nil {
 				return err
 			}
@@ -330,7 +333,7 @@ func dgAddDisk(a *kit.App) *cobra.Command {
 		ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) (err error) {
 			q.Group = args[0]
-			if q.Disks, err = absolute(args[1:]); err != nil {
+			if q.Disks, err = absolute(a, args[1:]); err != nil {
 				return err
 			}
 			if a.Rehearses {
@@ -384,7 +387,7 @@ func dgReplaceDisk(a *kit.App) *cobra.Command {
 		Args: kit.Args(3, 3), ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
 		Example: "  holdfast dg replace-disk data data01 --init /dev/sdd\n  holdfast task watch",
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			paths, err := absolute(args[2:])
+			paths, err := absolute(a, args[2:])
 			if err != nil {
 				return err
 			}

@@ -52,9 +52,13 @@ func resizeRequest(ctx context.Context, v *kit.VolumeClient, arg string) (*v1.Re
 	if err != nil {
 		return nil, err
 	}
-	device := realPath(arg)
+	resolve := realPath
+	if v.Remote { // the links of this machine say nothing about that one
+		resolve = filepath.Clean
+	}
+	device := resolve(arg)
 	i := slices.IndexFunc(m.GetDisks(), func(d *v1.DiskInfo) bool {
-		return d.GetPath() != "" && realPath(d.GetPath()) == device
+		return d.GetPath() != "" && resolve(d.GetPath()) == device
 	})
 	if i >= 0 {
 		switch d := m.GetDisks()[i]; {

@@ -38,7 +38,7 @@ nbd+unix:///NAME?socket=PATH.`,
   holdfast disk init nbd://10.0.0.7/disk1
   holdfast disk init --create 10G /srv/disk1.img`,
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			list, err := absolute(args)
+			list, err := absolute(a, args)
 			if err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ nbd+unix:///NAME?socket=PATH.`,
 		Use: "clear PATH", Short: "Remove Holdfast's header from an unused disk", Args: kit.Args(1, 1),
 		ValidArgsFunction: paths,
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			list, err := absolute(args)
+			list, err := absolute(a, args)
 			if err != nil {
 				return err
 			}
@@ -79,7 +79,7 @@ nbd+unix:///NAME?socket=PATH.`,
 Two devices with one identity are never used: nobody can tell which is the right
 one. Name the copy here. It becomes a disk without a group; the other one is used again.`,
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			list, err := absolute(args)
+			list, err := absolute(a, args)
 			if err != nil {
 				return err
 			}
@@ -98,7 +98,7 @@ one. Name the copy here. It becomes a disk without a group; the other one is use
 called NODE:PATH. A disk group over disks of several nodes survives the loss of one.`,
 		Example: "  holdfast disk share /dev/sdb",
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			list, err := absolute(args)
+			list, err := absolute(a, args)
 			if err != nil {
 				return err
 			}

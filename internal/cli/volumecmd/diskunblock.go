@@ -20,6 +20,9 @@ known to have ended. This command is your word for that: restart the server firs
 An old write that lands later destroys newer data.`,
 		Example: "  holdfast disk unblock nbd://10.0.0.7/disk1",
 		RunE: func(_ *cobra.Command, args []string) error {
+			if _, err := a.Beside(""); err != nil {
+				return err
+			}
 			disk := args[0]
 			if !remote.IsURI(disk) {
 				return kit.Usage("%s is not an NBD address: holdfast disk list shows that of each disk", disk)

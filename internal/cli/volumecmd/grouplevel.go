@@ -8,8 +8,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 )
 
 func dgUpgrade(a *kit.App) *cobra.Command {
@@ -21,7 +21,7 @@ func dgUpgrade(a *kit.App) *cobra.Command {
 Older releases can't import the group afterwards, and nothing lowers a level. In a
 cluster, upgrade all nodes first.`,
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			q := &v1.SetDiskGroupRequest{Name: args[0], Level: diskgroup.MaxLevel}
+			q := &v1.SetDiskGroupRequest{Name: args[0], Level: terms.MaxDiskGroupLevel}
 			m, err := kit.Call(ctx, v.Client, v.Groups.Set, q)
 			if err != nil {
 				return err

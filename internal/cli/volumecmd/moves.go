@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -262,11 +263,12 @@ func hasMoved(m *v1.PlexMove) func(*v1.VolumeInfo) (bool, error) {
 		}
 		gone, coming := true, false
 		for _, p := range x.GetPlexes() {
-			if p.Volume == m.Part && p.Number == m.Plex && slices.Equal(p.Disks, m.To) && p.State != "active" {
+			if p.Volume == m.Part && p.Number == m.Plex && slices.Equal(p.Disks, m.To) && p.State != states.PlexActive {
 				gone = false // it is rebuilt under its number
 			}
 			gone = gone && (p.Number != m.Plex || !slices.Equal(p.Disks, m.From))
-			coming = coming || slices.Equal(p.Disks, m.To) && p.State != "iofail" && p.State != "offline"
+			coming = coming ||
+				slices.Equal(p.Disks, m.To) && p.State != states.PlexIOFail && p.State != states.PlexOffline
 		}
 		if !gone && !coming {
 			return false, fmt.Errorf("the copy to %s has stopped; holdfast volume show %s says why",

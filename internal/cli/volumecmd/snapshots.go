@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -178,7 +179,7 @@ func ShowTaken(ctx context.Context, a *kit.App, v *kit.VolumeClient, list []*v1.
 		}
 		list = slices.DeleteFunc(m.Snapshots, func(s *v1.SnapshotInfo) bool { return !slices.Contains(names, s.Name) })
 		for _, s := range list {
-			if s.State == "broken" {
+			if s.State == states.SnapshotBroken {
 				return &kit.Failure{Code: errcode.Conflict, Message: "snapshot " + s.Name + " is broken: " + s.Reason,
 					Next: "check holdfast snapshot cache list, then run holdfast snapshot refresh"}
 			}

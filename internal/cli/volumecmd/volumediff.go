@@ -1,20 +1,18 @@
 package volumecmd
 
 import (
-	"bufio"
-	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"io"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin/backup"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
@@ -56,21 +54,22 @@ find that out, unless it has written the file itself last time.`,
 			defer done()
 			data = opened
 		}
+		s := a.Session(nil, v)
+		if !a.Terminal {
+			s.Progress = nil
+		}
 		m, err := changedRanges(ctx, v, q)
 		switch {
 		case err != nil:
 			return err
 		case *stream:
-			second, err := findImaged(ctx, v, group+"/"+q.To)
-			if err != nil {
+			return backup.Stream(ctx, s, group+"/"+q.To, m, data)
+		case *into != "":
+			if err := backup.UpdateImage(ctx, s, group+"/"+q.From, group+"/"+q.To, *into, m, data); err != nil {
 				return err
 			}
-			if second.flaw != "" {
-				fmt.Fprintln(a.Err, "warning:", second.flaw)
-			}
-			return streamDiff(ctx, a, m, data)
-		case *into != "":
-			return updateImage(ctx, a, v, group+"/"+q.From, group+"/"+q.To, *into, m, data)
+			copied := kit.Size(backup.ChangedBytes(m))
+			return a.Did(*into, fmt.Sprintf("copied %s of %s to %s", copied, kit.Size(m.Size), *into))
 		}
 		return a.Show("volume-diff/1", m, func(w io.Writer) {
 			rows := [][]string{{"OFFSET", "LENGTH"}}
@@ -78,7 +77,7 @@ find that out, unless it has written the file itself last time.`,
 				rows = append(rows, []string{fmt.Sprint(r.Offset), fmt.Sprint(r.Length)})
 			}
 			kit.Table(w, rows...)
-			fmt.Fprintf(a.Err, "%s of %s may differ\n", kit.Size(changedBytes(m)), kit.Size(m.Size))
+			fmt.Fprintf(a.Err, "%s of %s may differ\n", kit.Size(backup.ChangedBytes(m)), kit.Size(m.Size))
 		})
 	})
 	return c
@@ -100,20 +99,13 @@ func changedRanges(
 	}
 }
 
-func changedBytes(m *v1.DiffSnapshotsResponse) (n int64) {
-	for _, r := range m.Ranges {
-		n += r.Length
-	}
-	return n
-}
-
 // openSnapshot at its NBD socket on this machine.
 func openSnapshot(ctx context.Context, a *kit.App, v *kit.VolumeClient, name string) (io.ReaderAt, func(), error) {
 	m, err := kit.Call(ctx, v.Client, v.Volumes.Show, &v1.ShowVolumeRequest{Volume: name})
 	if err != nil {
 		return nil, nil, err
 	}
-	if m.Volume.GetRole() != "snapshot" {
+	if m.Volume.GetRole() != states.VolumeSnapshot {
 		return nil, nil, kit.Usage("%s changes while it is read: take a second snapshot, and name that", name)
 	}
 	for _, where := range []string{"nbd/" + name, "here/" + name, "nbd/" + m.Volume.Id, "here/" + m.Volume.Id} {
@@ -127,53 +119,4 @@ func openSnapshot(ctx context.Context, a *kit.App, v *kit.VolumeClient, name str
 	}
 	return nil, nil, &kit.Failure{Code: errcode.Conflict, Message: "this machine does not serve " + name,
 		Next: "run this on the group's master, or first: holdfast volume attach " + name + " --here --read-only"}
-}
-
-// readRanges hands on ranges piece by piece, with progress.
-func readRanges(
-	ctx context.Context, a *kit.App, verb string, m *v1.DiffSnapshotsResponse, data io.ReaderAt,
-	to func(piece []byte, at int64) error,
-) error {
-	const most = 1 << 20
-	p, buffer := &kit.Progress{A: a}, make([]byte, most)
-	defer p.End()
-	done, total := int64(0), changedBytes(m)
-	for _, r := range m.Ranges {
-		for at, end := r.Offset, r.Offset+r.Length; at < end; at += most {
-			piece := buffer[:min(most, end-at)]
-			if _, err := data.ReadAt(piece, at); err != nil {
-				return fmt.Errorf("read the snapshot at byte %d: %w", at, err)
-			}
-			if err := cmp.Or(to(piece, at), ctx.Err()); err != nil {
-				return err
-			}
-			if done += int64(len(piece)); a.Terminal {
-				p.Show(fmt.Sprintf("%s %d %% of %s", verb, 100*done/total, kit.Size(total)))
-			}
-		}
-	}
-	return nil
-}
-
-// streamDiff writes the format of docs/formats/volume-diff.md.
-func streamDiff(ctx context.Context, a *kit.App, m *v1.DiffSnapshotsResponse, data io.ReaderAt) error {
-	w := bufio.NewWriter(a.Out) // it keeps its first error
-	record := func(tag string, payload []byte, numbers ...int64) error {
-		_, _ = w.WriteString(tag)
-		_ = binary.Write(w, binary.LittleEndian, numbers)
-		_, err := w.Write(payload)
-		return err
-	}
-	_ = record("rbd diff v1\ns", nil, m.Size)
-	err := readRanges(ctx, a, "copied", m, data, func(piece []byte, at int64) error {
-		if !slices.ContainsFunc(piece, func(b byte) bool { return b != 0 }) {
-			return record("z", nil, at, int64(len(piece)))
-		}
-		return record("w", piece, at, int64(len(piece)))
-	})
-	if err != nil {
-		return err
-	}
-	_ = record("e", nil)
-	return w.Flush()
 }

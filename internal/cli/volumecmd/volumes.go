@@ -16,6 +16,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -143,7 +144,7 @@ func volumeList(a *kit.App) *cobra.Command {
 func writeVolumes(w io.Writer, list []*v1.VolumeInfo) {
 	rows := [][]string{{"VOLUME", "STATE", "SIZE", "LAYOUT", "DEVICE", "USED", "NOTE"}}
 	for _, v := range list {
-		if v.GetRole() == "log" && len(v.GetConditions()) == 0 {
+		if v.GetRole() == states.VolumeLog && len(v.GetConditions()) == 0 {
 			continue
 		}
 		rows = append(rows, []string{v.GetGroup() + "/" + v.GetName(), kit.Word(v.GetState()), kit.Size(v.GetSize()),
@@ -527,7 +528,7 @@ func noteSecondary(ctx context.Context, a *kit.App, v *kit.VolumeClient, volume 
 	defer cancel()
 	m, _ := kit.Call(ctx, v.Client, v.Replicas.List, &v1.ListReplicasRequest{Group: group})
 	for _, r := range m.GetReplicas() {
-		if r.GetRole() == "secondary" && slices.Contains(kit.NamesOf(r.GetVolumes()), name) {
+		if r.GetRole() == states.RoleSecondary && slices.Contains(kit.NamesOf(r.GetVolumes()), name) {
 			a.WriteNotes(a.Err,
 				fmt.Sprintf("%s refuses writes, since this site is a Secondary. holdfast replica snapshot "+
 					"%s gives a writable copy, and holdfast replica migrate %[2]s makes this site the Primary.", volume,

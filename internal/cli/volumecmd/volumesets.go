@@ -112,7 +112,7 @@ Only clients with a certificate of --client-ca get in. Several volumes may share
 					return kit.Usage("--cert, --key and --client-ca are needed: volumes leave the machine over TLS " +
 						"only")
 				}
-				list, err := absolute([]string{*path})
+				list, err := absolute(a, []string{*path})
 				if err != nil {
 					return err
 				}

@@ -149,14 +149,21 @@ func TestHangingAgent(t *testing.T) {
 	dir, path := agent(t, describes+`
 off) trap '' TERM; (echo $$ > $D/parent; exec sleep 1000) & echo $! > $D/child; echo "waiting for the device" >&2; wait; exit 0;;`)
 	d := device(path)
-	d.Timeout, d.Tries = durationpb.New(300*time.Millisecond), 1
-	begin := time.Now()
-	_, err := (&Runner{}).Off(t.Context(), d, "n1")
-	if err == nil || !strings.Contains(err.Error(), "did not end within 300ms and was killed: waiting for the device") {
-		t.Errorf("error %v", err)
-	}
-	if took := time.Since(begin); took > 10*time.Second {
-		t.Errorf("it took %v", took)
+	for limit := 300 * time.Millisecond; ; limit *= 2 {
+		d.Timeout, d.Tries = durationpb.New(limit), 1
+		begin := time.Now()
+		_, err := (&Runner{}).Off(t.Context(), d, "n1")
+		if took := time.Since(begin); took > 10*time.Second {
+			t.Errorf("it took %v", took)
+		}
+		killed := fmt.Sprintf("did not end within %v and was killed", limit)
+		if err != nil && strings.Contains(err.Error(), killed+": waiting for the device") {
+			break
+		}
+		// An agent that was killed before it had a child shows nothing, so the next one gets more time.
+		if err == nil || !strings.Contains(err.Error(), killed) || limit > 4*time.Second {
+			t.Fatalf("error %v", err)
+		}
 	}
 	pid, err := strconv.Atoi(strings.TrimSpace(read(t, filepath.Join(dir, "child"))))
 	if err != nil {

@@ -127,6 +127,9 @@ const (
 // DirServiceLogs has the output of the resources that run on this node.
 const DirServiceLogs = "log"
 
+// FileOperations has the records of operations that the log could not take.
+const FileOperations = "operations"
+
 // DirAttached has a note for each shared volume that a resource has attached to this node.
 const DirAttached = "attached"
 
@@ -142,7 +145,7 @@ func Wipe(dir string) error {
 	for _, name := range []string{
 		FileIdentity, FileSecret, fileNextSecret, fileOldSecret, FileAuthorityKey, fileNextAuthority, fileOldAuthority, FileAuthority,
 		FileKey, FileCertificate, FileLog, FileNodes, fileIncarnation, FileRecord,
-		FileRevocations, FileMachine, FileMoves,
+		FileRevocations, FileMachine, FileMoves, FileOperations,
 	} {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			all = errors.Join(all, err)

@@ -263,6 +263,9 @@ func TestEnroll(t *testing.T) {
 	if err := applicant.Write(dir, e); err == nil || !strings.Contains(err.Error(), "nothing was changed") {
 		t.Errorf("written twice: %v", err)
 	}
+	if err := os.WriteFile(filepath.Join(dir, FileOperations), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
 	if err := Wipe(dir); err != nil {
 		t.Fatal(err)
 	}

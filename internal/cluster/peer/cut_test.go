@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"syscall"
@@ -47,32 +46,11 @@ func inOwnNetwork(t *testing.T) {
 	a, b := pairOf(t)
 
 	// A cut that heals: the first heartbeat is enough, TCP's own patience is not waited for.
-	set(netlink.LinkSetDown)
-	a.sendAll("n2", "into the cut")
-	a.Transport.mu.Lock()
-	p := a.out["n2"]
-	a.Transport.mu.Unlock()
-	began := time.Now()
-	for range time.Tick(10 * time.Millisecond) {
-		p.mu.Lock()
-		is := p.conn != nil && stalled(p.conn)
-		p.mu.Unlock()
-		if is {
-			break
+	// A transport that waits is slow each time, unlike one that was held up.
+	for try := 1; !healsQuickly(t, a, b, set); try++ {
+		if try == 5 {
+			t.Fatal("a heartbeat never brought a new connection within a second")
 		}
-		if time.Since(began) > patience {
-			t.Fatal("the connection does not count as stalled")
-		}
-	}
-	set(netlink.LinkSetUp)
-	healed := time.Now()
-	a.Kick("n2")
-	a.wait("down n2")
-	a.wait("dropped n2: into the cut")
-	a.wait("up n2")
-	fmt.Printf("again connected %v after the cut had healed\n", time.Since(healed))
-	if took := time.Since(healed); took > time.Second {
-		t.Errorf("took %v", took)
 	}
 	a.sendAll("n2", "after the cut")
 	b.wait("n1: after the cut")
@@ -80,10 +58,43 @@ func inOwnNetwork(t *testing.T) {
 	// A cut that does not: the connection ends, and what was taken comes back.
 	set(netlink.LinkSetDown)
 	a.sendAll("n2", "lost")
-	began = time.Now()
+	began := time.Now()
 	a.wait("dropped n2: lost")
 	if took := time.Since(began); took > 2*userTimeout {
 		t.Errorf("a dead peer held the queue for %v", took)
 	}
 	set(netlink.LinkSetUp)
+}
+
+// healsQuickly cuts the network until a's connection stalls, and says whether a heartbeat then replaces it in time.
+func healsQuickly(t *testing.T, a, b *node, set func(func(netlink.Link) error)) bool {
+	p := a.peer("n2")
+	is := func(so func() bool) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return so()
+	}
+	set(netlink.LinkSetDown)
+	a.sendAll("n2", "into the cut")
+	connections := p.counters().Connections
+	began := time.Now()
+	for !is(func() bool { return p.conn != nil && stalled(p.conn) }) {
+		if time.Since(began) > patience {
+			t.Fatal("the connection does not count as stalled")
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	set(netlink.LinkSetUp)
+	healed := time.Now()
+	a.Kick("n2")
+	if is(func() bool { return p.closing == nil && p.c.Connections == connections }) {
+		b.wait("n1: into the cut") // TCP may have sent it again before the heartbeat came
+		return false
+	}
+	a.wait("down n2")
+	a.wait("dropped n2: into the cut")
+	a.wait("up n2")
+	took := time.Since(healed)
+	t.Logf("again connected %v after the cut had healed", took)
+	return took <= time.Second
 }

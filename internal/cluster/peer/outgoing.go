@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/base/wire"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
 )
@@ -173,7 +174,7 @@ func (p *outgoing) choose() (link int, address string, limit time.Duration, ok b
 }
 
 func (p *outgoing) run() {
-	backoff := backoffMin
+	next := backoffMin
 	var said time.Time // when the present trouble was logged last
 	for p.ctx.Err() == nil {
 		link, address, limit, ok := p.choose()
@@ -189,7 +190,7 @@ func (p *outgoing) run() {
 		if p.ctx.Err() != nil {
 			return
 		}
-		pause, patient := backoff, false
+		pause, patient := next, false
 		switch {
 		case errors.Is(err, ErrRefused):
 			pause, patient = backoffRefused, true
@@ -197,16 +198,16 @@ func (p *outgoing) run() {
 			p.c.Refused++
 			p.mu.Unlock()
 		case connected && time.Since(began) > backoffRefused:
-			pause, backoff = 0, backoffMin
+			pause, next = 0, backoffMin
 		default:
-			backoff = min(2*backoff, backoffMax)
+			next = backoff.Longer(next, backoffMin, backoffMax)
 		}
 		if connected || time.Since(said) > troubleLogEvery {
 			p.t.log.Warn("peer: no connection", "node", p.node, "address", address, "error", err)
 			said = time.Now()
 		}
 		if p.pause(pause, patient) {
-			backoff = backoffMin
+			next = backoffMin
 		}
 	}
 }

@@ -177,6 +177,16 @@ func (n *node) waitLog(parts ...string) {
 	}
 }
 
+// until waits for what no event announces.
+func (n *node) until(what string, holds func() bool) {
+	n.t.Helper()
+	for end := time.Now().Add(patience); !holds(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			testkit.TimedOut(n.t, "%s: waited until %s: %+v\n%s", n.o.Identity.Node, what, n.Counters(), n.log)
+		}
+	}
+}
+
 // sendAll sends, and fails the test if one is not taken.
 func (n *node) sendAll(to string, texts ...string) {
 	n.t.Helper()
@@ -216,6 +226,8 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	if a.Send("n3", message("x")) {
 		t.Error("a message for nobody was taken")
 	}
+	// Messages are counted when their write has returned, which may be after they have arrived.
+	a.until("all are counted", func() bool { return a.Counters()["n2"].Sent >= count })
 	if c := a.Counters()["n2"]; !c.Connected || c.Sent != count || c.Received != 1 || c.Connections != 1 {
 		t.Errorf("%+v", c)
 	}
@@ -270,6 +282,7 @@ func TestLostMessagesAreReported(t *testing.T) {
 	if sent < 5 || sent > 40 {
 		t.Fatalf("%d messages of 8 MiB were taken", sent)
 	}
+	b.until("it knows the connection", func() bool { return b.Counters()["n1"].Received > 0 })
 	b.Transport.mu.Lock()
 	in := b.in["n1"]
 	b.Transport.mu.Unlock()
@@ -283,6 +296,8 @@ func TestLostMessagesAreReported(t *testing.T) {
 
 func TestMovesToAnotherLink(t *testing.T) {
 	a, b := pairOf(t, "127.0.0.1:0", "127.0.0.2:0")
+	a.sendAll("n2", "first link") // b has taken this connection, so it can't count as the newer one
+	b.wait("n1: first link")
 	first := a.Counters()["n2"].Link
 	a.LinkState("n2", first, false)
 	a.wait("down n2")
@@ -316,6 +331,9 @@ func TestChangedAddressesAreFollowed(t *testing.T) {
 	a, b := start(t, Options{Identity: ids["n1"]}), start(t, Options{Identity: ids["n2"]})
 	a.SetPeers(map[string][]string{"n2": b.addrs})
 	a.wait("up n2")
+	b.wait("up n1")
+	b.sendAll("n1", "here") // from a connection that it takes later, a would learn of n2 again
+	a.wait("n2: here")
 	if err := b.Listen([]string{"127.0.0.3:0"}); err != nil {
 		t.Fatal(err)
 	}

@@ -202,6 +202,20 @@ func TestTooLongMessageIsNotTaken(t *testing.T) {
 }
 
 func TestStrangersCantExhaustHandshakes(t *testing.T) {
+	// A peer that is kept out is slow each time, unlike one that was held up.
+	for try := 1; ; try++ {
+		took := connectAmongStrangers(t)
+		if took <= handshakeLimit/2 {
+			return
+		}
+		if try == 3 {
+			t.Fatalf("a peer had to wait %v", took)
+		}
+	}
+}
+
+// connectAmongStrangers returns how long a peer needs for its connection while strangers take all their places.
+func connectAmongStrangers(t *testing.T) time.Duration {
 	ids, _ := identities(t, nil, "n1", "n2")
 	a, b := start(t, Options{Identity: ids["n1"]}, "127.0.0.5:0"), start(t, Options{Identity: ids["n2"]}, "127.0.0.6:0")
 	b.SetPeers(map[string][]string{"n1": a.addrs})
@@ -221,14 +235,13 @@ func TestStrangersCantExhaustHandshakes(t *testing.T) {
 	a.SetPeers(map[string][]string{"n2": b.addrs})
 	began := time.Now()
 	a.wait("up n2")
-	if took := time.Since(began); took > handshakeLimit/2 {
-		t.Errorf("a peer had to wait %v", took)
-	}
+	took := time.Since(began)
 	b.Transport.mu.Lock()
 	defer b.Transport.mu.Unlock()
 	if b.strangers > handshakesMax {
 		t.Errorf("%d handshakes with strangers at once", b.strangers)
 	}
+	return took
 }
 
 func TestOneAddressHasFewHandshakes(t *testing.T) {

@@ -190,6 +190,12 @@ func (a *applier) change() *Refused {
 		return a.setNodeAttribute(c.SetNodeAttribute)
 	case *pb.Command_TellClone:
 		return a.tellClone(c.TellClone)
+	case *pb.Command_AnnounceConditions:
+		return a.announceConditions(c.AnnounceConditions)
+	case *pb.Command_AcknowledgeConditions:
+		return a.acknowledgeConditions(c.AcknowledgeConditions)
+	case *pb.Command_RecordRun:
+		return a.recordRun(c.RecordRun)
 	case *pb.Command_SetLoad:
 		return a.setLoad(c.SetLoad)
 	case *pb.Command_Enable:
@@ -247,6 +253,7 @@ func (a *applier) movesPlaces() bool {
 	case *pb.Command_Report, // fits what it is about
 		*pb.Command_Note, *pb.Command_Notified, *pb.Command_TriggerDone, *pb.Command_Steady, *pb.Command_SetSignal, *pb.Command_SetLoad, *pb.Command_WriteDiskGroup,
 		*pb.Command_Operate, *pb.Command_OperationDone, *pb.Command_FenceStarted, *pb.Command_SetNodeAttribute,
+		*pb.Command_AnnounceConditions, *pb.Command_AcknowledgeConditions, *pb.Command_RecordRun,
 		*pb.Command_TellClone, *pb.Command_ChangeMounted, *pb.Command_ChangeLockspace, *pb.Command_ChangeSites:
 		return false
 	case *pb.Command_Plan:

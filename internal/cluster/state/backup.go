@@ -27,6 +27,7 @@ func Backup(s *pb.State, authority *pb.SealedAuthority) []byte {
 	b := proto.CloneOf(s)
 	b.Invitations, b.Requests, b.Standings, b.Events, b.Decisions, b.Operations, b.Triggers = nil, nil, nil, nil, nil, nil, nil
 	b.Sites = nil         // it has a private key, and old votes must not count again
+	b.Runs = nil          // their requests may have secrets
 	b.ConfigHistory = nil // it may have secrets that were taken out since
 	raw := Marshal(&pb.Backup{State: Marshal(b), Authority: authority})
 	sum := sha256.Sum256(raw)
@@ -74,6 +75,7 @@ func Anew(s *pb.State, node, lineage string) (*pb.State, error) {
 	n.Learners, n.Standings, n.Requests, n.Invitations, n.StartedBy = map[string]*pb.Member{}, nil, map[string]*pb.Requests{}, nil, nil
 	n.Witness = nil  // its register belongs to the old lineage
 	n.Triggers = nil // nobody is left who waits for them
+	n.Runs = nil     // the lost nodes may have ended them
 	n.Sites = nil    // the lost nodes may have committed later votes
 	// A record outvotes the disks of its group. One that lacks later changes may call a stale mirror complete.
 	n.DiskGroups = nil

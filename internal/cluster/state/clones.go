@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -143,7 +144,7 @@ func (a *applier) setRole(resource string, k *pb.Clone, node string, role pb.Cop
 	if put(&k.Copies, node, &pb.Copy{Role: role}); role == pb.Copy_ROLE_STOPPED {
 		dropCopy(k, node)
 		// Agents remove it when they stop, which a crashed copy has not done.
-		delete(a.s.NodeAttributes[node].GetUntilReboot(), ScoreAttribute(resource))
+		delete(a.s.NodeAttributes[node].GetUntilReboot(), terms.ScoreAttribute(resource))
 	}
 	for _, step := range steps {
 		step.Post = true

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -120,7 +121,7 @@ func TestDetachedCopy(t *testing.T) {
 	report(t, s, "n3", v1.ResourceState_RESOURCE_STATE_ONLINE, 1)
 	must(t, s, say(s, "n2", follower))
 	must(t, s, say(s, "n3", follower))
-	must(t, s, note("n3", ScoreAttribute("file"), "100", true))
+	must(t, s, note("n3", terms.ScoreAttribute("file"), "100", true))
 	s.NodeStatus["n3"].Phase, s.NodeStatus["n3"].Detach = pb.NodePhase_NODE_PHASE_LEAVING, true
 	must(t, s, &pb.Command{Change: &pb.Command_Leave{Leave: &pb.Leave{BaseEpoch: s.View.Epoch, Node: "n3"}}})
 	must(t, s, say(s, "n2", StepPromote))
@@ -184,7 +185,7 @@ func TestNodeAttributes(t *testing.T) {
 	for _, node := range []string{"n1", "n2", "n3"} {
 		must(t, s, note(node, "data", "LATEST", false))
 		must(t, s, note(node, "status", "PRI", true))
-		must(t, s, note(node, ScoreAttribute("file"), "1000", true))
+		must(t, s, note(node, terms.ScoreAttribute("file"), "1000", true))
 	}
 	must(t, s, note("", "last", "n1", false))
 	evictNode(t, s, "n1", "n2", "n3")

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -114,7 +116,7 @@ func (a *applier) mayReplace(nodes map[string]*v1.Node, types map[string]*v1.Res
 			if err := formKept(s.Groups[name], groups[name], node); err != nil {
 				return err
 			}
-			if err := resourcesKept(s, s.Groups[name], groups[name], on, node); err != nil {
+			if err := resourcesKept(s, s.Groups[name], groups, on, node); err != nil {
 				return err
 			}
 		}
@@ -135,7 +137,8 @@ func (a *applier) mayReplace(nodes map[string]*v1.Node, types map[string]*v1.Res
 }
 
 // resourcesKept: a resource that is not offline keeps its name and its type.
-func resourcesKept(s *pb.State, old, now *v1.Group, on *pb.GroupOnNode, node string) *Refused {
+func resourcesKept(s *pb.State, old *v1.Group, groups map[string]*v1.Group, on *pb.GroupOnNode, node string) *Refused {
+	now := groups[old.GetName()]
 	for _, r := range old.GetResources() {
 		st := on.GetResources()[r.GetName()].GetState()
 		if st != v1.ResourceState_RESOURCE_STATE_ONLINE {
@@ -145,7 +148,7 @@ func resourcesKept(s *pb.State, old, now *v1.Group, on *pb.GroupOnNode, node str
 		for _, n := range now.GetResources() {
 			kept = kept || n.GetName() == r.GetName() && n.GetType() == r.GetType()
 		}
-		if kept {
+		if kept || isHandedOver(s, r, groups, node) {
 			continue
 		}
 		advice := "take it offline first with holdfast resource offline " + r.GetName()
@@ -156,6 +159,21 @@ func resourcesKept(s *pb.State, old, now *v1.Group, on *pb.GroupOnNode, node str
 			"on %s: %s", r.GetName(), old.GetName(), node, advice)
 	}
 	return nil
+}
+
+// isHandedOver: another group of that node gets the resource as it is, and will find it online. That holds only for a
+// disk group, whose agent keeps no record and no process under the name of its group.
+func isHandedOver(s *pb.State, r *v1.Resource, groups map[string]*v1.Group, node string) bool {
+	if s.GetProtocol() < RunsProtocol || r.GetType() != "DiskGroup" {
+		return false
+	}
+	isSame := func(other *v1.Resource) bool { return proto.Equal(r, other) }
+	for _, g := range groups {
+		if contains(g.GetSystemList(), node) && slices.ContainsFunc(g.GetResources(), isSame) {
+			return true
+		}
+	}
+	return false
 }
 
 func contains(list []string, s string) bool {

@@ -49,6 +49,11 @@ func NeedsDeadline(g *pb.TicketGrant) bool {
 	return g.GetBasis() == pb.TicketGrant_BASIS_DEADLINE || g.GetBasis() == pb.TicketGrant_BASIS_UNPINNING
 }
 
+// IsLapsing says whether this site has stopped renewing its ticket, so that another one takes it.
+func IsLapsing(t *pb.Ticket) bool {
+	return t.GetLapsingTerm() != 0 && t.GetLapsingTerm() == ValueOf(t).GetTerm()
+}
+
 // TicketsOn a member, as it has reported them; nil: it has not, or is no member.
 func TicketsOn(s *pb.State, node string) *pb.NodeTickets {
 	report := s.GetSites().GetNodes()[node]
@@ -119,7 +124,7 @@ func (a *applier) setNodeTickets(c *pb.NodeTickets) *Refused {
 	}
 	for _, group := range c.GetExpired() {
 		wanted := a.s.GetGroupStatus()[group].GetNodes()[node].GetWant() == v1.Want_WANT_ONLINE
-		if wanted && !ExpiredOn(a.s, group, node) {
+		if wanted && !ExpiredOn(a.s, group, node) && !IsLapsing(a.s.Sites.GetTickets()[group]) {
 			a.event(&v1.Event{
 				Severity: v1.Severity_SEVERITY_ERROR, Code: "site.expired", Group: group, Node: node,
 				Message: fmt.Sprintf("%s may not run on %s, which has not been able to renew its ticket", group, node),

@@ -100,6 +100,12 @@ func TestGoldenBytes(t *testing.T) {
 		{Change: &pb.Command_CancelOperation{CancelOperation: &pb.CancelOperation{Id: 1}}},
 		{Change: &pb.Command_Certify{Certify: &pb.Certify{Node: "n1", Request: []byte{1}, Certificates: []byte{2}}}},
 		{Change: &pb.Command_NoteUserCertificate{NoteUserCertificate: &pb.NoteUserCertificate{User: "u", EndsMs: 3}}},
+		{Change: &pb.Command_AnnounceConditions{AnnounceConditions: &pb.AnnounceConditions{
+			Begun: map[string]*v1.Event{"a": {Message: "m"}}, Ended: []string{"b"}}}},
+		{Change: &pb.Command_AcknowledgeConditions{AcknowledgeConditions: &pb.AcknowledgeConditions{
+			Ids: []string{"a"}, Acknowledgement: &v1.Acknowledgement{By: "u", Reason: "r", UntilMs: 3}}}},
+		{Change: &pb.Command_RecordRun{RecordRun: &v1.RunRecord{Format: 1, Revision: 2, Attempt: 3, Lock: "l",
+			Run: &v1.Run{Id: "i", State: v1.Run_STATE_RUNNING}, Caller: &v1.RunCaller{Who: "w", Trusted: true}}}},
 	}
 	// Fields that came later: commands without them are stored as before.
 	more := []*pb.Command{

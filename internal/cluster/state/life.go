@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -58,20 +59,22 @@ func (a *applier) life() *Refused {
 	return refuse(CodeInvalid, "the command has no change in it")
 }
 
+// wordedAuditProtocol is the first in which all nodes take the event that a command brings along.
+const wordedAuditProtocol = 4
+
 // audited makes an event of who has asked for a command that was applied.
 func (a *applier) audited() {
-	if by := a.c.GetAudit(); by != nil && !a.same {
-		a.event(AuditEvent(by, ""))
+	by := a.c.GetAudit()
+	if by == nil || a.same {
+		return
 	}
-}
-
-// AuditEvent is the event of a command, or with a reason of its refusal.
-func AuditEvent(by *pb.Audit, refused string) *v1.Event {
+	if by.GetEvent() != nil && a.s.GetProtocol() >= wordedAuditProtocol {
+		a.event(proto.CloneOf(by.GetEvent()))
+		return
+	}
 	what := strings.TrimSpace(by.GetProcedure() + " " + by.GetObject())
-	if refused != "" {
-		return &v1.Event{Severity: v1.Severity_SEVERITY_WARNING, Code: "audit.refused", Message: fmt.Sprintf("%s from %s was refused %s: %s", by.GetWho(), by.GetFrom(), what, refused)}
-	}
-	return &v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "audit.done", Message: fmt.Sprintf("%s from %s: %s", by.GetWho(), by.GetFrom(), what)}
+	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "audit.done",
+		Message: fmt.Sprintf("%s from %s: %s", by.GetWho(), by.GetFrom(), what)})
 }
 
 func (a *applier) invite(c *pb.Invite) *Refused {
@@ -249,27 +252,10 @@ func (a *applier) setUser(c *pb.SetUser) *Refused {
 		a.s.Users = map[string]*v1.User{}
 	}
 	a.s.Users[u.GetName()] = u
-	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "user.set", Message: "user " + u.GetName() + " is " + RolesOf(u)})
+	a.event(&v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "user.set",
+		Message: "user " + u.GetName() + " is " + terms.RolesOf(u)})
 	return nil
 }
-
-// RolesOf a user in words.
-func RolesOf(u *v1.User) string {
-	var all []string
-	if u.GetRole() != v1.Role_ROLE_UNSPECIFIED {
-		all = append(all, RoleName(u.GetRole()))
-	}
-	for _, g := range SortedKeys(u.GetGroups()) {
-		all = append(all, RoleName(u.GetGroups()[g])+" of group "+g)
-	}
-	if len(all) == 0 {
-		return "nobody"
-	}
-	return strings.Join(all, ", ")
-}
-
-// RoleName as people write it.
-func RoleName(r v1.Role) string { return strings.ToLower(strings.TrimPrefix(r.String(), "ROLE_")) }
 
 func (a *applier) deleteUser(c *pb.DeleteUser) *Refused {
 	if a.s.Users[c.GetName()] == nil {

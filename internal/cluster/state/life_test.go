@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -126,7 +127,7 @@ func TestUsers(t *testing.T) {
 	wants(t, "no name", set(&v1.User{}), "needs a name")
 	wants(t, "no such group", set(&v1.User{Name: "a", Groups: map[string]v1.Role{"x": 1}}), "no group x")
 	wants(t, "set", set(&v1.User{Name: "a", Role: v1.Role_ROLE_GUEST, Groups: map[string]v1.Role{"web": v1.Role_ROLE_OPERATOR}}), "")
-	if got := RolesOf(s.Users["a"]); got != "guest, operator of group web" {
+	if got := terms.RolesOf(s.Users["a"]); got != "guest, operator of group web" {
 		t.Error(got)
 	}
 	c := &pb.Command{TimeMs: 7, Audit: &pb.Audit{Who: "root", From: "n1", Procedure: "UserService/Delete", Object: "a"},

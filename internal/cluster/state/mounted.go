@@ -76,14 +76,15 @@ func (a *applier) changeByServer(m *v1.MountedFS, c *v1.ChangeMountedFSRequest) 
 		m.Number, m.Serving, m.Trouble = a.s.LastFsNumber, false, ""
 	case v1.ChangeMountedFSRequest_KIND_SERVE:
 		m.Serving = true
-		a.nodeEvent(v1.Severity_SEVERITY_INFORMATION, "fs.served", server.Node, "%s serves %s", server.Node, volume)
+		a.fsEvent(v1.Severity_SEVERITY_INFORMATION, "fs.served", server.Node, volume, "%s serves %s",
+			server.Node, volume)
 	case v1.ChangeMountedFSRequest_KIND_WAIT:
 		m.Number, m.Serving, m.Trouble = 0, false, why
 	case v1.ChangeMountedFSRequest_KIND_HAND_OVER:
 		chooseServer(m, c.GetOtherSession())
 	case v1.ChangeMountedFSRequest_KIND_RESIGN:
 		server.Failed = true
-		a.nodeEvent(v1.Severity_SEVERITY_ERROR, "fs.resigned", server.Node, "%s gives up serving %s: %s",
+		a.fsEvent(v1.Severity_SEVERITY_ERROR, "fs.resigned", server.Node, volume, "%s gives up serving %s: %s",
 			server.Node, volume, why)
 		chooseServer(m, 0)
 	case v1.ChangeMountedFSRequest_KIND_EXPEL:
@@ -124,7 +125,7 @@ func (a *applier) mount(volume, node string) *Refused {
 func (a *applier) expel(volume string, s *v1.FSSession, why string) {
 	if s != nil && s.GetEnding() == "" {
 		s.Ending = why
-		a.nodeEvent(v1.Severity_SEVERITY_ERROR, "fs.expelled", s.Node, "%s loses its mount of %s: %s",
+		a.fsEvent(v1.Severity_SEVERITY_ERROR, "fs.expelled", s.Node, volume, "%s loses its mount of %s: %s",
 			s.Node, volume, why)
 	}
 }
@@ -171,4 +172,12 @@ func chooseServer(m *v1.MountedFS, wanted uint64) {
 		}
 	}
 	m.Server, m.Number, m.Serving, m.Trouble = best.GetId(), 0, false, ""
+}
+
+func (a *applier) fsEvent(sev v1.Severity, code, node, volume, format string, args ...any) {
+	e := &v1.Event{Severity: sev, Code: code, Node: node, Message: fmt.Sprintf(format, args...)}
+	if a.s.GetProtocol() >= HealthProtocol { // older nodes make the event without it
+		e.Object = volume
+	}
+	a.event(e)
 }

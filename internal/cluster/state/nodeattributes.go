@@ -19,9 +19,6 @@ const (
 
 var attributeName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.:#-]{0,254}$`)
 
-// ScoreAttribute names the node attribute in which an agent says how fit its copy is to lead.
-func ScoreAttribute(resource string) string { return "master-" + resource }
-
 // MayRun: a node is a member, or was detached. Only then it has attributes that end with a reboot.
 func MayRun(s *pb.State, node string) bool {
 	return MemberOf(s, node) != nil || len(DetachedOn(s, node)) > 0

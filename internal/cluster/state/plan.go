@@ -46,6 +46,7 @@ func (a *applier) plan(c *pb.Plan) *Refused {
 		for _, op := range a.s.Operations {
 			if op.GetId() == ch.GetId() && op.GetState() == v1.OperationState_OPERATION_STATE_RUNNING {
 				a.endOperation(op, ch.GetState(), ch.GetMessage())
+				op.Held = ch.GetHeld() && a.s.GetProtocol() >= HealthProtocol // older nodes lack the field
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
@@ -14,10 +15,10 @@ import (
 
 // States of a site drill.
 const (
-	DrillRunning   = "running"
-	DrillPassed    = "passed"
-	DrillFailed    = "failed"
-	DrillCancelled = "cancelled"
+	DrillRunning   = apiview.DrillRunning
+	DrillPassed    = apiview.DrillPassed
+	DrillFailed    = apiview.DrillFailed
+	DrillCancelled = apiview.DrillCancelled
 )
 
 // The state keeps so many drills of one group, and of all.
@@ -83,6 +84,9 @@ func (a *applier) beginDrill(c *v1.SiteDrill) *Refused {
 		Number: number, Group: c.GetGroup(), Site: a.s.GetCluster().GetName(), Node: c.GetNode(),
 		Scheduled: c.GetScheduled(), State: DrillRunning, StartedMs: a.c.GetTimeMs(),
 	})
+	if a.s.GetProtocol() >= HealthProtocol {
+		sites.Drills[len(sites.Drills)-1].ConfigRevision = a.s.GetConfigRevision()
+	}
 	sites.Drills = newestDrills(sites.Drills)
 	return nil
 }

@@ -6,38 +6,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 // The record of a plan's run. Only its present step changes, and each change names the revision before it. So no two
 // nodes begin one step, and a late result changes nothing. Package node/siteplan carries the steps out.
 
-// States of a plan's run and of its steps.
-const (
-	PlanPending   = "pending"
-	PlanRunning   = "running"
-	PlanWaiting   = "waiting"
-	PlanFailed    = "failed"
-	PlanDone      = "done"
-	PlanSkipped   = "skipped"
-	PlanCancelled = "cancelled"
-)
-
 // The state has at most so many runs that have not ended, and keeps so many that have.
 const mostOpenPlans, keptPlans = 20, 30
-
-// PresentStep of a run, and its number from 1; nil: the run has ended.
-func PresentStep(run *v1.PlanRun) (*v1.PlanStep, int) {
-	if run.GetState() == PlanCancelled {
-		return nil, 0
-	}
-	for i, step := range run.GetSteps() {
-		if step.GetState() != PlanDone && step.GetState() != PlanSkipped {
-			return step, i + 1
-		}
-	}
-	return nil, 0
-}
 
 // PlanRunOf a number; nil: the state has none.
 func PlanRunOf(s *pb.State, number uint64) *v1.PlanRun {
@@ -56,7 +33,7 @@ func MayRunPlan(s *pb.State, run *v1.PlanRun) *Refused {
 		groups[step.GetGroup()] = step.GetGroup() != ""
 	}
 	for _, other := range s.GetSites().GetPlans() {
-		if step, _ := PresentStep(other); step == nil {
+		if step, _ := apiview.PresentStep(other); step == nil {
 			continue
 		}
 		open++
@@ -79,14 +56,14 @@ func (a *applier) beginPlan(c *v1.PlanRun) *Refused {
 		return refused
 	}
 	sites, run := a.s.Sites, proto.CloneOf(c)
-	run.Number, run.State, run.StartedMs = 1, PlanRunning, a.c.GetTimeMs()
+	run.Number, run.State, run.StartedMs = 1, apiview.PlanRunning, a.c.GetTimeMs()
 	if n := len(sites.Plans); n > 0 {
 		run.Number = sites.Plans[n-1].GetNumber() + 1
 	}
 	surplus := len(sites.Plans) - keptPlans
 	sites.Plans = slices.DeleteFunc(sites.Plans, func(old *v1.PlanRun) bool {
 		surplus--
-		step, _ := PresentStep(old)
+		step, _ := apiview.PresentStep(old)
 		return surplus >= 0 && step == nil
 	})
 	sites.Plans = append(sites.Plans, run)
@@ -95,29 +72,29 @@ func (a *applier) beginPlan(c *v1.PlanRun) *Refused {
 
 func (a *applier) changePlan(c *pb.PlanChange) *Refused {
 	run := PlanRunOf(a.s, c.GetNumber())
-	step, number := PresentStep(run)
+	step, number := apiview.PresentStep(run)
 	if step == nil || run.GetRevision() != c.GetBaseRevision() {
 		return refuse(CodeStale, "run %d has gone on meanwhile: holdfast site plan show %[1]d", c.GetNumber())
 	}
 	now := a.c.GetTimeMs()
 	run.Revision++
 	step.State, step.Message = c.GetState(), c.GetMessage()
-	switch run.State = PlanRunning; step.State {
-	case PlanRunning, PlanWaiting:
+	switch run.State = apiview.PlanRunning; step.State {
+	case apiview.PlanRunning, apiview.PlanWaiting:
 		step.Node, step.StartedMs, step.EndedMs = c.GetNode(), now, 0
-	case PlanFailed, PlanDone, PlanSkipped, PlanCancelled:
+	case apiview.PlanFailed, apiview.PlanDone, apiview.PlanSkipped, apiview.PlanCancelled:
 		step.EndedMs = now
 	}
-	next, _ := PresentStep(run)
+	next, _ := apiview.PresentStep(run)
 	switch {
-	case step.State == PlanWaiting || step.State == PlanFailed:
+	case step.State == apiview.PlanWaiting || step.State == apiview.PlanFailed:
 		run.State = step.State
 		a.siteEvent(v1.Severity_SEVERITY_WARNING, "site.plan-waits", "", "run %d of plan %s waits at step %d: %s",
 			run.GetNumber(), run.GetName(), number, step.GetMessage())
-	case step.State == PlanCancelled || next == nil:
-		run.State, run.EndedMs = PlanDone, now
-		if step.State == PlanCancelled {
-			run.State = PlanCancelled
+	case step.State == apiview.PlanCancelled || next == nil:
+		run.State, run.EndedMs = apiview.PlanDone, now
+		if step.State == apiview.PlanCancelled {
+			run.State = apiview.PlanCancelled
 		}
 		a.siteEvent(v1.Severity_SEVERITY_INFORMATION, "site.plan-ended", "", "run %d of plan %s is %s",
 			run.GetNumber(), run.GetName(), run.GetState())

@@ -218,6 +218,10 @@ func (a *applier) setTicket(group string, t *pb.Ticket) {
 		a.s.Sites.Tickets = map[string]*pb.Ticket{}
 	}
 	before, after := TicketValue(a.s, group), ValueOf(t)
+	if IsLapsing(t) && !IsLapsing(a.s.Sites.Tickets[group]) {
+		a.siteEvent(v1.Severity_SEVERITY_WARNING, "site.failover", group,
+			"this site can neither run %s nor hand it over, and leaves its ticket to another", group)
+	}
 	a.s.Sites.Tickets[group] = t
 	switch holder := HolderOf(after); {
 	case holder == "" || after.GetTerm() == before.GetTerm():

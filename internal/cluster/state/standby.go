@@ -7,21 +7,12 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/human"
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 // Each node runs the drills of its resources by itself, and reports what it lacks. Status, dry runs and evacuations all
 // go by the judgement here. A full disk is not in the replicated state, so only status and dry runs know of it.
-
-// CannotMigrate begins what a node lacks only as the source of a migration. It could start the resource all the same.
-const CannotMigrate = "it can't migrate"
-
-// CannotMigrateTo begins that report for one target.
-func CannotMigrateTo(node string) string { return CannotMigrate + " to " + node }
-
-// CannotMigrateAsItIs begins it for a guest that no node could take live, because of its devices or its state. That may
-// be intended, so only dry runs tell it.
-const CannotMigrateAsItIs = CannotMigrate + " as it is"
 
 // A Standby is a node that may have to take a group from the active node.
 type Standby struct {
@@ -38,27 +29,41 @@ func (s Standby) statusOn(node string, r *v1.Resource) *v1.ResourceStatus {
 func (s Standby) Unready() string {
 	for _, r := range s.Group.GetResources() {
 		lacks := s.statusOn(s.Node, r).GetUnready()
-		if strings.HasPrefix(lacks, CannotMigrate) {
+		if MigrationObstacleOf(s.statusOn(s.Node, r)) != nil {
 			lacks = ""
 		}
-		if why := cmp.Or(lacks, s.OtherAccount(r), s.OtherDisk(r)); why != "" {
+		if why := cmp.Or(lacks, s.OtherAccount(r), s.OtherFormat(r), s.OtherDisk(r)); why != "" {
 			return r.GetName() + ": " + why
 		}
 	}
 	return ""
 }
 
-// CannotSend says what the node lacks to migrate the group to others; empty: nothing that is known.
-func (s Standby) CannotSend() string {
+// A SendObstacle is what a node lacks to migrate a resource. Why is empty if nothing is known.
+type SendObstacle struct {
+	*v1.MigrationObstacle
+	Resource, Why string
+}
+
+func (o SendObstacle) String() string { return o.Resource + ": " + o.Why }
+
+// Hinders says whether it keeps the resource from a node.
+func (o SendObstacle) Hinders(target string) bool {
+	return o.Why != "" && (len(o.GetTargets()) == 0 || slices.Contains(o.GetTargets(), target))
+}
+
+// CannotSend says what the node lacks to migrate the group to others.
+func (s Standby) CannotSend() SendObstacle {
 	for _, r := range s.Group.GetResources() {
-		if lacks := s.statusOn(s.Node, r).GetUnready(); strings.HasPrefix(lacks, CannotMigrate) {
-			return r.GetName() + ": " + lacks
+		st := s.statusOn(s.Node, r)
+		if o := MigrationObstacleOf(st); o != nil {
+			return SendObstacle{o, r.GetName(), st.GetUnready()}
 		}
-		if lacks := s.mediumLacking(r); lacks != "" {
-			return r.GetName() + ": " + lacks
+		if target, why := s.mediumLacking(r); why != "" {
+			return SendObstacle{&v1.MigrationObstacle{Targets: []string{target}}, r.GetName(), why}
 		}
 	}
-	return ""
+	return SendObstacle{}
 }
 
 // Among a guest's disks, these keys stand for lists with one name to a line.
@@ -89,10 +94,6 @@ const (
 	// WouldLose begins that text, and the warning of the guest's monitor.
 	WouldLose = "a failover or switch would lose "
 )
-
-// LeftBehindCheck is the check of a drill that fails for [Standby.LeftBehind]. It tells people, and must hold up no
-// command: the guest does start, and its owner may live with the loss.
-const LeftBehindCheck = "state"
 
 // LeftBehind says that a guest would start without its UEFI variables or its TPM; empty: nothing is known. A live
 // migration takes these along, so they do not count for [Standby.Unready], which would keep evacuations from it.
@@ -129,17 +130,17 @@ func missing(key string, ours, theirs map[string]string) string {
 }
 
 // mediumLacking says that the running guest reads a file of its node, which another node is not known to have.
-func (s Standby) mediumLacking(r *v1.Resource) string {
+func (s Standby) mediumLacking(r *v1.Resource) (node, why string) {
 	if s.Node != s.Active {
-		return ""
+		return "", ""
 	}
 	for _, other := range s.Group.GetSystemList() {
 		if path := missing(MediaKey, s.statusOn(s.Node, r).GetDisks(), s.statusOn(other, r).GetDisks()); path != "" {
-			return fmt.Sprintf("%s: it has %s, which no drill has found there: eject that, or copy it and run "+
+			return other, fmt.Sprintf("%s: it has %s, which no drill has found there: eject that, or copy it and run "+
 				"holdfast group drill %s --node %s", CannotMigrateTo(other), path, s.Group.GetName(), other)
 		}
 	}
-	return ""
+	return "", ""
 }
 
 // OtherAccount says that a resource would run with another uid than on the active node, although the group takes its
@@ -156,6 +157,40 @@ func (s Standby) OtherAccount(r *v1.Resource) string {
 		return ""
 	}
 	return fmt.Sprintf("user %s here, but %s on %s, where it owns the group's files", here, there, s.Active)
+}
+
+// formats returns that of the data which a start here would find, and those that the node's programs can run.
+func (s Standby) formats(r *v1.Resource) (data string, supported []string) {
+	here := s.statusOn(s.Node, r).GetFormats()
+	return cmp.Or(here.GetFound(), s.statusOn(s.Active, r).GetFormats().GetFound()), here.GetSupported()
+}
+
+// OtherFormat says that no program of the node can run a resource's data; empty: one can, or that is not known.
+func (s Standby) OtherFormat(r *v1.Resource) string {
+	data, supported := s.formats(r)
+	if data == "" || len(supported) == 0 || slices.Contains(supported, data) {
+		return ""
+	}
+	if s.statusOn(s.Node, r).GetFormats().GetRunsOlder() && isOlderFormat(data, supported[0]) {
+		return ""
+	}
+	return fmt.Sprintf("its data need %s, and %s has only %s", data, s.Node, human.List(supported))
+}
+
+// isOlderFormat compares two formats of one product, such as "MariaDB 10.6" and "MariaDB 10.11".
+func isOlderFormat(format, than string) bool {
+	var product, other string
+	var version, otherVersion [2]int
+	_, err := fmt.Sscanf(format+" "+than, "%s %d.%d %s %d.%d",
+		&product, &version[0], &version[1], &other, &otherVersion[0], &otherVersion[1])
+	return err == nil && product == other && slices.Compare(version[:], otherVersion[:]) < 0
+}
+
+// FormatUnknown says whether a resource's data have a format, which could not be compared with the node's programs.
+func (s Standby) FormatUnknown(r *v1.Resource) bool {
+	data, supported := s.formats(r)
+	hasFormat := s.statusOn(s.Node, r).GetFormats() != nil || s.statusOn(s.Active, r).GetFormats() != nil
+	return hasFormat && (data == "" || len(supported) == 0)
 }
 
 // OtherDisk says that a guest would find another disk than the one that it writes; empty: it would not.
@@ -220,7 +255,8 @@ func DiffersOn(s *pb.State, g *v1.Group, node string) (resources []string) {
 			standby := Standby{Group: g, Status: s.GetGroupStatus()[g.GetName()], Node: other, Active: active}
 			theirs, ours := standby.statusOn(other, r).GetDisks(), standby.statusOn(active, r).GetDisks()
 			return (node == active || node == other) &&
-				cmp.Or(standby.OtherAccount(r), standby.OtherDisk(r), missing(MediaKey, ours, theirs)) != ""
+				cmp.Or(standby.OtherAccount(r), standby.OtherFormat(r), standby.OtherDisk(r),
+					missing(MediaKey, ours, theirs)) != ""
 		}
 		if slices.ContainsFunc(g.GetSystemList(), differs) {
 			resources = append(resources, r.GetName())

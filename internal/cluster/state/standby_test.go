@@ -25,7 +25,7 @@ func TestFilesOnlyOnTheActiveNode(t *testing.T) {
 		s := Standby{Group: group, Node: "n1", Active: "n1", Status: &pb.GroupStatus{
 			Nodes: map[string]*pb.GroupOnNode{"n1": on(map[string]string{MediaKey: "/a.iso"}), "n2": on(c.standby)},
 		}}
-		if why := s.CannotSend(); strings.Contains(why, "it can't migrate to n2: it has /a.iso") != c.lacks {
+		if why := s.CannotSend().Why; strings.Contains(why, "it can't migrate to n2: it has /a.iso") != c.lacks {
 			t.Errorf("%s: %q", name, why)
 		}
 		if s.Node = "n2"; s.Unready() != "" {
@@ -76,5 +76,22 @@ func TestGuestStateOnAStandby(t *testing.T) {
 	}
 	if s := standby(local, local); s.LeftBehind(vm) == "" || s.Unready() != "" {
 		t.Errorf("it must be told, and block no evacuation: %q, %q", s.LeftBehind(vm), s.Unready())
+	}
+}
+
+func TestNewerProgramsRunOlderData(t *testing.T) {
+	for program, runs := range map[string]bool{
+		"MariaDB 10.11": true, "MariaDB 11.4": true, "MariaDB 10.6": false, "MySQL 12.0": false,
+	} {
+		on := func(f *v1.DataFormats) *pb.GroupOnNode {
+			return &pb.GroupOnNode{Resources: map[string]*v1.ResourceStatus{"db": {Formats: f}}}
+		}
+		s := Standby{Node: "n2", Active: "n1", Status: &pb.GroupStatus{Nodes: map[string]*pb.GroupOnNode{
+			"n1": on(&v1.DataFormats{Found: "MariaDB 10.11"}),
+			"n2": on(&v1.DataFormats{Supported: []string{program}, RunsOlder: true}),
+		}}}
+		if why := s.OtherFormat(&v1.Resource{Name: "db"}); (why == "") != runs {
+			t.Errorf("%s: %q", program, why)
+		}
 	}
 }

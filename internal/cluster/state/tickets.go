@@ -92,8 +92,11 @@ func PermitOf(s *pb.State, g *v1.Group) Permit {
 		return Permit{Lacks: fmt.Sprintf("it is moving to site %s (operation %d)", move.GetSite(), move.GetId())}
 	case holds && ProvisionalSite(s, group) != "":
 		return Permit{Lacks: whyRivalled(s, group, ProvisionalSite(s, group))}
-	case holds && activeElsewhere(s, group) != "":
-		return Permit{Lacks: "it has yet to stop at site " + activeElsewhere(s, group), Awaited: true}
+	case holds && stoppingSite(s, group) != "":
+		return Permit{Awaited: true, Lacks: "it has yet to stop at site " + stoppingSite(s, group) +
+			"; if it can't, switch the nodes of that site off"}
+	case holds && IsLapsing(t):
+		return Permit{Lacks: "this site can't run it, and leaves its ticket to another"}
 	case holds && NeedsDeadline(t.GetRecord().GetGrant()) && expiredEverywhere(s, g):
 		return Permit{Lacks: "its ticket has expired, because this site reaches too few of the other sites and " +
 			"arbiters" + takeoverHint(group)}
@@ -167,6 +170,30 @@ func whyNoPrimary(s *pb.State, g *v1.Group) string {
 	return ""
 }
 
+// stoppingSite is one for which a start has to wait; empty: there is none. An older node waits for a remnant too.
+func stoppingSite(s *pb.State, group string) string {
+	for _, name := range SortedKeys(s.GetSites().GetPeers()) {
+		peer := s.Sites.Peers[name]
+		news := peer.GetNews().GetGroups()[group]
+		isHarmless := news.GetRemnant() && s.GetProtocol() >= HealthProtocol
+		if peer.GetConnected() && news.GetActive() && !isHarmless {
+			return name
+		}
+	}
+	return ""
+}
+
+// IsHeldOffline says whether a person has taken a group offline at this site, and wants none of its instances online.
+func IsHeldOffline(s *pb.State, group string) (held bool) {
+	for _, instance := range s.GetGroupStatus()[group].GetInstances() {
+		if instance.GetIntentOnline() {
+			return false
+		}
+		held = held || instance.GetHeldOffline()
+	}
+	return held
+}
+
 // AwaitsStart says whether this site has a group's ticket, and nobody has since asked for the group to be online or
 // offline. An interrupted takeover leaves that behind.
 func AwaitsStart(s *pb.State, group string) bool {
@@ -193,7 +220,7 @@ func fetchHint(s *pb.State, group, holder string) string {
 func WhyNoTicket(s *pb.State, g *v1.Group) string {
 	group := g.GetName()
 	v := TicketValue(s, group)
-	if site := activeElsewhere(s, group); site != "" {
+	if site := stoppingSite(s, group); site != "" {
 		return "it runs at site " + site
 	}
 	if v.GetTerm() == 0 {

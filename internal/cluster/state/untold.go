@@ -7,9 +7,6 @@ import (
 	pb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// HeldBut stands between a group's name and the reason in the message of an offline that could only set its hold.
-const HeldBut = " is held offline, but "
-
 // Untold says that a node can't tell whether a group runs there, since a monitor fails, and what ends the wait for
 // that; empty: it can, or has yet to look.
 func Untold(g *v1.Group, on *pb.GroupOnNode, node string) string {

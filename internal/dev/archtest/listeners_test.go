@@ -29,7 +29,7 @@ var listeners = map[string]string{
 	"cluster/arbiter/arbiterbench/bench.go": "(it looks for a free port)",
 	"group/agents/server/apache.go":         "(it looks for a free port)",
 	"guest/virt/hostdevices.go":             "(it looks for a free port)",
-	"node/servicehost/survey.go":            "(it looks for a free port)",
+	"group/host/drillport.go":               "(it looks for a free port)",
 	"node/setup/preflight.go":               "(it tries the ports before there is a cluster)",
 }
 

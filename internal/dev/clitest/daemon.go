@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +17,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 )
 
 // A Daemon answers each procedure with what stands for it, or with nothing, and notes what it was asked.
@@ -81,7 +84,10 @@ func (d *Daemon) Listen(t *testing.T, path string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := &http.Server{Handler: d}
+	mux := http.NewServeMux()
+	mux.Handle("/", d)
+	mux.Handle(apiserver.NewRunServiceHandler(newRuns(t, filepath.Dir(path))))
+	server := &http.Server{Handler: mux}
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(func() { server.Close() })
 }

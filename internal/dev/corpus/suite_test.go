@@ -35,7 +35,7 @@ func hasRealAgents(conf *tag) bool {
 	})
 }
 
-// TestSuite gives the figures of docs/tasks/import.md.
+// TestSuite gives the figures of docs/reference/other-products.md.
 func TestSuite(t *testing.T) {
 	files, _ := filepath.Glob(filepath.Join(*suite, "*.xml"))
 	if len(files) == 0 {

@@ -9,7 +9,7 @@ import (
 // XFSOptions are the options of the plain XFS; see noAccessTimes.
 const XFSOptions = "noatime"
 
-// difference is one of the table in docs/tasks/cluster-fs.md.
+// difference is one of the table in docs/reference/cluster-fs.md.
 type difference struct {
 	// quote is from that table.
 	quote string

@@ -9,7 +9,7 @@ import (
 
 // FC1
 func TestDifferencesAreInTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/tasks/cluster-fs.md")
+	page, err := os.ReadFile("../../../docs/reference/cluster-fs.md")
 	if err != nil {
 		t.Fatal(err)
 	}

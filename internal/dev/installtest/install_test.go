@@ -16,11 +16,11 @@ func TestDatabase(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, debian12)
 	s.follow("install.md", "Install")
-	s.follow("first-cluster.md", "Two nodes and an arbiter", "Without questions")
+	s.follow("install.md", "Two nodes and an arbiter", "Without questions")
 	s.relax()
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
 	s.n1.run("systemctl is-active holdfast-volumes")
-	s.follow("map.md", "")
+	s.follow("database.md", "See what it stands on")
 	load := s.startLoad()
 	s.follow("database.md", "Cut the power")
 	load.goesOn()
@@ -30,7 +30,7 @@ func TestDatabase(t *testing.T) {
 
 	t.Log("a shutdown moves the database, and is no failure")
 	s.n1.do(&step{command: "poweroff"})
-	s.n2.await("holdfast status", "degraded: node n1 is stopped…")
+	s.n2.await("holdfast status", "degraded: …node n1 is stopped…")
 	load.goesOn()
 	s.n1.powerOn()
 	s.n1.run("journalctl -b -1 -o cat", "Stopped holdfast.service…", "Stopping holdfast-volumes.service…")
@@ -62,7 +62,7 @@ func TestUnattended(t *testing.T) {
 	s.n3.run("holdfast arbiter init --address 10.0.1.3:7947; systemctl enable --now holdfast-arbiter")
 	s.n3.refuses("holdfast status", "it is an arbiter: run holdfast arbiter status…")
 	s.n1.run("umask 077; echo " + s.n3.run("holdfast arbiter token 2>/dev/null") + " >arb1.token")
-	page := steps(t, "unattended.md", "")
+	page := steps(t, "install.md", "On new machines, without questions")
 	first := slices.IndexFunc(page, func(s *step) bool { return s.on == "n2" })
 	for _, step := range page[:first] {
 		s.n1.do(step)
@@ -91,7 +91,7 @@ func TestThreeNodes(t *testing.T) {
 	s.n1.refuses("holdfast volume list", "…systemctl enable --now holdfast-volumes…")
 	s.n1.refuses("systemctl start holdfast")
 
-	page := steps(t, "first-cluster.md", "Three nodes")
+	page := steps(t, "install.md", "Three nodes")
 	// The state directory may be a file system of its own.
 	for _, m := range []*machine{s.n1, s.n3} {
 		m.run(`mkdir -p /state/lost+found /var/lib/holdfast

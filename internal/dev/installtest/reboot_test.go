@@ -104,7 +104,7 @@ func (s *site) prepareGuests() {
 func TestReboots(t *testing.T) {
 	s := newSite(t, debian13WithGuests)
 	s.follow("install.md", "Install")
-	s.follow("first-cluster.md", "Two nodes and an arbiter", "Without questions")
+	s.follow("install.md", "Two nodes and an arbiter", "Without questions")
 	s.relax()
 	s.follow("database.md", "Install PostgreSQL", "Make the mirror", "Make the database")
 	s.prepareGuests()

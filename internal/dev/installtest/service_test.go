@@ -62,7 +62,7 @@ func TestTenCommands(t *testing.T) {
 	t.Log("a shutdown moves the database, and is no failure")
 	s.n2.await("holdfast status", "healthy: …")
 	s.n2.do(&step{command: "poweroff"})
-	s.n1.await("holdfast status", "degraded: node n2 is stopped…")
+	s.n1.await("holdfast status", "degraded: …node n2 is stopped…")
 	load.verify()
 
 	want, err := os.ReadFile(filepath.Join(checkout, "api/holdfast.schema.json"))

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -73,6 +74,10 @@ func upgradeFrom(t *testing.T, commit string) {
 			data.check()
 		}
 	}
+	var wiki *oldService
+	if _, err := host(`git merge-base --is-ancestor "$1" "$2"`, thirdRelease, commit); err == nil {
+		wiki = s.makeOldService()
+	}
 	script := s.n1.run("./old-script")
 	s.n1.run("holdfast export >before.yaml")
 	history := s.n1.run("holdfast events --limit 1000 -o json")
@@ -100,6 +105,10 @@ func upgradeFrom(t *testing.T, commit string) {
 	s.n1.await("./old status", "healthy: …")
 	check(t, kept("events", events(t, history), events(t, s.n1.run("holdfast events --limit 1000 -o json"))))
 
+	if wiki != nil {
+		wiki.becomesADocument()
+	}
+
 	s.outlivesItsCertificates()
 	goesOn()
 
@@ -108,6 +117,43 @@ func upgradeFrom(t *testing.T, commit string) {
 	}
 	s.follow("database.md", "Cut the power")
 	load.verify()
+}
+
+// An oldService was made by the recipe of a release that knew no documents.
+type oldService struct {
+	*site
+	// login is its client's command.
+	login string
+}
+
+func (s *site) makeOldService() *oldService {
+	for _, m := range []*machine{s.n1, s.n2} {
+		m.run("truncate -s 400M /srv/wiki.disk")
+	}
+	said := s.n1.run("holdfast service create postgresql wiki --yes --size 128M --address 10.0.1.101/24 " +
+		"--set port=5433 --disk n1:/srv/wiki.disk --disk n2:/srv/wiki.disk")
+	o := &oldService{site: s, login: regexp.MustCompile(`psql postgresql://\S+`).FindString(said)}
+	o.ask("CREATE TABLE pages AS SELECT 'kept'")
+	return o
+}
+
+func (o *oldService) ask(query string, want ...string) string {
+	return o.n3.run(o.login+` -Atc "`+query+`"`, want...)
+}
+
+// becomesADocument checks it after the upgrade, and then deletes it.
+func (o *oldService) becomesADocument() {
+	o.n1.await("holdfast service show wiki", "…10.0.1.101…", "…128 MiB…", "…2 of 2 complete…")
+	started := o.ask("SELECT pg_postmaster_start_time()")
+	o.n1.run("holdfast service show wiki --export >wiki.yaml")
+	o.n2.run("holdfast service show wiki --export | holdfast apply -f - -o json", `…"changed": false…`)
+	o.ask("SELECT pg_postmaster_start_time()", started)
+
+	o.n1.run("sed -i 's/^size: 128M/size: 192M/' wiki.yaml; holdfast apply -f wiki.yaml --yes", "wiki is changed")
+	o.n1.run("holdfast apply -f wiki.yaml -o json", `…"changed": false…`)
+	o.n1.run("holdfast service grow wiki +16M --yes; holdfast service show wiki", "…208 MiB…")
+	o.ask("TABLE pages", "kept")
+	o.n1.run("holdfast service delete wiki --erase --yes")
 }
 
 const certificateClock = "/etc/certificate-clock"
@@ -134,7 +180,7 @@ func (s *site) outlivesItsCertificates() {
 	s.n1.await("holdfast status", "healthy: …")
 }
 
-// setUpByHand makes the cluster of first-cluster.md with the means of the first release.
+// setUpByHand makes the cluster of install.md with the means of the first release.
 func (s *site) setUpByHand(program string) {
 	for _, m := range s.machines() {
 		m.upload(program, "/root/old")

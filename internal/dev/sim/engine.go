@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/consensus"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer/peerpb"
@@ -36,6 +37,7 @@ func (n *node) startEngine() {
 			return
 		}
 		n.engine, n.maxEpoch, n.fenced = e, 0, map[uint64]bool{}
+		n.toldGuard = map[string]*v1.Group{}
 		n.protectCalls, n.triggers, n.signals = map[uint64]string{}, map[uint64]*simEvent{}, nil
 		n.carryOut()
 		n.connect()
@@ -97,6 +99,7 @@ func (n *node) carryOut() {
 		n.driverCalls++
 		call := driverCall | n.driverCalls
 		n.protectCalls[call] = g
+		n.toldGuard[g] = proto.CloneOf(n.engine.State().GetGroups()[g])
 		n.toGuard(&guardpb.ToGuard{Call: call, Body: &guardpb.ToGuard_Protect{Protect: &guardpb.Protect{Group: g, Cgroup: "/" + g}}})
 	}
 	for _, g := range out.Gone {
@@ -106,6 +109,9 @@ func (n *node) carryOut() {
 		n.host.cancel(t)
 	}
 	for _, call := range out.Calls {
+		if g := n.engine.State().GetGroups()[call.Group]; call.Starts && !proto.Equal(g, n.toldGuard[call.Group]) {
+			n.c.fail("N7", "%s starts on %s, and guard knows an older %s", call.Resource, n.name, call.Group)
+		}
 		// Between deciding and doing the process may be held up.
 		if n.c.o.Hiccups && n.c.heals == 0 && (n.c.chance(0.003) || call.Starts && n.c.chance(0.1)) {
 			was := n.boots

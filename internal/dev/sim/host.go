@@ -199,6 +199,12 @@ func (h *host) run(x agent.Call) {
 		} else {
 			c.answer(took, agent.Result{})
 		}
+	case agent.Action:
+		if x.Name == agent.DrillAction && b.onlineFails {
+			c.answer(took, agent.Result{Err: "its program is missing"})
+		} else {
+			c.answer(took, agent.Result{})
+		}
 	default:
 		c.answer(took, agent.Result{})
 	}

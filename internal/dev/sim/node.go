@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
@@ -57,6 +58,7 @@ type node struct {
 	guardTicks   rate
 	driverCalls  uint64
 	protectCalls map[uint64]string
+	toldGuard    map[string]*v1.Group // each as it was then
 	exiting      bool
 	lastEngine   *simEvent // clusterd is ended after a guard that has left
 	link         *socket   // between the two

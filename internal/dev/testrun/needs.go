@@ -23,6 +23,7 @@ var forDrivers = []need{
 	{"mkfs.ext4", "e2fsprogs"},
 	{"mkfs.xfs", "xfsprogs"},
 	{"mkfs.btrfs", "btrfs-progs"},
+	{"sfdisk", "fdisk"},
 	{"/lib/systemd/systemd", "systemd"},
 	{"qemu-io", "qemu-utils"},
 	{"nbdcopy", "libnbd-bin"},
@@ -43,6 +44,7 @@ var forTour = []need{
 	{"curl", "curl"},
 	{"openssl", "openssl"},
 	{"sqlite3", "sqlite3"},
+	{"fence_dummy", "fence-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/Dummy", "resource-agents"},
 }
 
@@ -67,9 +69,7 @@ var forSystem = slices.Concat(forCompiling, forDrivers, forTour, []need{
 	{"crun", "crun"},
 	{"podman", "podman"},
 	{"sshd", "openssh-server"},
-	{"sfdisk", "fdisk"},
 	{"genisoimage", "genisoimage"},
-	{"fence_dummy", "fence-agents"},
 	{"/usr/lib/ocf/resource.d/heartbeat/pgsqlms", "resource-agents-paf"},
 	{"crm_simulate", "pacemaker-cli-utils"}, // judges imports
 	{"xmllint", "libxml2-utils"},

@@ -135,6 +135,12 @@ func clusterSuites() []suite {
 	samba := lab("fs-samba", "fs", "the recipe cfs-samba, with smbtorture's tests of locks", "long",
 		named(labDir, "TestSambaOnAClusterFS"))
 	samba.needs = forSMB
+	serviceCuts := lab("service-cuts", "services", "a power cut at each step of each operation on a service", "long",
+		named(labDir, "TestServiceCuts"))
+	serviceCuts.actions = append(serviceCuts.actions, provideNewestPostgres)
+	consoleService := lab("console-service", "console", "a browser looks after a service", "actions",
+		named(labDir, "TestConsoleService"))
+	consoleService.actions = append(consoleService.actions, provideNewestPostgres)
 	return []suite{
 		{
 			name: "long-labs", area: "code", about: "the longest tests of the lab",
@@ -160,6 +166,7 @@ func clusterSuites() []suite {
 			named(labDir, "TestRedisAgent", "TestMySQLAgent", "TestGaleraAgent", "TestPAFAgent", "TestPgsqlAgent")),
 		lab("recipes", "services", "a service by each recipe that needs no systemd loses its node", "long",
 			containing(labDir, "TestRecipes")),
+		serviceCuts,
 		samba,
 		lab("firewalls", "services", "set-up and services behind firewalld, and behind another firewall", "long",
 			named(labDir, "TestFirewalldAtSetup", "TestFirewalldLetsClientsIn", "TestFirewallOfAnotherKind")),
@@ -170,6 +177,7 @@ func clusterSuites() []suite {
 				containing(labDir, "TestPacemaker")), "-samples=."),
 		lab("console-actions", "console", "a browser acts on storage, replicas, guests and sites", "actions",
 			named(labDir, "TestConsoleActions", "TestConsoleSites", "TestConsolePages")),
+		consoleService,
 		lab("console-speed", "console", "failovers beside 50 viewers", "speed", named(labDir, "TestConsoleSpeed")),
 		{
 			name: "monitors", area: "import", about: "no other product's command hides a pair of troubles",

@@ -58,6 +58,7 @@ var drivers = []string{
 	"internal/node/servicehost",
 	"internal/volume/diskgroup/disks",
 	"internal/volume/filesystem",
+	"internal/volume/pool",
 	"internal/volume/ring",
 	"internal/volume/serve",
 }
@@ -74,6 +75,7 @@ var later = []string{
 	"internal/dev/sim/volumes.TestRules",
 	"internal/dev/sim/volumes.TestTiers",
 	"internal/node/sites.TestAutomaticStorms",
+	"internal/node/sites.TestPromisesComeTrue",
 	"internal/volume/manager.TestReplicasInChaos",
 	"internal/volume/replica.TestRotInSimulation",
 	"internal/volume/target.TestLastPlexHangs",
@@ -176,6 +178,7 @@ var tour = map[string]string{
 	"TestDemoDay2":                          "snapshots, relayout and growth under a database",
 	"TestClusterFSHoldsGuestsAndContainers": "the cluster file system, guests and containers",
 	"TestManualOnSites":                     "replicas and sites",
+	"TestElectionOutlivesItsNode":           "replicas and sites",
 }
 
 // longLabs are the tests of the lab that only make test-release runs, since each takes a minute of processor time or
@@ -183,14 +186,17 @@ var tour = map[string]string{
 var longLabs = map[string]string{
 	"TestClusterFSForAdministrators": "TestClusterFSCommands and TestClusterFSCheckpoints",
 	"TestDemoOfOtherDatabases":       "TestDemo and TestDatabaseFaults",
-	"TestConsole":                    "TestBrowser of internal/node/console",
-	"TestDrill":                      "TestTwoNodesAndArbiter, TestTwoNodesAndLockDisk and TestSplitWithPreferredSite",
-	"TestGuestDemo":                  "TestGuestsAreFollowedAndEvacuated, and the tests of internal/group/agents/guest",
-	"TestImportedGuest":              "the tests of internal/guest/p2v",
-	"TestMigrationIsRefused":         "the tests of internal/group/agents/guest",
-	"TestSitesDemo":                  "the rows takeover and elect of TestManual, and the tests of internal/node/sitedrill",
-	"TestTwelveYears":                "TestOfflineAuthority, and the tests of internal/cluster/identity",
-	"TestSynchronousPair":            "TestLeaderGroup, and the tests of internal/group/agents/postgres",
+
+	"TestCreationOfAFileSystemOutlivesClusterd": "the simulation of internal/node/operation/kinds",
+
+	"TestConsole":            "TestBrowser of internal/node/console",
+	"TestDrill":              "TestTwoNodesAndArbiter, TestTwoNodesAndLockDisk and TestSplitWithPreferredSite",
+	"TestGuestDemo":          "TestGuestsAreFollowedAndEvacuated, and the tests of internal/group/agents/guest",
+	"TestImportedGuest":      "the tests of internal/guest/p2v",
+	"TestMigrationIsRefused": "the tests of internal/group/agents/guest",
+	"TestSitesDemo":          "the rows takeover and elect of TestManual, and the tests of internal/node/sitedrill",
+	"TestTwelveYears":        "TestOfflineAuthority, and the tests of internal/cluster/identity",
+	"TestSynchronousPair":    "TestLeaderGroup, and the tests of internal/group/agents/postgres",
 }
 
 // alone are tests that no other test of their suite runs beside, with the reason.

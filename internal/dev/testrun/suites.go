@@ -105,7 +105,7 @@ func systemSuites() []suite {
 		},
 		{
 			name: "labs", size: system, area: "code", about: "real clusters, the manual's examples and the console",
-			root: true, needs: forSystem, actions: []action{npm, holdfast, fetchKernels},
+			root: true, needs: forSystem, actions: []action{npm, holdfast, provideNewestPostgres, fetchKernels},
 			tests: &goTests{picks: isLab, atOnce: clusters},
 		},
 		{

@@ -49,6 +49,8 @@ type machine struct {
 	recent bool
 	// The clocks of its pair are slow. At the real pace, emulation can't keep the timers of its daemons.
 	slow bool
+	// Its daemons keep their real timers. Beside another machine, the mere start of a process can outlast them.
+	alone bool
 	// Further arguments of qemu.
 	qemu []string
 	// Not empty: it has a disk of 16 MiB, /dev/vda, with these options of qemu.
@@ -81,7 +83,7 @@ var machines = []machine{
 	devicesMachine("devices-upgrade", "^TestVMUpgradeUnderLoad$", "d610eb83"),
 	udevMachine,
 	{
-		name: "shared-disk", pkg: "./internal/node/vold", run: "^TestVM",
+		name: "shared-disk", pkg: "./internal/node/vold", run: "^TestVM", alone: true,
 		modules: []string{
 			"iscsi_target_mod", "iscsi_tcp", "crc32c_generic", "sd_mod", "nbd", "scsi_dh_alua", "dm_round_robin",
 		},
@@ -209,7 +211,7 @@ func runAll(ctx context.Context, only string, verbose bool) error {
 	var clusters []machine
 	singles := make(chan machine, len(chosen))
 	for _, m := range chosen {
-		if m.survivors != "" || m.direct != nil {
+		if m.alone || m.survivors != "" || m.direct != nil {
 			clusters = append(clusters, m)
 		} else {
 			singles <- m

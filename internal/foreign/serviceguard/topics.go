@@ -147,7 +147,7 @@ var packageTopics = foreign.ByName(map[string]foreign.Topic{
 	"email_id": warning("This address gets no mail", "It was told when the package started, halted or failed",
 		"Add a notifier with groups: (docs/tasks/notifiers.md)"),
 	"script_log_file": note("Output of scripts and services goes to the log of each resource",
-		"The package had a log file of its own", "See docs/tasks/logs.md"),
+		"The package had a log file of its own", "See docs/tasks/troubleshooting.md"),
 	"vmdk_file_name datastore_name scsi_controller disk_type": severe("The virtual disk is left out, and the package "+
 		"is frozen", "VMware attached it to the node of the package", "Use a disk that all nodes reach, or a mirror"),
 	"pv": warning("Holdfast does not reserve this disk, so only fencing keeps a lost node from writing to it",

@@ -43,7 +43,7 @@ func (r *Runtime) Clear(now time.Duration, groupName, resourceName string) {
 
 func (x *resource) clearFault(r *Runtime, now time.Duration) {
 	r.setState(x, now, offline)
-	x.message, x.note, x.notice, x.verdict = "", "", "", 0
+	x.message, x.note, x.notice, x.verdict = account{}, "", "", 0
 	x.restarts, x.attempts, x.uncleaned = 0, 0, false
 }
 

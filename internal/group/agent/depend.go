@@ -154,7 +154,7 @@ func (x *resource) pull(by string) {
 // supplied: all that it requires is online.
 func (x *resource) supplied() bool {
 	for _, n := range x.needs {
-		if !n.ready() {
+		if !n.ready() || n.early {
 			return false
 		}
 	}
@@ -164,6 +164,15 @@ func (x *resource) supplied() bool {
 		}
 	}
 	return x.missing == ""
+}
+
+// isEarly: it is online before something that it requires, directly or not, has started. So a volume is found attached
+// while its site still fetches the Primary's role, and could not be mounted yet.
+func (x *resource) isEarly() bool {
+	isComing := func(n *resource) bool {
+		return n.early || n.managed() && !n.persistent() && n.state == offline && n.want == v1.Want_WANT_ONLINE
+	}
+	return x.state == online && slices.ContainsFunc(x.needs, isComing)
 }
 
 // ready counts the members that are online to stay.
@@ -194,6 +203,8 @@ func (x *resource) waitsFor(mayAct bool) string {
 	}
 	for _, n := range x.needs {
 		switch {
+		case n.ready() && n.early:
+			return fmt.Sprintf("waits for what %s requires", n.name)
 		case n.ready():
 		case n.adminWait != 0:
 			return fmt.Sprintf("waits for %s, which waits for an administrator", n.name)

@@ -1,12 +1,12 @@
 package agent
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
@@ -14,7 +14,7 @@ import (
 // becomes a part of the resource's status, so that people learn of it before a failover does.
 
 // DrillAction checks whether a resource would find what it needs on this node. It starts and changes nothing.
-const DrillAction = "drill"
+const DrillAction = terms.DrillAction
 
 const (
 	// drillDelay keeps drills out of the way of the change that has caused them.
@@ -39,6 +39,7 @@ type drillState struct {
 	// failures in a row. One alone may have met a daemon that was still starting.
 	failures int
 	unready  string
+	obstacle *v1.MigrationObstacle
 	drillFacts
 	// awaited: nobody knows yet whether this node could start the resource. Status does not say "healthy" meanwhile,
 	// so that drill is not delayed.
@@ -49,6 +50,7 @@ type drillState struct {
 type drillFacts struct {
 	account string
 	disks   *info
+	formats *v1.DataFormats
 	// restartFails: a guest runs here, but could not be started here.
 	restartFails bool
 }
@@ -158,14 +160,15 @@ func (r *Runtime) drilled(x *resource, now time.Duration, d Done, asked bool) {
 	// Nobody knows what a script or an OCF agent would provide first.
 	opaque := slices.ContainsFunc(r.pending(x), func(p *resource) bool { return !p.typ.GetBundled() })
 	lacks := d.Unready
-	if x.state == offline && !opaque {
-		lacks = cmp.Or(d.Err, lacks)
+	if x.state == offline && !opaque && (d.Err != "" || d.TimedOut) {
+		lacks, d.Obstacle = d.Err, nil
 		if d.TimedOut { // a start would hang at the same place, such as a dead NFS server
 			lacks = "its drill does not end in time"
 		}
 	}
 	x.drill.restartFails = x.state == online && x.typ.GetMigrate() && d.Err != ""
 	x.drill.account = fit(d.Account, maxMessage)
+	x.drill.formats = renewed(x.drill.formats, d.Formats)
 	if opaque {
 		d.Disks = nil
 	}
@@ -183,6 +186,7 @@ func (r *Runtime) drilled(x *resource, now time.Duration, d Done, asked bool) {
 	x.drill.failures++
 	if asked || x.drill.failures > 1 {
 		x.drill.unready = fit(lacks, maxMessage)
+		x.drill.obstacle = renewed(x.drill.obstacle, d.Obstacle)
 		x.drill.awaited = false
 	}
 	x.drill.due = after(now, min(time.Duration(x.drill.failures)*drillAgain, drillAgainAtMost))

@@ -136,7 +136,7 @@ func (r *Runtime) informed(x *resource, now time.Duration, d Done) {
 	}
 	x.infoDue = after(now, interval)
 	said := d.Info
-	if why := d.failure(x, Info); why != "" {
+	if why := d.failure(x, Info).text; why != "" {
 		said = map[string]string{"error": why}
 	}
 	if now := makeInfo(said); x.state == online && !maps.Equal(now.get(), x.info.get()) {

@@ -10,7 +10,7 @@ import (
 // What is done about faults: clean, restart, or wait for an administrator.
 
 // fault deals with a resource that was online and has gone by itself, or is taken for gone.
-func (r *Runtime) fault(x *resource, now time.Duration, reason CleanReason, why string) {
+func (r *Runtime) fault(x *resource, now time.Duration, reason CleanReason, why account) {
 	switch {
 	case !x.persistent():
 		r.needClean(x, now, reason, thenRestart, why)
@@ -25,7 +25,7 @@ func (r *Runtime) fault(x *resource, now time.Duration, reason CleanReason, why 
 }
 
 // needClean has the resource forced down, or remembers to do so once that is allowed.
-func (r *Runtime) needClean(x *resource, now time.Duration, reason CleanReason, next then, why string) {
+func (r *Runtime) needClean(x *resource, now time.Duration, reason CleanReason, next then, why account) {
 	x.reason, x.then, x.cleanFails, x.message, x.note = reason, next, 0, why, ""
 	x.flushed, x.forced, x.recheck = false, false, false
 	if !x.faultsManaged() {
@@ -54,7 +54,7 @@ func (r *Runtime) postponeClean(x *resource, now time.Duration) {
 func (r *Runtime) wasCleaned(x *resource, now time.Duration, d Done) {
 	x.phase, x.tries, x.due = cleaned, 0, now
 	x.failure = d.failure(x, Clean)
-	x.cleanOK = x.failure == ""
+	x.cleanOK = x.failure.text == ""
 	switch {
 	case x.cleanOK && x.reason == MonitorHung:
 		r.cleanSucceeded(x, now) // the monitor would only hang once more
@@ -75,7 +75,7 @@ func (r *Runtime) cleanFailed(x *resource, now time.Duration) {
 		return
 	}
 	x.unable = true
-	x.note = x.failure
+	x.note = x.failure.text
 	if x.state == offline {
 		r.setState(x, now, unknown)
 	}
@@ -95,7 +95,7 @@ func (r *Runtime) cleanSucceeded(x *resource, now time.Duration) {
 	wanted := x.mayRun()
 	switch {
 	case x.then == thenOffline:
-		x.failure = ""
+		x.failure = account{}
 		r.wentOffline(x, now)
 		return
 	case x.then == thenRetry && wanted && x.attempts <= x.limits.onlineRetry:
@@ -111,9 +111,9 @@ func (r *Runtime) cleanSucceeded(x *resource, now time.Duration) {
 		return
 	}
 	x.phase, x.restarting, x.attempts = steady, false, 0
-	x.notice, x.failure = "", ""
+	x.notice, x.failure = "", account{}
 	if x.then == thenRestart && x.limits.restart > 0 && x.restarts >= x.limits.restart {
-		x.message = fmt.Sprintf("%s; restarted %d times in %s before", x.message, x.restarts, x.limits.confInterval)
+		x.message = x.message.and(fmt.Sprintf("; restarted %d times in %s before", x.restarts, x.limits.confInterval))
 	}
 	r.setState(x, now, faulted)
 	r.schedule(x, now)
@@ -127,7 +127,7 @@ func (r *Runtime) leaveToAdmin(x *resource, now time.Duration) {
 		x.changedMs = now.Milliseconds() + r.wallOffset
 		r.waitForAdmin(x)
 	case x.phase == steady && x.probed && x.state == online && x.then != thenOffline:
-		x.note = x.message
+		x.note = x.message.text
 		r.schedule(x, now)
 	default:
 		started, expect := x.reason == OnlineHung || x.reason == OnlineIneffective, x.expect
@@ -177,7 +177,7 @@ func (r *Runtime) calmDown(x *resource, now time.Duration) {
 		return
 	}
 	if x.restarts > 0 {
-		x.message = ""
+		x.message = account{}
 	}
 	x.restarts, x.tolerated, x.hung = 0, 0, 0
 }

@@ -29,7 +29,7 @@ func (r *Runtime) wasAwaited(x *resource, now time.Duration, d Done) {
 	case d.TimedOut:
 		x.message = d.failure(x, Await)
 	case !d.Held:
-		x.message = d.Err
+		x.message = plain(d.Err)
 	}
 }
 
@@ -41,7 +41,7 @@ func (r *Runtime) awaitBrokenOff(x *resource, now time.Duration) {
 
 // handedOver: it stands still here, and the target has all of it.
 func (r *Runtime) handedOver(x *resource, now time.Duration) {
-	x.message, x.held = "", true
+	x.message, x.held = account{}, true
 	r.becomeOffline(x, now)
 }
 
@@ -49,9 +49,9 @@ func (r *Runtime) handedOver(x *resource, now time.Duration) {
 // planner can say what runs next.
 func (r *Runtime) tookOver(x *resource, now time.Duration, d Done, intent uint64) {
 	failure := d.failure(x, Receive)
-	if failure == "" {
+	if failure.text == "" {
 		x.phase, x.tries, x.due, x.deadline, x.verdict = appearing, 0, now, now, 0
-		x.failure = ""
+		x.failure = account{}
 		return
 	}
 	x.g.voidOnline = max(x.g.voidOnline, intent)
@@ -97,7 +97,7 @@ func (x *resource) recallTransit(t v1.Transit) {
 // progressed shows how far migrate is.
 func (r *Runtime) progressed(x *resource, text string) {
 	if x.phase == sending && x.call != 0 {
-		x.message = text
+		x.message = plain(text)
 		r.mark(x)
 	}
 	if x.call != 0 && (x.entry == Online || x.entry == Action) {

@@ -56,9 +56,9 @@ func (r *Runtime) receivesNow(x *resource) bool {
 }
 
 // wasSent: migrate has ended. If it failed, it has most likely stayed, and nobody has to wait for it to go.
-func (r *Runtime) wasSent(x *resource, now, wait time.Duration, failure string) {
+func (r *Runtime) wasSent(x *resource, now, wait time.Duration, failure account) {
 	x.phase, x.tries, x.due, x.failure = sent, 0, now, failure
-	if x.deadline = now; failure == "" {
+	if x.deadline = now; failure.text == "" {
 		x.due = after(now, max(0, wait))
 		x.deadline = after(x.due, times(x.limits.migrateWait, x.limits.monitorInterval))
 	}
@@ -68,10 +68,10 @@ func (r *Runtime) wasSent(x *resource, now, wait time.Duration, failure string) 
 func (r *Runtime) monitoredSent(x *resource, now time.Duration, found v1.ResourceState) {
 	switch {
 	case found == offline:
-		x.probed, x.message = true, ""
+		x.probed, x.message = true, account{}
 		r.becomeOffline(x, now)
 	case found != unknown && now >= x.deadline:
-		x.probed, x.message = true, "it stays here: "+cmp.Or(x.failure, "migrate had no effect")
+		x.probed, x.message = true, cmp.Or(x.failure, plain("migrate had no effect")).during("it stays here")
 		r.becomeOnline(x, now) // if it is broken, the next monitor says so
 		if found == faulted {
 			r.look(x, now)
@@ -82,11 +82,11 @@ func (r *Runtime) monitoredSent(x *resource, now time.Duration, found v1.Resourc
 }
 
 // wasReceived: it has to show up, or is cleaned and started anew.
-func (r *Runtime) wasReceived(x *resource, now time.Duration, failure string) {
+func (r *Runtime) wasReceived(x *resource, now time.Duration, failure account) {
 	x.phase, x.tries, x.due, x.failure, x.verdict = appearing, 0, now, failure, 0
-	if x.deadline = now; failure == "" {
+	if x.deadline = now; failure.text == "" {
 		x.deadline = after(now, times(x.limits.migrateWait, x.limits.monitorInterval))
-		x.failure = "it has not come from " + x.g.Migration.GetPeer()
+		x.failure = plain("it has not come from " + x.g.Migration.GetPeer())
 	}
 }
 
@@ -127,7 +127,7 @@ func (r *Runtime) landed(now time.Duration, g *group, before statepb.MigrationSt
 // recallMigration: the runtime was started anew while the resource was moved, or awaited. Migrate is not called again.
 func (r *Runtime) recallMigration(x *resource) {
 	if x.g.Migration.GetStep() == statepb.MigrationStep_MIGRATION_STEP_SEND {
-		x.phase, x.sentBy, x.failure = sent, x.g.Intent, "the engine has restarted meanwhile"
+		x.phase, x.sentBy, x.failure = sent, x.g.Intent, plain("the engine has restarted meanwhile")
 		return
 	}
 	if x.g.Migration.GetHandOver() && (x.g.adrift() || x.g.Migration.GetStep() == stepReceive) {

@@ -52,9 +52,9 @@ func (r *Runtime) Done(now time.Duration, wallMs int64, d Done) {
 		r.monitored(x, now, d.Result)
 		x.recheckWithin(now, d.Recheck)
 	case u.entry == Open:
-		x.openNote = d.failure(x, Open)
+		x.openNote = d.failure(x, Open).text
 	case u.entry == AttrChanged:
-		x.note = d.failure(x, AttrChanged)
+		x.note = d.failure(x, AttrChanged).text
 	case u.entry == Info:
 		r.informed(x, now, d)
 	case u.drills() && x.typ.GetBundled():
@@ -104,7 +104,7 @@ func (r *Runtime) unfinished(x *resource, now time.Duration, u *underWay) {
 		}
 	case Migrate:
 		if x.phase == sending {
-			r.wasSent(x, now, 0, "its migration was interrupted")
+			r.wasSent(x, now, 0, plain("its migration was interrupted"))
 		} else {
 			x.urgent, x.due = true, now
 		}
@@ -120,21 +120,23 @@ func (r *Runtime) unfinished(x *resource, now time.Duration, u *underWay) {
 }
 
 // failure puts into words that an entry point failed; empty: it did not.
-func (d Done) failure(x *resource, e EntryPoint) string {
+func (d Done) failure(x *resource, e EntryPoint) account {
 	switch {
 	case d.TimedOut && d.Message != "":
-		return fmt.Sprintf("%s did not end within %s: %s", e, x.limits.timeouts[e], d.Message)
+		return plain(fmt.Sprintf("%s did not end within %s: %s", e, x.limits.timeouts[e], d.Message))
 	case d.TimedOut:
-		return fmt.Sprintf("%s did not end within %s", e, x.limits.timeouts[e])
+		return plain(fmt.Sprintf("%s did not end within %s", e, x.limits.timeouts[e]))
+	case d.Err != "" && (e == Online || e == Migrate): // those who show only the cause say that themselves
+		return plain(d.Err).during(fmt.Sprintf("%s failed", e))
 	case d.Err != "":
-		return fmt.Sprintf("%s failed: %s", e, d.Err)
+		return plain(fmt.Sprintf("%s failed: %s", e, d.Err))
 	}
-	return ""
+	return account{}
 }
 
 func (r *Runtime) broughtOnline(x *resource, now time.Duration, res Result) {
 	x.failure, x.verdict = Done{Result: res}.failure(x, Online), 0
-	if x.failure != "" {
+	if x.failure.text != "" {
 		x.verdict = res.Verdict
 	}
 	if res.TimedOut {
@@ -152,7 +154,7 @@ func (r *Runtime) broughtOnline(x *resource, now time.Duration, res Result) {
 
 func (r *Runtime) takenOffline(x *resource, now time.Duration, res Result) {
 	x.failure, x.verdict = Done{Result: res}.failure(x, Offline), 0
-	if x.failure != "" {
+	if x.failure.text != "" {
 		x.failure, x.verdict = res.withLog(x.failure), res.Verdict
 	}
 	if x.verdict == v1.Verdict_VERDICT_HALT_ABORTED {
@@ -200,7 +202,8 @@ func (r *Runtime) monitored(x *resource, now time.Duration, res Result) {
 		x.note, x.doubts = "", 0
 		x.watched = x.asked && res.Watched
 		x.warning = fit(res.Warning, maxMessage)
-		x.soleCopies = fit(res.SoleCopies, maxMessage)
+		x.copies = renewed(x.copies, res.Copies)
+		x.space.note(now, res.Space)
 		x.copying = res.Copying
 		x.keepBrought(res.Brought)
 		r.warnUnguarded(x, now, res.Unguarded)
@@ -277,7 +280,8 @@ func (x *resource) trust(found v1.ResourceState, res Result) {
 	if x.note == "" && x.confidence > 0 && x.confidence < 100 {
 		x.note = fmt.Sprintf("online with a confidence of %d%%", x.confidence)
 		if res.Message != "" {
-			x.note += ": " + res.Message
+			x.impairment = plain(res.Message).during(x.note)
+			x.note = x.impairment.text
 		}
 	}
 }
@@ -300,21 +304,14 @@ func (r *Runtime) monitoredAppearing(x *resource, now time.Duration, found v1.Re
 	switch {
 	case found == online:
 		if !x.restarting {
-			x.message = ""
+			x.message = account{}
 		}
 		r.becomeOnline(x, now)
 	case now >= x.patience(found):
-		why := x.failure
-		if why == "" {
-			why = "online had no effect"
-		}
-		if detail := cmp.Or(x.notice, res.Message); detail != "" {
-			why += ": " + detail
-		}
 		if res.Verdict != 0 {
 			x.verdict = res.Verdict
 		}
-		r.needClean(x, now, OnlineIneffective, thenRetry, res.withLog(why))
+		r.needClean(x, now, OnlineIneffective, thenRetry, x.whyNotOnline(res))
 	default:
 		r.lookAgainSoon(x, now)
 	}
@@ -325,10 +322,7 @@ func (r *Runtime) monitoredVanishing(x *resource, now time.Duration, found v1.Re
 	case found == offline:
 		r.wentOffline(x, now)
 	case now >= x.patience(found):
-		why := x.failure
-		if why == "" {
-			why = "offline had no effect"
-		}
+		why := cmp.Or(x.failure, plain("offline had no effect"))
 		r.needClean(x, now, OfflineIneffective, thenOffline, why)
 	default:
 		r.lookAgainSoon(x, now)
@@ -337,7 +331,7 @@ func (r *Runtime) monitoredVanishing(x *resource, now time.Duration, found v1.Re
 
 // patience is how long a resource may take to show up or to vanish. A monitor that can't tell gets one interval more to find out.
 func (x *resource) patience(found v1.ResourceState) time.Duration {
-	if found == unknown && x.failure == "" {
+	if found == unknown && x.failure.text == "" {
 		return after(x.deadline, x.limits.monitorInterval)
 	}
 	return x.deadline
@@ -356,14 +350,14 @@ func (r *Runtime) monitoredCleaned(x *resource, now time.Duration, found v1.Reso
 		r.cleanSucceeded(x, now)
 	case found == online && x.typ.GetOperations() == v1.Operations_OPERATIONS_ON_ONLY:
 		// It has recovered. No clean would ever take it offline, and none has to.
-		x.message, x.uncleaned = "", false
+		x.message, x.uncleaned = account{}, false
 		r.becomeOnline(x, now)
 	case recheck:
 		x.phase, x.due = cleaning, now
 	case found == online:
 		r.setState(x, now, online)
-		if x.failure == "" {
-			x.failure = "it is still online after clean"
+		if x.failure.text == "" {
+			x.failure = plain("it is still online after clean")
 		}
 		r.cleanFailed(x, now)
 	case found != offline && !res.TimedOut && x.tries < 3:
@@ -383,7 +377,7 @@ func (r *Runtime) monitoredSteady(x *resource, now time.Duration, found v1.Resou
 	anew := first && x.expect != online || x.recheck && x.state != online
 	if found != unknown {
 		if x.recheck && found == online {
-			x.message = ""
+			x.message = account{}
 		}
 		x.probed, x.recheck, x.tries = true, false, 0
 	}
@@ -417,14 +411,14 @@ func (r *Runtime) foundOnline(x *resource, now time.Duration, first bool) {
 	}
 	switch {
 	case first && x.stopped != "":
-		x.message = "still online after guard stopped everything: " + x.stopped
+		x.message = plain("still online after guard stopped everything: " + x.stopped)
 	case first && x.stale && x.stoppable():
-		x.message = "still online after guard stopped everything"
+		x.message = plain("still online after guard stopped everything")
 	case x.state == online:
 	case first || x.awaited() || x.persistent() || x.config.GetMonitorOnly():
-		x.message = ""
+		x.message = account{}
 	default:
-		x.message = "came online by itself"
+		x.message = plain("came online by itself")
 	}
 	x.stopped = ""
 	x.cameUnasked()
@@ -449,7 +443,7 @@ func (r *Runtime) foundOfflineAtFirst(x *resource, now time.Duration, res Result
 	case x.config.GetMonitorOnly():
 		r.setState(x, now, offline)
 	case x.stopped != "":
-		x.message, x.stopped = x.stopped, ""
+		x.message, x.stopped = plain(x.stopped), ""
 		r.setState(x, now, offline)
 	case x.expect == online:
 		r.setState(x, now, online)
@@ -463,7 +457,7 @@ func (r *Runtime) foundOfflineAtFirst(x *resource, now time.Duration, res Result
 		r.setState(x, now, faulted)
 	case x.leftover:
 		x.leftover = false
-		r.needClean(x, now, OnlineHung, thenOffline, "something may be left of an interrupted start")
+		r.needClean(x, now, OnlineHung, thenOffline, plain("something may be left of an interrupted start"))
 		return
 	default:
 		r.setState(x, now, offline)
@@ -484,19 +478,19 @@ func (r *Runtime) foundOffline(x *resource, now time.Duration, res Result) {
 	case !x.stuck && (x.uncleaned || x.state != online && !(x.persistent() && x.state == unknown)):
 		r.schedule(x, now)
 	case x.want == v1.Want_WANT_OFFLINE, x.stuck:
-		x.message = ""
+		x.message = account{}
 		r.becomeOffline(x, now)
 	case x.unclaimed():
 		x.message = x.detail(res)
 		r.becomeOffline(x, now)
 	case res.Intentional && x.typ.GetIntentionalOffline() && !x.persistent():
-		x.message = cmp.Or(res.Message, "taken offline on purpose, outside of the cluster")
+		x.message = plain(cmp.Or(res.Message, "taken offline on purpose, outside of the cluster"))
 		r.becomeOffline(x, now)
 		x.intentional, x.leftAt = true, x.g.Intent
 	case x.tolerated < x.limits.tolerance:
 		x.tolerated++
 		x.calmSince = now
-		x.note = fmt.Sprintf("%s; tolerated (%d of %d)", x.detail(res), x.tolerated, x.limits.tolerance)
+		x.note = fmt.Sprintf("%s; tolerated (%d of %d)", x.detail(res).text, x.tolerated, x.limits.tolerance)
 		r.schedule(x, now)
 	default:
 		x.verdict = x.judged(res.Verdict)
@@ -510,10 +504,10 @@ func (r *Runtime) foundOffline(x *resource, now time.Duration, res Result) {
 // foundBroken: something of it is there and does not work. That is a fault like an unexpected offline, but it is never
 // taken for offline before it has been cleaned (A4).
 func (r *Runtime) foundBroken(x *resource, now time.Duration, res Result, anew bool) {
-	why := res.withLog(cmp.Or(x.notice, res.Message, "the monitor found it broken"))
+	why := x.finding(res, "the monitor found it broken")
 	switch {
 	case x.config.GetMonitorOnly() && !x.persistent():
-		if x.note = why; anew {
+		if x.note = why.text; anew {
 			r.setState(x, now, unknown)
 		}
 		r.schedule(x, now)
@@ -529,12 +523,12 @@ func (r *Runtime) foundBroken(x *resource, now time.Duration, res Result, anew b
 		x.leftover, x.stopped = false, ""
 		r.needClean(x, now, UnexpectedOffline, after, why)
 	case x.uncleaned, x.state != online, x.unclaimed():
-		x.note = why // as good as a monitor that can't tell
+		x.note = why.text // as good as a monitor that can't tell
 		r.schedule(x, now)
 	case x.tolerated < x.limits.tolerance:
 		x.tolerated++
 		x.calmSince = now
-		x.note = fmt.Sprintf("%s; tolerated (%d of %d)", why, x.tolerated, x.limits.tolerance)
+		x.note = fmt.Sprintf("%s; tolerated (%d of %d)", why.text, x.tolerated, x.limits.tolerance)
 		r.schedule(x, now)
 	default:
 		x.verdict = x.judged(res.Verdict)
@@ -563,18 +557,18 @@ func (r *Runtime) monitorHung(x *resource, now time.Duration, res Result) {
 		r.schedule(x, now)
 	default:
 		x.hung, x.note, x.verdict = 0, "", 0
-		r.fault(x, now, MonitorHung, res.withLog(why))
+		r.fault(x, now, MonitorHung, res.withLog(plain(why)))
 	}
 }
 
 // detail is what is known of why it went offline.
-func (x *resource) detail(res Result) string {
-	return res.withLog(cmp.Or(x.notice, res.Message, "the monitor found it offline"))
+func (x *resource) detail(res Result) account {
+	return x.finding(res, "the monitor found it offline")
 }
 
 func (r *Runtime) becomeOnline(x *resource, now time.Duration) {
 	x.phase, x.restarting, x.attempts = steady, false, 0
-	x.tolerated, x.hung, x.notice, x.failure, x.verdict = 0, 0, "", "", 0
+	x.tolerated, x.hung, x.notice, x.failure, x.verdict = 0, 0, "", account{}, 0
 	x.unable, x.stuck, x.forced = false, false, false
 	x.calmSince = now
 	r.setState(x, now, online)
@@ -595,7 +589,7 @@ func (r *Runtime) wentOffline(x *resource, now time.Duration) {
 func (r *Runtime) becomeOffline(x *resource, now time.Duration) {
 	x.phase, x.restarting, x.attempts = steady, false, 0
 	x.unable, x.stuck, x.uncleaned, x.forced, x.cleanFails = false, false, false, false, 0
-	x.tolerated, x.hung, x.notice, x.failure, x.note = 0, 0, "", "", ""
+	x.tolerated, x.hung, x.notice, x.failure, x.note = 0, 0, "", account{}, ""
 	x.restarts, x.verdict = 0, 0
 	r.setState(x, now, offline)
 	r.schedule(x, now)

@@ -155,7 +155,7 @@ type resource struct {
 	// Of going online, going offline and cleaning.
 	tries      int
 	deadline   time.Duration
-	failure    string
+	failure    account
 	attempts   uint32
 	restarting bool
 	// flushed: the order behind the call under way was flushed.
@@ -193,7 +193,11 @@ type resource struct {
 	restarts, tolerated, hung uint32
 	hungSince, calmSince      time.Duration
 	confidence                int
-	notice                    string
+	// impairment has the parts of the note about a low confidence.
+	impairment account
+	// early is what isEarly has last said.
+	early  bool
+	notice string
 	// timeouts of monitors in a row; doubts: monitors in a row that could not tell.
 	timeouts, doubts uint32
 	// took is how long monitors that end take on average; slow: that is near their limit, and has been told.
@@ -210,9 +214,10 @@ type resource struct {
 	// scattered: the next steady monitor comes early by a share of the interval that differs between resources.
 	scattered bool
 	// message explains the state, note the last monitor if that could not tell.
-	message, note string
-	timedOut      bool
-	changedMs     int64
+	message   account
+	note      string
+	timedOut  bool
+	changedMs int64
 
 	reported                                       *status
 	seen                                           outlook
@@ -225,14 +230,17 @@ type resource struct {
 	ballot uint64
 	// unguarded and attached are those of the last Result.
 	unguarded, attached string
-	// warning, soleCopies and copying are those of the last monitor.
-	warning, soleCopies string
-	copying             bool
-	drill               drillState
+	// warning, copies, space and copying are those of the last monitor.
+	warning string
+	copies  *v1.CopyFacts
+	space   spaceGauge
+	copying bool
+	drill   drillState
 }
 
 // outlook is what other resources of the group can see of a resource.
 type outlook struct {
+	early bool
 	state v1.ResourceState
 	phase phase
 	want  v1.Want
@@ -339,7 +347,7 @@ func (x *resource) mayRun() bool {
 }
 
 func (x *resource) outlook() outlook {
-	return outlook{state: x.state, phase: x.phase, want: x.want, ready: x.ready(), quiet: x.quiet()}
+	return outlook{state: x.state, phase: x.phase, want: x.want, ready: x.ready(), quiet: x.quiet(), early: x.early}
 }
 
 // wantsWatch: the next monitor shall see to it that changes are told. On the way anything is a change that is waited for;

@@ -204,7 +204,7 @@ func (r *Runtime) meet(now time.Duration, g *group, c *v1.Resource) *resource {
 
 // recall takes over what was known of a resource before this runtime met it.
 func (r *Runtime) recall(x *resource, known *v1.ResourceStatus) {
-	x.restarts, x.message, x.changedMs = known.GetRestarts(), known.GetMessage(), known.GetChangedMs()
+	x.restarts, x.message, x.changedMs = known.GetRestarts(), accountOf(known), known.GetChangedMs()
 	switch known.GetState() {
 	case online, faulted:
 		x.state, x.expect = known.GetState(), known.GetState()

@@ -32,9 +32,12 @@ type status struct {
 	unsure           bool
 	intentional      bool
 	untouched        bool
-	message          string
+	message          account
 	warning          string
-	soleCopies       string
+	copies           *v1.CopyFacts
+	space            *v1.FileSpace
+	formats          *v1.DataFormats
+	obstacle         *v1.MigrationObstacle
 	copying          bool
 	undrilled        bool
 	startFailed      bool
@@ -101,35 +104,53 @@ func fit(s string, n int) string {
 	return s[:n]
 }
 
+// renewed keeps the old message unless the new one differs, since statuses are compared by their pointers.
+func renewed[M proto.Message](old, found M) M {
+	if proto.Equal(old, found) {
+		return old
+	}
+	return found
+}
+
+// soleCopies is what older nodes read.
+func (s *status) soleCopies() string {
+	return fit(strings.Join(s.copies.GetSoleVolumes(), ", "), maxMessage)
+}
+
 func (s *status) proto() *v1.ResourceStatus {
 	return &v1.ResourceStatus{
 		State: s.state, Activity: s.activity, UnableToOffline: s.unable, MonitorTimedOut: s.timedOut,
-		Message: s.message, Restarts: s.restarts, ChangedMs: s.changedMs, Confidence: uint32(s.confidence),
+		Message: s.message.text, MessageParts: s.message.parts(),
+		Restarts: s.restarts, ChangedMs: s.changedMs, Confidence: uint32(s.confidence),
 		Verdict: s.verdict, AdminWait: s.adminWait, Intentional: s.intentional, Info: s.info.get(), Attributes: s.attributes.get(),
 		MonitorUnsure: s.unsure, Untouched: s.untouched, MonitorAverageMs: uint32(s.monitors.average),
 		MonitorLongestMs: uint32(s.monitors.longest), Transit: s.transit, Bid: s.bid,
-		Warning: s.warning, Unready: s.unready, Account: s.account, SoleCopies: s.soleCopies, Copying: s.copying,
+		Warning: s.warning, Unready: s.unready, Account: s.account, SoleCopies: s.soleCopies(), Copying: s.copying,
 		Undrilled: s.undrilled, Disks: s.disks.get(), StartFailed: s.startFailed,
+		Copies: s.copies, Space: s.space, Formats: s.formats, MigrationObstacle: s.obstacle,
 	}
 }
 
 // knownAs says whether the committed status is this one. Their times are of different clocks.
 func (s *status) knownAs(k *v1.ResourceStatus) bool {
 	return k.GetState() == s.state && k.GetActivity() == s.activity && k.GetUnableToOffline() == s.unable &&
-		k.GetMonitorTimedOut() == s.timedOut && k.GetMonitorUnsure() == s.unsure && k.GetMessage() == s.message && k.GetRestarts() == s.restarts &&
+		k.GetMonitorTimedOut() == s.timedOut && k.GetMonitorUnsure() == s.unsure &&
+		k.GetMessage() == s.message.text && k.GetRestarts() == s.restarts &&
 		k.GetConfidence() == uint32(s.confidence) && k.GetVerdict() == s.verdict && k.GetAdminWait() == s.adminWait &&
 		k.GetIntentional() == s.intentional && k.GetUntouched() == s.untouched && k.GetTransit() == s.transit &&
 		maps.Equal(k.GetInfo(), s.info.get()) && proto.Equal(k.GetBid(), s.bid) &&
 		maps.Equal(k.GetAttributes(), s.attributes.get()) && maps.Equal(k.GetDisks(), s.disks.get()) &&
 		k.GetWarning() == s.warning && k.GetUnready() == s.unready && k.GetAccount() == s.account &&
-		k.GetSoleCopies() == s.soleCopies && k.GetCopying() == s.copying && k.GetUndrilled() == s.undrilled &&
-		k.GetStartFailed() == s.startFailed &&
+		k.GetSoleCopies() == s.soleCopies() && k.GetCopying() == s.copying && k.GetUndrilled() == s.undrilled &&
+		k.GetStartFailed() == s.startFailed && proto.Equal(k.GetCopies(), s.copies) &&
+		proto.Equal(k.GetSpace(), s.space) && proto.Equal(k.GetFormats(), s.formats) &&
+		proto.Equal(k.GetMigrationObstacle(), s.obstacle) && proto.Equal(k.GetMessageParts(), s.message.parts()) &&
 		k.GetMonitorAverageMs() == uint32(s.monitors.average) && k.GetMonitorLongestMs() == uint32(s.monitors.longest)
 }
 
 func (x *resource) status(mayAct bool) status {
 	s := x.bareStatus(mayAct)
-	s.message = fit(strings.ReplaceAll(s.message, "\n", "; "), maxMessage) // errors that were joined have several lines
+	s.message = s.message.fitted()
 	return s
 }
 
@@ -140,19 +161,23 @@ func (x *resource) bareStatus(mayAct bool) status {
 		confidence: x.confidence, adminWait: x.adminWait, intentional: x.intentional && x.state == offline, info: x.info, attributes: x.kept, monitors: x.monitors,
 		bid: x.bid, unready: x.drill.unready, account: x.drill.account, disks: x.drill.disks, undrilled: x.undrilled(),
 	}
+	s.formats, s.obstacle = x.drill.formats, x.drill.obstacle
 	s.startFailed = x.attempts > 1 && x.state != online
 	if x.state == online {
 		s.warning = x.warning
-		s.soleCopies = x.soleCopies
+		s.copies = x.copies
+		s.space = x.space.told.FileSpace
 		s.copying = x.copying
 	}
 	switch {
 	case x.progress != "":
-		s.message = x.progress
+		s.message = plain(x.progress)
+	case x.note != "" && x.note == x.impairment.text:
+		s.message = x.impairment
 	case x.note != "":
-		s.message = x.note
-	case s.message == "":
-		s.message = x.openNote
+		s.message = plain(x.note)
+	case s.message.text == "":
+		s.message = plain(x.openNote)
 	}
 	if x.phase == steady && (x.state == faulted || x.adminWait != 0) || x.unable {
 		s.verdict = x.verdict
@@ -163,10 +188,10 @@ func (x *resource) bareStatus(mayAct bool) status {
 	s.untouched = s.state == unknown && !x.traces && x.managed()
 	switch {
 	case !x.enabled:
-		s.state, s.message = unknown, "not enabled: neither monitored nor managed"
+		s.state, s.message = unknown, plain("not enabled: neither monitored nor managed")
 		return s
 	case x.problem != "":
-		s.state, s.message = unknown, x.problem
+		s.state, s.message = unknown, plain(x.problem)
 		return s
 	}
 	s.transit = x.inTransit()
@@ -175,7 +200,8 @@ func (x *resource) bareStatus(mayAct bool) status {
 		s.unsure = x.doubts > 1 && !x.timedOut && x.state == online && x.adminWait == 0 // one alone is no news
 		switch {
 		case x.awaited() && !mayAct:
-			s.activity, s.message = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE, "waits for this node's lease"
+			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE
+			s.message = plain("waits for this node's lease")
 		case x.awaited(), x.unreceived(), x.unsent(), x.held:
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING
 		case x.uncleaned && x.state == faulted && x.restartable():
@@ -184,12 +210,12 @@ func (x *resource) bareStatus(mayAct bool) status {
 		case x.want == v1.Want_WANT_ONLINE && x.state == offline:
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE
 			if w := x.waitsFor(mayAct); w != "" {
-				s.message = w
+				s.message = plain(w)
 			}
 		case x.want == v1.Want_WANT_OFFLINE && x.state == online && !x.givenUp():
 			s.activity = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_OFFLINE
 			if p := x.leavesAfter(); p != nil {
-				s.message = "waits for " + p.name + " to go offline"
+				s.message = plain("waits for " + p.name + " to go offline")
 			}
 		}
 	case sending, sent, awaiting:

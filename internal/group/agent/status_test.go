@@ -46,7 +46,7 @@ func TestFit(t *testing.T) {
 // A message is one line of a table, whatever errors have become one.
 func TestMessageIsOneLine(t *testing.T) {
 	x := &resource{enabled: true, problem: errors.Join(errors.New("clean failed"), errors.New("a process is left")).Error()}
-	if got := x.status(true).message; got != "clean failed; a process is left" {
+	if got := x.status(true).message.text; got != "clean failed; a process is left" {
 		t.Errorf("%q", got)
 	}
 }

@@ -29,6 +29,7 @@ func (r *Runtime) settle(now time.Duration) {
 		r.count(x)
 		r.change(x)
 		r.touch(x.g)
+		x.early = x.isEarly()
 		if o := x.outlook(); o != x.seen {
 			x.seen = o
 			r.spread(x)
@@ -193,23 +194,23 @@ func (r *Runtime) turn(x *resource, now time.Duration) {
 		x.uncleaned = false
 		r.breakOff(x, now)
 	case r.sendsNow(x):
-		x.phase, x.sentBy, x.message, x.due = sending, x.g.Intent, "", never
+		x.phase, x.sentBy, x.message, x.due = sending, x.g.Intent, account{}, never
 	case r.receivesNow(x):
-		x.phase, x.receivedBy, x.attempts, x.message, x.due = receiving, x.g.Intent, 0, "", never
+		x.phase, x.receivedBy, x.attempts, x.message, x.due = receiving, x.g.Intent, 0, account{}, never
 	case r.awaitsNow(x):
-		x.phase, x.awaitedBy, x.held, x.message, x.due = awaiting, x.g.Intent, false, "", never
+		x.phase, x.awaitedBy, x.held, x.message, x.due = awaiting, x.g.Intent, false, account{}, never
 	case x.phase == sending && !r.maySend(x), x.phase == receiving && !r.mayStart(x),
 		x.phase == awaiting && !r.mayAwait(x):
 		r.settleDown(x, now)
 	case r.startsNow(x):
-		x.phase, x.attempts, x.restarting, x.message, x.verdict = starting, 0, false, "", 0
+		x.phase, x.attempts, x.restarting, x.message, x.verdict = starting, 0, false, account{}, 0
 		x.due = never
 	case r.stopsNow(x):
 		x.phase, x.restarting, x.stuck, x.remains = stopping, false, false, false
 		if x.pulledBy != "" {
-			x.message = "taken offline: it needs " + x.pulledBy
+			x.message = plain("taken offline: it needs " + x.pulledBy)
 		} else {
-			x.message = ""
+			x.message = account{}
 		}
 		x.due = never
 	case x.phase == starting && (!x.mayRun() || x.want != v1.Want_WANT_ONLINE && !r.mayStart(x)):
@@ -396,7 +397,7 @@ func (r *Runtime) breakOff(x *resource, now time.Duration) {
 	r.settleDown(x, now)
 	x.probed, x.expect, x.leftover, x.tries = false, offline, false, 0
 	x.unable, x.stuck, x.cleanFails, x.recheck = false, false, 0, false
-	x.message, x.note = "", ""
+	x.message, x.note = account{}, ""
 	r.count(x)
 	r.look(x, now)
 }

@@ -229,6 +229,8 @@ type Result struct {
 	Message string
 	// LastWords of the service, and the Log that has the rest, of a call that failed or did not find it online.
 	LastWords, Log string
+	// ExitLine is the last of those words, if a monitor has found that the service has ended without a signal.
+	ExitLine string
 	// KilledAfter, of an offline that had to kill the service, names the limit: "StopWait (30s)".
 	KilledAfter string
 	// Repaired, of a monitor, says which part of the resource it has restarted, and why.
@@ -246,12 +248,17 @@ type Result struct {
 	// Brought, of such a monitor, are the attributes that it has brought from another node, where it was started. They
 	// count until it is offline. An empty value is an attribute that was not set.
 	Brought map[string]string
-	// SoleCopies and Copying, of such a monitor, stand there likewise. See v1.ResourceStatus.
-	SoleCopies string
-	Copying    bool
+	// Copies, Copying and Space, of such a monitor, stand there likewise. See v1.ResourceStatus.
+	Copies  *v1.CopyFacts
+	Space   *v1.FileSpace
+	Copying bool
 	// Unready, of a drill, is what the node lacks for a migration, wherever the resource runs. Account is the user that
 	// it runs as there, with its uid.
 	Unready, Account string
+	// Obstacle goes with Unready.
+	Obstacle *v1.MigrationObstacle
+	// Formats, of a drill, are compared between nodes.
+	Formats *v1.DataFormats
 	// Disks, of a drill, identifies what stands at the paths of a guest's disks.
 	Disks map[string]string
 	// Wait so long after online or offline before the first monitor.

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 )
 
@@ -85,7 +86,7 @@ type weigher func(ctx context.Context, h *Host, c agent.Call, ask Question) erro
 func LineWith(pattern *regexp.Regexp, text string) string {
 	for line := range strings.Lines(text) {
 		if pattern.MatchString(line) {
-			return LastLines(Printable([]byte(line)))
+			return LastLines(printable.Output([]byte(line)))
 		}
 	}
 	return ""

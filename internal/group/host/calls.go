@@ -164,6 +164,9 @@ func (h *Host) CarryOut(ctx context.Context, c agent.Call) agent.Result {
 	if r.Err != "" || c.Entry == agent.Monitor && r.State != v1.ResourceState_RESOURCE_STATE_ONLINE {
 		if p := h.Place(KeyOf(c)); !Missing(p.LogFile()) {
 			r.LastWords, r.Log = LastLines(p.LogTail()), p.LogFile()
+			if r.Err == "" {
+				r.ExitLine = p.exitLine()
+			}
 		}
 	}
 	switch {

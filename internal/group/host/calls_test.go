@@ -29,8 +29,7 @@ func TestStuckCall(t *testing.T) {
 			t.Fatalf("%+v", res)
 		}
 	}
-	if res := r.call(agent.Call{Type: "Stuck", Resource: "other", Entry: agent.Monitor,
-		Timeout: time.Second}); res.Err != "" {
+	if res := r.call(agent.Call{Type: "Stuck", Resource: "other", Entry: agent.Monitor}); res.Err != "" {
 		t.Fatalf("%+v", res)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
@@ -31,7 +32,9 @@ type Findings struct {
 	Found []UsedPath
 	// See agent.Result.
 	Unready, Account string
+	Obstacle         *v1.MigrationObstacle
 	Disks            map[string]string
+	formats          *v1.DataFormats
 }
 
 func (d *Findings) OK(format string, args ...any) {
@@ -59,6 +62,21 @@ func (d *Findings) Fails(format string, args ...any) {
 // Unchecked notes what can't be known before a start, so that a drill that passes claims no more than it knows.
 func (d *Findings) Unchecked(format string, args ...any) {
 	d.unchecked = appendNew(d.unchecked, "not checked: "+fmt.Sprintf(format, args...))
+}
+
+// Format notes that of the resource's data, and those that this node's programs can run. Either may be unknown. The
+// cluster compares them, since a standby does not see the data.
+func (d *Findings) Format(found string, supported []string) {
+	const longest = 64 // it comes from a file, and goes into the log
+	found = strings.ToValidUTF8(found[:min(len(found), longest)], "")
+	slices.Sort(supported)
+	d.formats = &v1.DataFormats{Found: found, Supported: slices.Compact(supported)}
+}
+
+// FormatUpTo is [Findings.Format] for a program that also runs the data of its lower versions.
+func (d *Findings) FormatUpTo(found, newest string) {
+	d.Format(found, []string{newest})
+	d.formats.RunsOlder = true
 }
 
 func appendNew(list []string, text string) []string {
@@ -134,7 +152,7 @@ func (k *Kind) runDrill(ctx context.Context, h *Host, c agent.Call) agent.Result
 	}
 	return agent.Result{
 		Err: strings.Join(d.Bad, "; "), Output: strings.Join(append(d.good, d.unchecked...), "\n"),
-		Unready: d.Unready, Account: d.Account, Disks: d.Disks,
+		Unready: d.Unready, Obstacle: d.Obstacle, Account: d.Account, Disks: d.Disks, Formats: d.formats,
 	}
 }
 

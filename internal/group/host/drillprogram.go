@@ -74,6 +74,7 @@ func (d *Findings) follow(what string, in Invocation, depth int) {
 	first := interpreterOf(program)
 	if first == nil {
 		d.Found = append(d.Found, UsedPath{program, unix.X_OK})
+		d.libraries(what, program, in)
 	} else {
 		d.Found = append(d.Found, UsedPath{program, unix.X_OK | unix.R_OK})
 		by := in

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"os/user"
-	"regexp"
 	"strconv"
 	"strings"
 	"syscall"
@@ -272,17 +271,14 @@ func (o Outcome) Failure(l Launch) error {
 	if said := LastLines(o.Output); said != "" {
 		msg += ": " + said
 	}
-	return errors.New(msg)
+	return &ExitError{Status: o.Status, Output: o.Output, message: msg}
 }
 
-// Printable is what a program printed without what only a terminal understands.
-func Printable(b []byte) string {
-	return strings.TrimSpace(strings.ToValidUTF8(strings.Map(func(r rune) rune {
-		if r < ' ' && r != '\n' && r != '\t' {
-			return -1
-		}
-		return r
-	}, string(terminalCodes.ReplaceAll(b, nil))), "?"))
+// An ExitError is the failure of a program that has run.
+type ExitError struct {
+	Status  int
+	Output  string
+	message string
 }
 
-var terminalCodes = regexp.MustCompile("\x1b\\[[0-9;?]*[ -/]*[@-~]")
+func (e *ExitError) Error() string { return e.message }

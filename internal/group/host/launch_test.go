@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 )
 
 // Messages stand in tables: however much a program prints, they are one line, and have the last thing that it said.
@@ -23,7 +25,7 @@ func TestWhatProgramsSayLast(t *testing.T) {
 			"no space left"},
 		{"why\n" + long, "… " + long[len(long)-300:]},
 	} {
-		if got := LastLines(Printable([]byte(c.printed))); got != c.want {
+		if got := LastLines(printable.Output([]byte(c.printed))); got != c.want {
 			t.Errorf("%q became %q, not %q", c.printed, got, c.want)
 		}
 	}

@@ -2,6 +2,7 @@ package host_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -53,10 +54,17 @@ func TestProgram(t *testing.T) {
 			t.Fatalf("%+v", got)
 		}
 		gone("it has ended")
-		if got = run(background, 300*time.Millisecond, agenttest.WriteProgram(t,
-			child+`echo begun; wait`)); got != (host.ProgramResult{Status: -1,
-			Message: "it took longer than 300ms and was killed: begun"}) {
-			t.Fatalf("%+v", got)
+		for limit := 300 * time.Millisecond; ; limit *= 2 {
+			got = run(background, limit, agenttest.WriteProgram(t, child+`echo begun; wait`))
+			killed := host.ProgramResult{Status: -1}
+			killed.Message = fmt.Sprintf("it took longer than %v and was killed", limit)
+			if got == killed && limit < time.Minute {
+				continue // before it had a child, which shows nothing
+			}
+			if killed.Message += ": begun"; got != killed {
+				t.Fatalf("%+v", got)
+			}
+			break
 		}
 		gone("it was too slow")
 		if err := os.Remove(pid); err != nil {

@@ -85,3 +85,14 @@ func StoppedWithin(attribute string, patience time.Duration, killed bool, err er
 	}
 	return agent.Result{}
 }
+
+// exitLine is what the service printed last, if its main process has ended and no signal is known to be the cause.
+func (p Place) exitLine() string {
+	main := p.Record().Main
+	status, known := p.Host.Watcher.ExitOf(main)
+	if main.Pid == 0 || main.Alive() || known && status.Signaled() {
+		return ""
+	}
+	tail := strings.TrimSpace(p.LogTail())
+	return LastLines(tail[strings.LastIndexByte(tail, '\n')+1:])
+}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 )
 
 // Services write to their logs directly, not through a pipe: they must outlive the engine.
@@ -85,7 +87,7 @@ func (p Place) LogTail() string {
 	if _, run, found := CutLast(text, StartMark); found {
 		_, text, _ = strings.Cut(run, "\n")
 	}
-	return Printable([]byte(text))
+	return printable.Output([]byte(text))
 }
 
 // lastBytes of a file, as far as they can be read.

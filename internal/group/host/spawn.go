@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 )
 
 const (
@@ -261,4 +263,4 @@ func (t *TailBuffer) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (t *TailBuffer) String() string { return Printable(t.b[max(0, len(t.b)-t.Size):]) }
+func (t *TailBuffer) String() string { return printable.Output(t.b[max(0, len(t.b)-t.Size):]) }

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
 // checkPlan holds a plan against P1, P2 and P5, by the state that it was made
@@ -15,10 +16,10 @@ import (
 func checkPlan(s *statepb.State, p *statepb.Plan) error {
 	for _, o := range p.GetOrders() {
 		g, gs := s.Groups[o.Group], s.GroupStatus[o.Group]
-		if g.Frozen && (o.Want != wantOffline || !state.ShutsDown(s, o.Node)) {
+		if g.Frozen && (o.Want != model.WantOffline || !state.ShutsDown(s, o.Node)) {
 			return fmt.Errorf("P5: an order of the frozen group %s", o.Group)
 		}
-		if o.Want != wantOnline || gs.Nodes[o.Node].GetWant() == wantOnline {
+		if o.Want != model.WantOnline || gs.Nodes[o.Node].GetWant() == model.WantOnline {
 			continue
 		}
 		if s.Nodes[o.Node].GetFrozen() && len(gs.Nodes[o.Node].GetResources()) == 0 {
@@ -28,8 +29,10 @@ func checkPlan(s *statepb.State, p *statepb.Plan) error {
 			return fmt.Errorf("P8: %s is ordered online on %s: %s", o.Group, o.Node, why)
 		}
 		for n, on := range gs.Nodes {
-			if n != o.Node && state.InstanceAt(g, n) == state.InstanceAt(g, o.Node) && !on.Vouched && (s.NodeStatus[n].GetFence() != nil || !on.Probed || !state.Settled(s, g, on)) {
-				return fmt.Errorf("P2: %s is ordered online on %s while %s is not clear of it: %v; %v", o.Group, o.Node, n, gs, p)
+			if n != o.Node && state.InstanceAt(g, n) == state.InstanceAt(g, o.Node) && !on.Vouched &&
+				(s.NodeStatus[n].GetFence() != nil || !on.Probed || !state.Settled(s, g, on)) {
+				return fmt.Errorf("P2: %s is ordered online on %s while %s is not clear of it: %v; %v",
+					o.Group, o.Node, n, gs, p)
 			}
 		}
 	}
@@ -74,7 +77,7 @@ func brokenDependency(s *statepb.State, p *statepb.Plan, o *statepb.Order) strin
 				v1.GroupDependency_GLOBAL: true, v1.GroupDependency_REMOTE: n != o.Node,
 				v1.GroupDependency_SITE: s.Nodes[n].Site != "" && s.Nodes[n].Site == s.Nodes[o.Node].Site,
 			}[d.Location]
-			found = found || there && want == wantOnline && state.MemberOf(s, n) != nil
+			found = found || there && want == model.WantOnline && state.MemberOf(s, n) != nil
 		}
 		if found == (d.Category == v1.GroupDependency_OFFLINE) {
 			return d.String()
@@ -85,12 +88,12 @@ func brokenDependency(s *statepb.State, p *statepb.Plan, o *statepb.Order) strin
 
 // checkState holds a state that a plan was applied to against P1, and against S9, on which the planner relies.
 func checkState(s *statepb.State) error {
-	p := newPass(s, Env{})
-	for _, gr := range p.groups {
-		for _, w := range gr.instances {
-			for _, sp := range w.spots {
-				if gr.study(sp); sp.on.GetAtRest() && !reflect.DeepEqual(sp.facts, nothing) {
-					return fmt.Errorf("S9: %s counts as at rest on %s: %v", gr.g.Name, sp.node, sp.on)
+	p := model.NewPass(s, Env{})
+	for _, gr := range p.Groups {
+		for _, w := range gr.Instances {
+			for _, sp := range w.Spots {
+				if gr.Study(sp); sp.On.GetAtRest() && !reflect.DeepEqual(sp.Facts, model.Nothing) {
+					return fmt.Errorf("S9: %s counts as at rest on %s: %v", gr.Config.Name, sp.Node, sp.On)
 				}
 			}
 		}
@@ -98,7 +101,7 @@ func checkState(s *statepb.State) error {
 	for name, gs := range s.GroupStatus {
 		online := map[string][]string{}
 		for n, on := range gs.Nodes {
-			if key := state.InstanceAt(s.Groups[name], n); on.Want == wantOnline {
+			if key := state.InstanceAt(s.Groups[name], n); on.Want == model.WantOnline {
 				online[key] = append(online[key], n)
 			}
 		}
@@ -128,9 +131,12 @@ func checkOrders(s *statepb.State, p *statepb.Plan) error {
 				child := g.Resources[i]
 				t := s.Types[child.Type]
 				byHand := s.GroupStatus[o.Group].Nodes[o.Node].GetResources()[r.Name].GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE
-				if want(r.Name) == wantOnline && want(c) == wantOffline && !byHand && t.GetOperations() != v1.Operations_OPERATIONS_NONE &&
-					state.Enabled(r) && state.Enabled(child) && (t.FaultPropagation == nil || *t.FaultPropagation) && (g.FaultPropagation == nil || *g.FaultPropagation) {
-					return fmt.Errorf("%s of %s is wanted online on %s, and %s, which it requires, offline: %v from %v", r.Name, o.Group, o.Node, c, p, s.GroupStatus[o.Group])
+				if want(r.Name) == model.WantOnline && want(c) == model.WantOffline && !byHand &&
+					t.GetOperations() != v1.Operations_OPERATIONS_NONE &&
+					state.Enabled(r) && state.Enabled(child) && (t.FaultPropagation == nil || *t.FaultPropagation) &&
+					(g.FaultPropagation == nil || *g.FaultPropagation) {
+					return fmt.Errorf("%s of %s is wanted online on %s, and %s, which it requires, offline: %v from %v",
+						r.Name, o.Group, o.Node, c, p, s.GroupStatus[o.Group])
 				}
 			}
 		}
@@ -149,12 +155,14 @@ func checkRoom(s *statepb.State, p *statepb.Plan) error {
 		return s.GroupStatus[group].GetNodes()[node].GetWant()
 	}
 	for _, o := range p.GetOrders() {
-		if o.Want != wantOnline || s.GroupStatus[o.Group].Nodes[o.Node].GetWant() == wantOnline || busy(s.GroupStatus[o.Group].Nodes[o.Node]) {
+		if o.Want != model.WantOnline || s.GroupStatus[o.Group].Nodes[o.Node].GetWant() == model.WantOnline ||
+			busy(s.GroupStatus[o.Group].Nodes[o.Node]) {
 			continue
 		}
 		load, need := map[string]int64{}, map[string]int64{}
 		for name, g := range s.Groups {
-			if on := s.GroupStatus[name].GetNodes()[o.Node]; on != nil && (wanted(name, o.Node) == wantOnline || busy(on)) {
+			if on := s.GroupStatus[name].GetNodes()[o.Node]; on != nil && (wanted(name, o.Node) == model.WantOnline ||
+				busy(on)) {
 				for dim, n := range g.Load {
 					load[dim] += n
 				}
@@ -166,13 +174,16 @@ func checkRoom(s *statepb.State, p *statepb.Plan) error {
 		n := s.Nodes[o.Node]
 		for dim := range s.Groups[o.Group].Load {
 			limit, bounded := n.Capacity[dim]
-			if _, measured := s.NodeStatus[o.Node].GetDynamicLoad()[dim]; bounded && !measured && load[dim] > limit-n.ReservedCapacity[dim] {
-				return fmt.Errorf("P9: %s is ordered to %s, where groups then take %d of %s %d", o.Group, o.Node, load[dim], dim, limit)
+			if _, measured := s.NodeStatus[o.Node].GetDynamicLoad()[dim]; bounded && !measured &&
+				load[dim] > limit-n.ReservedCapacity[dim] {
+				return fmt.Errorf("P9: %s is ordered to %s, where groups then take %d of %s %d",
+					o.Group, o.Node, load[dim], dim, limit)
 			}
 		}
 		for l := range s.Groups[o.Group].Prerequisites {
 			if need[l] > n.Limits[l] {
-				return fmt.Errorf("P9: %s is ordered to %s, where groups then need %d of %s %d", o.Group, o.Node, need[l], l, n.Limits[l])
+				return fmt.Errorf("P9: %s is ordered to %s, where groups then need %d of %s %d",
+					o.Group, o.Node, need[l], l, n.Limits[l])
 			}
 		}
 	}
@@ -182,7 +193,7 @@ func checkRoom(s *statepb.State, p *statepb.Plan) error {
 // busy: something of the group runs there, or may.
 func busy(on *statepb.GroupOnNode) bool {
 	for _, st := range on.GetResources() {
-		if st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE || !idle(st) || st.GetUnableToOffline() {
+		if st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE || !model.Idle(st) || st.GetUnableToOffline() {
 			return true
 		}
 	}

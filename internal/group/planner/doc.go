@@ -3,30 +3,30 @@
 // programs are run, how far the operations of administrators are, and why.
 //
 // [Plan] is a pure function of the replicated state. The leader calls it each
-// time State.plan_revision has moved, or the cluster's clock has reached what it returned last, and proposes what it returns;
-// apply (package state) numbers orders, decisions, events and triggers, or
-// refuses the whole plan when the state has moved on, and then it is planned
-// again. All memory is in the state: each instance of a group has a notebook ([statepb.Instance]), replaced by
-// GroupChange, and whatever takes several steps is written there, so that any leader goes on with it. [Explain],
-// [Forecast] and [Simulate] run the same function on copies.
+// time State.plan_revision has moved, or the cluster's clock has reached what it returned last, and proposes what it
+// returns; apply (package state) numbers orders, decisions, events and triggers, or refuses the whole plan when the
+// state has moved on, and then it is planned again. All memory is in the state: each instance of a group has a notebook
+// ([statepb.Instance]), replaced by GroupChange, and whatever takes several steps is written there, so that any leader
+// goes on with it. [Explain], [Forecast] and [Simulate] run the same function on copies.
 //
 // A failover group has one instance, a parallel group one on each node, a
-// hybrid group one in each zone. A [group] is a group during one pass, a [work]
-// one of its instances, a [spot] one instance on one node. Everything below the level of the group is
+// hybrid group one in each zone. A [model.Group] is a group during one pass, a [model.Instance]
+// one of its instances, a [model.Spot] one instance on one node. Everything below the level of the group is
 // decided per instance, of the nodes of that instance only: an instance that
 // fails, moves or waits concerns no other one. Operations are on groups and are
 // carried out by the instances that they concern (opparts.go).
 //
-// A pass has three phases, each of which goes through all groups in one order ([pass.inOrder]): those that may
+// A pass has three phases, each of which goes through all groups in one order ([model.Pass.inOrder]): those that may
 // displace others first, children before their parents.
 //
 //	review   what runs where, what is broken, and what goes offline because of that (review.go)
 //	act      operations, and places for what shall be online and is not (operations.go, place.go, moves.go)
-//	finish   what is still without a place says why, as all the others stand by then; everything is written down (orders.go)
+//	finish   what is still without a place says why, as all the others stand by then; everything is written down
 //
-// There is one place where an instance is ordered online ([work.bring], by way of [work.arrive]), one where it is ordered
-// offline ([work.goOff], by way of [work.takeOff]), and one where a node is judged ([work.reject]). What instances take of
-// their nodes is added up in one [ledger], in which those that are placed later in a pass see those before them.
+// There is one place where an instance is ordered online ([orders.Bring], by way of [arrive]), one where it is ordered
+// offline ([orders.GoOff], by way of [orders.TakeOff]), and one where a node is judged ([placement.Reject]). What
+// instances take of their nodes is added up in one [room.Ledger], in which those that are placed later in a pass see
+// those before them.
 //
 // What the planner relies on:
 //
@@ -65,21 +65,15 @@
 //	    way, are more than the node has to give
 //	P10 a leader group is ordered to a node where it does not lead only by a ballot that opened when all nodes were
 //	    clear of it. Unless a person accepts the loss, that node has the newest data of all bids, and the bids are
-//	    enough for the promise of the group's replication (lead.go, tally.go)
+//	    enough for the promise of the group's replication (packages election and ballot)
 //	P11 while the record of a leader names holders, each commit that it has acknowledged is on one of them; no two
-//	    promotions are ordered with the same generation (leadrecord.go)
+//	    promotions are ordered with the same generation (package ballot)
 //	P12 a global group is ordered to start only while this site has its ticket, and is stopped while another has it
 //	    (global.go)
 //	P13 startsAfter delays a start or a stop only while agents are at work on the other group, and prefersNodeOf only
 //	    ranks nodes: neither keeps a group down, takes one offline, or brings one to a node that is not eligible
 //	    (hints.go)
 //
-// One file per concern: model.go and facts.go (groups, instances, and what is
-// known of them on each node), attributes.go (what unset attributes stand for),
-// review.go (what goes offline), faults.go (what a fault takes down), verdicts.go (what follows from a fault, and how
-// faults end), holds.go (what keeps the planner from acting), place.go (places), placement.go (which node may), rank.go
-// (which node is best), ledger.go (what nodes have to give), moves.go (failback, evacuation, room), triggers.go,
-// migrate.go, handover.go and departures.go (moves of what goes on running), seek.go (moves by other hands),
-// operations.go, opparts.go, resourceops.go and nodes.go (what administrators asked for), depends.go (groups that
-// depend on each other), drag.go (groups that move together), orders.go and planner.go (the pass, and how it is all written down).
+// Each of its parts imports only those before it: model, placement, orders, election, refusal and migration. This
+// package has the phases of a pass, and the explanations and simulations.
 package planner

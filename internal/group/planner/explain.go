@@ -8,6 +8,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/orders"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/placement"
 )
 
 // explainDecisions is how many of a group's decisions an explanation has.
@@ -24,7 +27,7 @@ func Explain(s *statepb.State, env Env, group string) *v1.ExplainGroupResponse {
 	if gr == nil {
 		return nil
 	}
-	resp := &v1.ExplainGroupResponse{Group: group, Summary: gr.summary()}
+	resp := &v1.ExplainGroupResponse{Group: group, Summary: groupSummary(gr)}
 	all := s.GetDecisions()
 	for i := len(all) - 1; i >= 0 && len(resp.Decisions) < explainDecisions; i-- {
 		if all[i].GetGroup() == group {
@@ -32,29 +35,29 @@ func Explain(s *statepb.State, env Env, group string) *v1.ExplainGroupResponse {
 		}
 	}
 	var homes []string
-	for _, w := range gr.instances {
-		h := w.home()
-		for _, r := range w.reasons(resp.Decisions) {
+	for _, w := range gr.Instances {
+		h := w.Home()
+		for _, r := range reasons(w, resp.Decisions) {
 			if !slices.Contains(resp.Reasons, r) {
 				resp.Reasons = append(resp.Reasons, r)
 			}
 		}
-		for _, sp := range w.spots {
+		for _, sp := range w.Spots {
 			if sp == h {
 				continue
 			}
-			if why := w.whyNotThere(sp, h); why != "" {
-				resp.NotThere = append(resp.NotThere, &v1.Rejection{Node: sp.node, Reason: why})
+			if why := whyNotThere(w, sp, h); why != "" {
+				resp.NotThere = append(resp.NotThere, &v1.Rejection{Node: sp.Node, Reason: why})
 			}
 		}
-		if h != nil && h.member {
-			homes = append(homes, h.node)
+		if h != nil && h.Member {
+			homes = append(homes, h.Node)
 		}
 	}
-	if why := gr.takeover(); why != "" && len(homes) > 0 {
+	if why := takeover(gr); why != "" && len(homes) > 0 {
 		resp.WhatIf = append(resp.WhatIf, why)
 	}
-	if len(homes) > 0 && !gr.g.GetParallel() { // a parallel instance goes nowhere else
+	if len(homes) > 0 && !gr.Config.GetParallel() { // a parallel instance goes nowhere else
 		for _, node := range homes[:min(len(homes), explainWhatIfs)] {
 			resp.WhatIf = append(resp.WhatIf, whatIf(s, env, group, node))
 		}
@@ -63,77 +66,67 @@ func Explain(s *statepb.State, env Env, group string) *v1.ExplainGroupResponse {
 }
 
 // takeover says what the group waits for when its node is lost, beyond time; empty: nothing.
-func (gr *group) takeover() string {
-	need := state.Requirement(gr.s.GetTypes(), gr.g)
+func takeover(gr *model.Group) string {
+	need := state.Requirement(gr.State.GetTypes(), gr.Config)
 	if state.Suffices(need, statepb.Proof_PROOF_TIME) {
 		return ""
 	}
 	why := "as its configuration says"
-	if r := state.SharesData(gr.s.GetTypes(), gr.g); r != nil && gr.g.GetTakeover() == v1.Takeover_TAKEOVER_UNSPECIFIED {
-		why = fmt.Sprintf("since %s writes data that other nodes can reach, and a machine that was merely paused could do so later", r.GetName())
+	if r := state.SharesData(gr.State.GetTypes(), gr.Config); r != nil &&
+		gr.Config.GetTakeover() == v1.Takeover_TAKEOVER_UNSPECIFIED {
+		why = fmt.Sprintf("since %s writes data that other nodes can reach, and a machine that was merely paused "+
+			"could do so later", r.GetName())
 	}
-	return fmt.Sprintf("if its node is lost: %s starts elsewhere once that node is proven to be off (takeover: %s), %s", gr.g.GetName(), takeoverWord(need), why)
-}
-
-func takeoverWord(t v1.Takeover) string {
-	return strings.ToLower(strings.TrimPrefix(t.String(), "TAKEOVER_"))
+	return fmt.Sprintf("if its node is lost: %s starts elsewhere once that node is proven to be off (takeover: %s), %s",
+		gr.Config.GetName(), model.TakeoverWord(need), why)
 }
 
 // whyNotThere is what keeps the instance from a node; empty: only what keeps it offline altogether.
-func (w *work) whyNotThere(sp, h *spot) string {
-	if no := w.reject(sp, false); no != nil {
-		return no.text()
+func whyNotThere(w *model.Instance, sp, h *model.Spot) string {
+	if no := placement.Reject(w, sp, false); no != nil {
+		return no.Text()
 	}
 	if h == nil {
 		return ""
 	}
-	if sp == w.goesHome(h) {
-		if why := w.keptAway(h, sp); why != "" {
-			return fmt.Sprintf("%s goes home to %s by itself once it can: %s", w.g.GetName(), sp.node, why)
+	if sp == goesHome(w, h) {
+		if why := placement.KeptAway(w, h, sp); why != "" {
+			return fmt.Sprintf("%s goes home to %s by itself once it can: %s", w.Config.GetName(), sp.Node, why)
 		}
 	}
-	return fmt.Sprintf("%s could run %s: it is wanted online on %s", sp.node, w.g.GetName(), h.node)
+	return fmt.Sprintf("%s could run %s: it is wanted online on %s", sp.Node, w.Config.GetName(), h.Node)
 }
 
 // look gathers what is known of a group, to be read only.
-func look(s *statepb.State, env Env, name string) *group {
-	for _, gr := range lookAll(s, env).groups {
-		if gr.g.GetName() == name {
+func look(s *statepb.State, env Env, name string) *model.Group {
+	for _, gr := range model.LookAll(s, env).Groups {
+		if gr.Config.GetName() == name {
 			return gr
 		}
 	}
 	return nil
 }
 
-// lookAll gathers what is known of all groups, to be read only.
-func lookAll(s *statepb.State, env Env) *pass {
-	p := newPass(s, env)
-	p.sortOperations()
-	p.findLeaving()
-	p.openLedger()
-	return p
-}
-
-// summary is one sentence on where the group is.
-func (gr *group) summary() string {
+// groupSummary is one sentence on where the group is.
+func groupSummary(gr *model.Group) string {
 	frozen := ""
-	if gr.frozen() != "" {
+	if gr.Frozen() != "" {
 		frozen = "; it is frozen, so nothing is done with it"
 	}
-	if len(gr.instances) == 1 {
-		return gr.instances[0].summary() + frozen
+	if len(gr.Instances) == 1 {
+		return summary(gr.Instances[0]) + frozen
 	}
 	var online, other []string
-	for _, w := range gr.instances {
-		if h := w.home(); h != nil && h.member && w.complete(h) {
-			online = append(online, h.node)
-		} else if w.home() != nil || w.hasMember() {
-			other = append(other, w.title()+": "+w.summary())
+	for _, w := range gr.Instances {
+		if h := w.Home(); h != nil && h.Member && w.Complete(h) {
+			online = append(online, h.Node)
+		} else if w.Home() != nil || orders.HasMember(w) {
+			other = append(other, w.Title()+": "+summary(w))
 		}
 	}
-	said := gr.g.GetName() + " is online nowhere"
+	said := gr.Config.GetName() + " is online nowhere"
 	if len(online) > 0 {
-		said = gr.g.GetName() + " is online on " + list(online)
+		said = gr.Config.GetName() + " is online on " + model.List(online)
 	}
 	if len(other) > 0 {
 		said += "; " + atMost(other)
@@ -142,78 +135,78 @@ func (gr *group) summary() string {
 }
 
 // summary is one sentence on where the instance is.
-func (w *work) summary() string {
-	g, h := w.g.GetName(), w.home()
+func summary(w *model.Instance) string {
+	g, h := w.Config.GetName(), w.Home()
 	switch {
-	case h != nil && (!h.member || h.fence != nil):
-		return w.notClear(h) + ", and " + g + " ran there"
-	case h != nil && h.takes(send):
-		return fmt.Sprintf("%s is migrating from %s to %s", g, h.node, h.migration().GetPeer())
-	case h != nil && w.complete(h):
-		return g + " is online on " + h.node
-	case h != nil && w.leftAlone(h):
-		return fmt.Sprintf("%s is not whole on %s%s", g, h.node, w.missing(h))
+	case h != nil && (!h.Member || h.Fence != nil):
+		return w.NotClear(h) + ", and " + g + " ran there"
+	case h != nil && h.Takes(model.Send):
+		return fmt.Sprintf("%s is migrating from %s to %s", g, h.Node, h.Migration().GetPeer())
+	case h != nil && w.Complete(h):
+		return g + " is online on " + h.Node
+	case h != nil && leftAlone(w, h):
+		return fmt.Sprintf("%s is not whole on %s%s", g, h.Node, missing(w, h))
 	case h != nil:
-		return g + " is being brought online on " + h.node + w.missing(h)
+		return g + " is being brought online on " + h.Node + missing(w, h)
 	}
-	for _, sp := range w.spots {
-		if sp.member && len(sp.online) > 0 {
-			return fmt.Sprintf("%s running on %s, where %s is not wanted online", w.areNames(sp.online), sp.node, g)
+	for _, sp := range w.Spots {
+		if sp.Member && len(sp.Online) > 0 {
+			return fmt.Sprintf("%s running on %s, where %s is not wanted online", w.AreNames(sp.Online), sp.Node, g)
 		}
 	}
-	for _, sp := range w.spots {
-		if w.untold(sp) != "" {
-			return fmt.Sprintf("nobody can tell whether %s runs on %s", g, sp.node)
+	for _, sp := range w.Spots {
+		if w.Untold(sp) != "" {
+			return fmt.Sprintf("nobody can tell whether %s runs on %s", g, sp.Node)
 		}
 	}
-	if w.book.IntentOnline {
+	if w.Book.IntentOnline {
 		return g + " should be online, and is offline everywhere"
 	}
 	return g + " is offline"
 }
 
 // leftAlone: nothing is going to start what is missing there.
-func (w *work) leftAlone(h *spot) bool {
-	return w.frozen() != "" || len(h.waiting) > 0 || w.inMaintenance(h)
+func leftAlone(w *model.Instance, h *model.Spot) bool {
+	return w.Frozen() != "" || len(h.Waiting) > 0 || inMaintenance(w, h)
 }
 
-func (w *work) missing(h *spot) string {
+func missing(w *model.Instance, h *model.Spot) string {
 	var at []int
-	for i := range w.res {
-		if w.expected(h, i) && w.status(h, i).GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE {
+	for i := range w.Resources {
+		if w.Expected(h, i) && w.Status(h, i).GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE {
 			at = append(at, i)
 		}
 	}
 	if len(at) == 0 {
 		return ""
 	}
-	if w.leftAlone(h) {
-		return ": " + w.areNames(at) + " not online"
+	if leftAlone(w, h) {
+		return ": " + w.AreNames(at) + " not online"
 	}
-	return ": " + w.areNames(at) + " not online yet"
+	return ": " + w.AreNames(at) + " not online yet"
 }
 
 // reasons of the place that the instance has, or of its having none.
-func (w *work) reasons(latest []*v1.Decision) []string {
-	h := w.home()
+func reasons(w *model.Instance, latest []*v1.Decision) []string {
+	h := w.Home()
 	if h == nil {
-		why := whyOffline(w.g, w.book)
-		if !w.env.Seeded && !w.book.GetHeldOffline() { // no plan is made meanwhile, so the notebook is out of date
+		why := whyOffline(w.Config, w.Book)
+		if !w.Env.Seeded && !w.Book.GetHeldOffline() { // no plan is made meanwhile, so the notebook is out of date
 			why = notSeeded
 		}
-		if t := w.title(); t != "" {
+		if t := w.Title(); t != "" {
 			why = t + ": " + why
 		}
 		return []string{why}
 	}
 	var out []string
-	for _, why := range []string{w.hold(), w.book.Waiting} {
+	for _, why := range []string{hold(w), w.Book.Waiting} {
 		if why != "" && !slices.Contains(out, why) {
 			out = append(out, why)
 		}
 	}
 	i := slices.IndexFunc(latest, func(d *v1.Decision) bool {
-		return d.GetNode() == h.node && strings.HasPrefix(d.GetAction(), "online "+w.g.GetName()+" ")
+		return d.GetNode() == h.Node && strings.HasPrefix(d.GetAction(), "online "+w.Config.GetName()+" ")
 	})
 	if i >= 0 {
 		out = append(out, latest[i].GetReasons()...)
@@ -249,11 +242,15 @@ func whatIf(s *statepb.State, env Env, group, node string) string {
 		}
 		if g.GetLoss() != "" {
 			return fmt.Sprintf("if %s fails: %s goes to %s%s, and may lack %s",
-				node, group, g.GetAfter(), unlessVetoed(s.GetGroups()[group]), g.GetLoss())
+				node, group, g.GetAfter(), orders.UnlessVetoed(s.GetGroups()[group]), g.GetLoss())
 		}
 		if g.GetAfter() != "" {
-			return fmt.Sprintf("if %s fails: %s goes to %s%s%s",
-				node, group, g.GetAfter(), unlessVetoed(s.GetGroups()[group]), failsWith(s, node))
+			text := fmt.Sprintf("if %s fails: %s goes to %s", node, group, g.GetAfter())
+			text += orders.UnlessVetoed(s.GetGroups()[group])
+			if lost := failsWith(s, node); lost != "" {
+				text += "; but " + lost
+			}
+			return text
 		}
 		return fmt.Sprintf("if %s fails: %s stays offline: %s", node, group, g.GetReason())
 	}

@@ -1,52 +1,39 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/orders"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/placement"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/refusal"
 )
 
 // Global groups start only with their ticket (P12). Package node/sites takes, confirms and releases it.
 
-// refuseWithoutTicket says why an operation can't bring the group online at this site; empty: it can, or it may wait.
-func (w *work) refuseWithoutTicket() string {
-	if w.permit.Awaited {
-		return ""
-	}
-	return w.permit.Lacks
-}
-
 // wantForSite makes an online that another site has caused outlast its operation. No person may be there to repeat one
 // that fails, so the planner then looks for a node as after a fault.
-func (w *work) wantForSite(op *v1.Operation) {
-	if op.GetCause() == "" || w.permit.Gone || w.home() != nil {
+func wantForSite(w *model.Instance, op *v1.Operation) {
+	if op.GetCause() == "" || w.Permit.Gone || w.Home() != nil {
 		return
 	}
-	b := w.book
+	b := w.Book
 	b.IntentOnline, b.AutoStarted, b.HeldOffline = true, true, false
 	b.Tried, b.WaitsForNode, b.Cause = nil, "", op.GetCause()
 }
 
-// rejectExpired says that a node can't renew the group's ticket, although others can; empty: it is not so.
-func (w *work) rejectExpired(sp *spot) string {
-	// Under a pin, the node's report is of an earlier time.
-	grant := w.s.GetSites().GetTickets()[w.g.GetName()].GetRecord().GetGrant()
-	if w.ticketAside || !state.NeedsDeadline(grant) || !state.ExpiredOn(w.s, w.g.GetName(), sp.node) {
-		return ""
-	}
-	return sp.node + " can't renew the ticket of " + w.g.GetName() + ": it reaches too few sites and arbiters"
-}
-
 // yieldToSite stops what runs of the instance while its ticket is gone.
-func (w *work) yieldToSite() {
-	b := w.book
-	if !w.permit.Gone {
+func yieldToSite(w *model.Instance) {
+	b := w.Book
+	if !w.Permit.Gone {
 		standsBy := b.AutoStarted && !b.IntentOnline && !b.HeldOffline && b.WaitsForNode == ""
-		if state.IsGlobal(w.g) && standsBy && !b.LeftInPart && w.bestFound() == nil {
-			b.Waiting = w.permit.Lacks // nothing else looks at it again
+		if state.IsGlobal(w.Config) && standsBy && !b.LeftInPart && w.BestFound() == nil {
+			b.Waiting = w.Permit.Lacks // nothing else looks at it again
 		}
 		return
 	}
@@ -55,36 +42,35 @@ func (w *work) yieldToSite() {
 	if b.GetParting() != "" {
 		return // the groups that require it are stopping
 	}
-	for _, sp := range w.spots {
-		if !sp.member || sp.fence != nil || !sp.isActive() || sp.want() == wantOffline && sp.alone() == "" {
+	for _, sp := range w.Spots {
+		if !sp.Member || sp.Fence != nil || !sp.IsActive() || sp.Want() == model.WantOffline && sp.Alone() == "" {
 			continue
 		}
-		why := fmt.Sprintf("%s runs on %s, although this site does not have its ticket", w.g.GetName(), sp.node)
-		w.takeOff(sp, why, w.permit.Lacks)
-		if w.wholly(sp) { // else it is a leftover, such as a volume that a boot has attached again
-			w.violated(sp, why)
+		why := fmt.Sprintf("%s runs on %s, although this site does not have its ticket", w.Config.GetName(), sp.Node)
+		orders.TakeOff(w, sp, why, w.Permit.Lacks)
+		if wholly(w, sp) { // else it is a leftover, such as a volume that a boot has attached again
+			orders.Violated(w, sp, why)
 		}
 	}
-	if w.home() == nil {
-		b.Active, b.Online, b.Waiting = "", false, w.permit.Lacks
+	if w.Home() == nil {
+		b.Active, b.Online, b.Waiting = "", false, w.Permit.Lacks
 	}
 }
-
-// isActive: something of the group runs there, or is ordered to.
-func (sp *spot) isActive() bool { return sp.runs() || sp.want() == wantOnline || sp.alone() != "" }
 
 // Global is a global group at this site, apart from its ticket.
 type Global struct {
 	// Active: something of it runs, or is ordered to.
 	Active bool
+	// Expired: it is active, but only on nodes whose guard reports that its deadline has passed.
+	Expired bool
 	// Wanted: it is active, or the planner would start it again after a failure.
 	Wanted bool
 	// Held says why the planner does nothing with it by itself; empty: it does.
 	Held string
 	// NotClear says why something of it may run; empty: nothing does, and that is certain.
 	NotClear string
-	// Failed: it should be online, has faulted here, and no node can take it.
-	Failed bool
+	// Homeless: it should be online, nothing of it runs, and no node can take it. Failed: it has also faulted here.
+	Homeless, Failed bool
 	// Nodes on which it is online.
 	Nodes []string
 	// ReadyNodes would start it if an online named them.
@@ -105,7 +91,7 @@ type Global struct {
 func Globals(s *statepb.State, env Env) map[string]Global {
 	all, groups := map[string]Global{}, globalGroups(s, env)
 	for _, gr := range groups {
-		all[gr.g.GetName()] = gr.global()
+		all[gr.Config.GetName()] = global(gr)
 	}
 	for name, why := range crowdedAfterLoss(s, env, groups) {
 		g := all[name]
@@ -116,73 +102,92 @@ func Globals(s *statepb.State, env Env) map[string]Global {
 }
 
 // globalGroups are in the order of a pass, and planned as if this site had their tickets.
-func globalGroups(s *statepb.State, env Env) (groups []*group) {
-	for _, gr := range lookAll(s, env).groups {
-		if state.IsGlobal(gr.g) {
-			gr.permit, gr.ticketAside = state.Permit{}, true
+func globalGroups(s *statepb.State, env Env) (groups []*model.Group) {
+	for _, gr := range model.LookAll(s, env).Groups {
+		if state.IsGlobal(gr.Config) {
+			gr.Permit, gr.TicketAside = state.Permit{}, true
+			gr.Rehearsing = true // no command of sites has --propagate
 			groups = append(groups, gr)
 		}
 	}
 	return groups
 }
 
-func (gr *group) global() Global {
-	g := Global{Refusal: gr.frozen(), CannotStop: gr.frozen(), Held: or(gr.frozen(), gr.switchedOff())}
-	if node := gr.st.GetMaintenance(); node != "" {
-		g.Held = gr.g.GetName() + " is in maintenance on " + node
+func global(gr *model.Group) Global {
+	g := Global{Refusal: gr.Frozen(), CannotStop: gr.Frozen(), Held: cmp.Or(gr.Frozen(), gr.SwitchedOff())}
+	if node := gr.GroupStatus.GetMaintenance(); node != "" {
+		g.Held = gr.Config.GetName() + " is in maintenance on " + node
 	}
-	for _, w := range gr.instances {
-		g.NotClear = or(g.NotClear, w.blocked(nil))
-		g.Wanted = g.Wanted || w.book.GetIntentOnline() || w.home() != nil
-		g.Failed = g.Failed || w.book.GetIntentOnline() && w.book.GetNoTarget() && len(w.faulted) > 0 && w.hold() == ""
-		for _, sp := range w.spots {
-			g.Active = g.Active || sp.isActive()
-			if sp.fence != nil || len(sp.stuck) > 0 || sp.member && !sp.on.GetProbed() {
-				g.CannotStop = or(g.CannotStop, w.notClear(sp))
+	isDue := false
+	for _, w := range gr.Instances {
+		g.NotClear = cmp.Or(g.NotClear, w.Blocked(nil))
+		g.Wanted = g.Wanted || w.Book.GetIntentOnline() || w.Home() != nil
+		if w.Book.GetIntentOnline() && hold(w) == "" && gr.Off == "" {
+			isDue = true
+			g.Failed = g.Failed || w.Book.GetNoTarget() && len(w.Faulted) > 0
+		}
+		for _, sp := range w.Spots {
+			g.Active = g.Active || sp.IsActive()
+			if sp.Fence != nil || len(sp.Stuck) > 0 || sp.Member && !sp.On.GetProbed() {
+				g.CannotStop = cmp.Or(g.CannotStop, w.NotClear(sp))
 			}
 		}
-		if h := w.home(); h != nil && h.member && w.complete(h) {
-			g.Nodes = append(g.Nodes, h.node)
+		if h := w.Home(); h != nil && h.Member && w.Complete(h) {
+			g.Nodes = append(g.Nodes, h.Node)
 		}
 	}
-	g.Failed = g.Failed && g.NotClear == "" && gr.off == ""
-	online := &v1.Operation{Kind: opOnline, Group: gr.g.GetName()}
-	offline := &v1.Operation{Kind: opOffline, Group: gr.g.GetName()}
-	for _, w := range gr.concerned(online) {
-		g.CannotStop = or(g.CannotStop, w.refuse(offline))
-		if w.home() == nil {
-			g.Refusal = or(g.Refusal, w.refuse(online))
-			g.CannotStart = or(g.CannotStart, or(w.blocked(nil), w.unreadyTarget(online)))
-			g.ReadyNodes = append(g.ReadyNodes, w.readyNodes()...)
-			if to := w.chooseForOnline().to; to != nil {
-				g.Target = or(g.Target, to.node)
-				g.Displaces = append(g.Displaces, w.displaces(to.node)...)
+	g.Failed = g.Failed && g.NotClear == ""
+	g.Expired = g.Active && !isActiveInTime(gr)
+	online := &v1.Operation{Kind: model.OpOnline, Group: gr.Config.GetName()}
+	offline := &v1.Operation{Kind: model.OpOffline, Group: gr.Config.GetName()}
+	for _, w := range concerned(gr, online) {
+		g.CannotStop = cmp.Or(g.CannotStop, refusal.Of(w, offline))
+		if w.Home() == nil {
+			g.Refusal = cmp.Or(g.Refusal, refusal.Of(w, online))
+			g.CannotStart = cmp.Or(g.CannotStart, cmp.Or(w.Blocked(nil), unreadyTarget(w, online)))
+			g.ReadyNodes = append(g.ReadyNodes, readyNodes(w)...)
+			if to := chooseForOnline(w).To; to != nil {
+				g.Target = cmp.Or(g.Target, to.Node)
+				g.Displaces = append(g.Displaces, displaces(w, to.Node)...)
 			}
 		}
 	}
-	g.CannotStart = or(g.Refusal, g.CannotStart)
+	g.CannotStart = cmp.Or(g.Refusal, g.CannotStart)
+	g.Homeless = g.Failed || isDue && !g.Active && g.NotClear == "" && g.Refusal != ""
 	g.Displaces = slices.Compact(slices.Sorted(slices.Values(g.Displaces)))
 	return g
 }
 
-func (w *work) readyNodes() (nodes []string) {
-	for _, sp := range w.spots {
-		online := &v1.Operation{Kind: opOnline, Group: w.g.GetName(), Node: sp.node}
-		if sp.member && w.refuse(online) == "" && w.unreadyTarget(online) == "" {
-			nodes = append(nodes, sp.node)
+// isActiveInTime says whether the group is active on a node that has not reported the end of its deadline.
+func isActiveInTime(gr *model.Group) bool {
+	for _, w := range gr.Instances {
+		for _, sp := range w.Spots {
+			if sp.IsActive() && !state.ExpiredOn(w.State, gr.Config.GetName(), sp.Node) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func readyNodes(w *model.Instance) (nodes []string) {
+	for _, sp := range w.Spots {
+		online := &v1.Operation{Kind: model.OpOnline, Group: w.Config.GetName(), Node: sp.Node}
+		if sp.Member && refusal.Of(w, online) == "" && unreadyTarget(w, online) == "" {
+			nodes = append(nodes, sp.Node)
 		}
 	}
 	return nodes
 }
 
 // unreadyTarget goes by the last drill of the node that an operation would choose.
-func (w *work) unreadyTarget(online *v1.Operation) string {
-	to := w.choose(w.targets(online, ""), true).to
+func unreadyTarget(w *model.Instance, online *v1.Operation) string {
+	to := placement.Choose(w, refusal.Targets(w, online, ""), true).To
 	if to == nil {
 		return ""
 	}
-	if why := (state.Standby{Group: w.g, Status: w.st, Node: to.node}).Unready(); why != "" {
-		return fmt.Sprintf("%s is not ready: %s", to.node, why)
+	if why := (state.Standby{Group: w.Config, Status: w.GroupStatus, Node: to.Node}).Unready(); why != "" {
+		return fmt.Sprintf("%s is not ready: %s", to.Node, why)
 	}
 	return ""
 }

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/placement"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/refusal"
 )
 
 // Global groups that each fit this site may not fit together: their loads add up, some exclude each other, and one may
@@ -19,7 +23,7 @@ func Crowded(s *statepb.State, env Env, names []string) map[string]string {
 	all := competitors(globalGroups(s, env))
 	var waves [][]string
 	for _, name := range names {
-		if i := slices.IndexFunc(all, func(gr *group) bool { return gr.g.GetName() == name }); i >= 0 {
+		if i := slices.IndexFunc(all, func(gr *model.Group) bool { return gr.Config.GetName() == name }); i >= 0 {
 			waves = append(waves, []string{name})
 			all = slices.Delete(all, i, i+1) // a group comes once, however often it is named
 		}
@@ -28,24 +32,24 @@ func Crowded(s *statepb.State, env Env, names []string) map[string]string {
 }
 
 // owed are the groups whose tickets this site has got, and that have yet to start. Their room is taken already.
-func owed(groups []*group) (names []string) {
-	isHeld := func(w *work) bool { return w.book.GetHeldOffline() }
+func owed(groups []*model.Group) (names []string) {
+	isHeld := func(w *model.Instance) bool { return w.Book.GetHeldOffline() }
 	for _, gr := range groups {
-		if state.HoldsTicket(gr.s, gr.g.GetName()) && !slices.ContainsFunc(gr.instances, isHeld) {
-			names = append(names, gr.g.GetName())
+		if state.HoldsTicket(gr.State, gr.Config.GetName()) && !slices.ContainsFunc(gr.Instances, isHeld) {
+			names = append(names, gr.Config.GetName())
 		}
 	}
 	return names
 }
 
 // crowdedAfterLoss loses each other site in turn. Groups that take over by themselves come before a person's.
-func crowdedAfterLoss(s *statepb.State, env Env, groups []*group) map[string]string {
+func crowdedAfterLoss(s *statepb.State, env Env, groups []*model.Group) map[string]string {
 	groups = competitors(groups)
 	automatic, manual := map[string][]string{}, map[string][]string{}
 	for _, gr := range groups {
-		name := gr.g.GetName()
+		name := gr.Config.GetName()
 		holder := state.HolderOf(state.TicketValue(s, name))
-		if state.IsAutomatic(gr.g) {
+		if state.IsAutomatic(gr.Config) {
 			automatic[holder] = append(automatic[holder], name)
 		} else {
 			manual[holder] = append(manual[holder], name)
@@ -71,12 +75,12 @@ func crowdedAfterLoss(s *statepb.State, env Env, groups []*group) map[string]str
 const mostRetries = 3
 
 // competitors are the groups that could start alone, but could take another one's place or lose their own.
-func competitors(groups []*group) (found []*group) {
-	canStart := func(w *work) bool { return w.home() == nil && w.chooseForOnline().to != nil }
+func competitors(groups []*model.Group) (found []*model.Group) {
+	canStart := func(w *model.Instance) bool { return w.Home() == nil && chooseForOnline(w).To != nil }
 	for _, gr := range groups {
-		isTied := len(gr.children)+len(gr.parents) > 0
-		needsRoom := len(gr.g.GetLoad())+len(gr.g.GetPrerequisites()) > 0
-		if (isTied || needsRoom) && slices.ContainsFunc(gr.instances, canStart) {
+		isTied := len(gr.Children)+len(gr.Parents) > 0
+		needsRoom := len(gr.Config.GetLoad())+len(gr.Config.GetPrerequisites()) > 0
+		if (isTied || needsRoom) && slices.ContainsFunc(gr.Instances, canStart) {
 			found = append(found, gr)
 		}
 	}
@@ -101,8 +105,8 @@ func crowded(s *statepb.State, env Env, first []string, waves ...[]string) map[s
 	online := slices.Clone(first)
 	failures, at := map[string]string{}, m.places()
 	for _, name := range arrivals {
-		if at[name] == "" {
-			failures[name] = or(refusals[name], m.group(name, "", "", nil).GetReason())
+		if len(at[name]) == 0 {
+			failures[name] = cmp.Or(refusals[name], m.group(name, nil, nil, nil).GetReason())
 		} else if why := unreadyAmong(s, name, m.s.GetGroupStatus()[name]); why != "" {
 			failures[name] = why
 		} else {
@@ -123,7 +127,7 @@ func fewGroups(names []string) string {
 	if len(names) > 3 {
 		return human.Count(len(names), "other group")
 	}
-	return list(names)
+	return model.List(names)
 }
 
 // arrive brings global groups online as if this site had got their tickets. It says why some of those onlines fail.
@@ -132,12 +136,12 @@ func (m *simulation) arrive(names []string) (refusals map[string]string) {
 	for _, name := range names {
 		m.s.Groups[name].ClusterList = nil
 		delete(m.s.GetSites().GetTickets(), name)
-		m.ask(&v1.Operation{Kind: opOnline, Group: name, Cause: "this site has got its ticket"})
+		m.ask(&v1.Operation{Kind: model.OpOnline, Group: name, Cause: "this site has got its ticket"})
 	}
 	settle(m.s, m.env)
 	refusals = map[string]string{}
 	for _, op := range m.s.GetOperations() {
-		if op.GetId() > before && op.GetState() == failed {
+		if op.GetId() > before && op.GetState() == model.Failed {
 			refusals[op.GetGroup()] = op.GetMessage()
 		}
 	}
@@ -147,7 +151,7 @@ func (m *simulation) arrive(names []string) (refusals map[string]string) {
 // unreadyAmong goes by the real drills of the nodes on which a simulation has placed a group.
 func unreadyAmong(s *statepb.State, name string, simulated *statepb.GroupStatus) string {
 	for _, node := range state.SortedKeys(simulated.GetNodes()) {
-		if simulated.Nodes[node].GetWant() != wantOnline {
+		if simulated.Nodes[node].GetWant() != model.WantOnline {
 			continue
 		}
 		standby := state.Standby{Group: s.GetGroups()[name], Status: s.GetGroupStatus()[name], Node: node}
@@ -159,11 +163,11 @@ func unreadyAmong(s *statepb.State, name string, simulated *statepb.GroupStatus)
 }
 
 // displaces returns the groups that would have to leave their nodes if the instance came to a node.
-func (w *work) displaces(node string) (groups []string) {
-	for _, d := range w.parents {
-		for _, parent := range d.parent.instances {
-			if at := parent.home(); d.offline() && at != nil && d.matches(node, at.node) {
-				groups = append(groups, parent.leavesWith(at.node, 0)...)
+func displaces(w *model.Instance, node string) (groups []string) {
+	for _, d := range w.Parents {
+		for _, parent := range d.Parent.Instances {
+			if at := parent.Home(); d.Offline() && at != nil && d.Matches(node, at.Node) {
+				groups = append(groups, leavesWith(parent, at.Node, 0)...)
 			}
 		}
 	}
@@ -171,15 +175,15 @@ func (w *work) displaces(node string) (groups []string) {
 }
 
 // leavesWith returns the instance's group, and those that can't go on when it leaves a node.
-func (w *work) leavesWith(node string, depth int) []string {
-	groups := []string{w.g.GetName()}
-	for _, d := range w.parents {
-		if d.offline() || d.soft() || depth > deepest {
+func leavesWith(w *model.Instance, node string, depth int) []string {
+	groups := []string{w.Config.GetName()}
+	for _, d := range w.Parents {
+		if d.Offline() || d.Soft() || depth > model.Deepest {
 			continue
 		}
-		for _, parent := range d.parent.instances {
-			if at := parent.home(); at != nil && d.matches(node, at.node) {
-				groups = append(groups, parent.leavesWith(at.node, depth+1)...)
+		for _, parent := range d.Parent.Instances {
+			if at := parent.Home(); at != nil && d.Matches(node, at.Node) {
+				groups = append(groups, leavesWith(parent, at.Node, depth+1)...)
 			}
 		}
 	}
@@ -187,6 +191,7 @@ func (w *work) leavesWith(node string, depth int) []string {
 }
 
 // chooseForOnline is the choice of an online that names no node.
-func (w *work) chooseForOnline() choice {
-	return w.choose(w.targets(&v1.Operation{Kind: opOnline, Group: w.g.GetName()}, ""), true)
+func chooseForOnline(w *model.Instance) placement.Choice {
+	return placement.Choose(w, refusal.Targets(w, &v1.Operation{Kind: model.OpOnline, Group: w.Config.GetName()}, ""),
+		true)
 }

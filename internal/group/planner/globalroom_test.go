@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
 // smallSite has room for one of its global groups.
@@ -114,7 +115,7 @@ func TestArrivalNamesWhatGivesWay(t *testing.T) {
 	}
 	s.Groups["web"].ClusterList = nil
 	m := simulation{s: s, env: env}
-	m.ask(&v1.Operation{Kind: opOnline, Group: "web"})
+	m.ask(&v1.Operation{Kind: model.OpOnline, Group: "web"})
 	settle(s, env)
 	if got := Globals(s, env)["db"].Displaces; !slices.Equal(got, []string{"web"}) {
 		t.Errorf("db displaces %v", got)

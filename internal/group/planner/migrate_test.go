@@ -9,17 +9,19 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
-// TestGuestsAnywhere: a guest is moved again and again while nodes are lost, agents fail and administrators change their
-// minds. It never runs twice, and in the end it runs.
+// TestGuestsAnywhere: a guest is moved again and again while nodes are lost, agents fail and administrators change
+// their minds. It never runs twice, and in the end it runs.
 func TestGuestsAnywhere(t *testing.T) {
 	seen := map[string]int{}
 	rapid.Check(t, func(rt *rapid.T) {
 		w := guestWorld(rt)
 		for range rapid.IntRange(30, 200).Draw(rt, "steps") {
 			if rapid.IntRange(0, 5).Draw(rt, "ask") == 0 {
-				w.operate(&v1.Operation{Kind: opMigrate, Group: "vm", Node: rapid.SampledFrom(w.nodes).Draw(rt, "to")})
+				w.operate(&v1.Operation{Kind: model.OpMigrate, Group: "vm",
+					Node: rapid.SampledFrom(w.nodes).Draw(rt, "to")})
 			}
 			w.happen()
 			if strings.HasPrefix(Explain(w.s, w.env, "vm").GetSummary(), "vm is migrating from") {
@@ -29,20 +31,20 @@ func TestGuestsAnywhere(t *testing.T) {
 		w.calm()
 		w.heal()
 		w.calm()
-		w.operate(&v1.Operation{Kind: opOnline, Group: "vm"})
+		w.operate(&v1.Operation{Kind: model.OpOnline, Group: "vm"})
 		w.out.Reset()
 		w.calm()
 		w.mustBeOnline(w.cfg.Groups[0], true)
 		for _, op := range w.s.Operations {
-			if op.State == running {
+			if op.State == model.Running {
 				rt.Fatalf("an operation never ended: %v\n%s", op, w.story())
 			}
-			if op.Kind == opMigrate {
+			if op.Kind == model.OpMigrate {
 				seen[op.State.String()]++
 			}
 		}
 		for _, on := range w.s.GroupStatus["vm"].Nodes {
-			if on.Migration.GetStep() == await || on.Migration.GetStep() == send {
+			if on.Migration.GetStep() == model.Await || on.Migration.GetStep() == model.Send {
 				rt.Fatalf("a migration never ended: %v\n%s", on, w.story())
 			}
 		}
@@ -50,7 +52,8 @@ func TestGuestsAnywhere(t *testing.T) {
 			seen[what]++
 		}
 	})
-	for _, k := range []string{done.String(), failed.String(), "sent", "stayed", "arrived", "evict", "explained"} {
+	for _, k := range []string{model.Done.String(), model.Failed.String(), "sent", "stayed", "arrived", "evict",
+		"explained"} {
 		if seen[k] == 0 {
 			t.Errorf("never seen: %s", k)
 		}
@@ -62,7 +65,8 @@ func TestGuestsAnywhere(t *testing.T) {
 func guestWorld(t *rapid.T) *world {
 	w := plainWorld(t)
 	w.groups = []string{"vm"}
-	w.cfg.Types = append(w.cfg.Types, &v1.ResourceType{Name: "guest", Operations: v1.Operations_OPERATIONS_ON_OFF, Migrate: true})
+	w.cfg.Types = append(w.cfg.Types, &v1.ResourceType{Name: "guest", Operations: v1.Operations_OPERATIONS_ON_OFF,
+		Migrate: true})
 	w.cfg.Groups = []*v1.Group{{Name: "vm", SystemList: w.nodes, AutoStartList: w.nodes[:1], Resources: []*v1.Resource{
 		{Name: "nic", Type: "nic"}, {Name: "guest", Type: "guest", Requires: []string{"nic"}},
 	}}}
@@ -85,8 +89,9 @@ func (w *world) parts(group string) (names []string) {
 func (w *world) migrate(m *machine, group string, p *place, lucky bool) bool {
 	st := p.status["guest"]
 	switch p.migration.GetStep() {
-	case send:
-		if st.State != v1.ResourceState_RESOURCE_STATE_ONLINE || st.UnableToOffline || p.sent == p.intent && idle(st) {
+	case model.Send:
+		if st.State != v1.ResourceState_RESOURCE_STATE_ONLINE || st.UnableToOffline ||
+			p.sent == p.intent && model.Idle(st) {
 			return false // nothing is there to be sent, or it has stayed
 		}
 		if p.sent != p.intent {
@@ -94,7 +99,9 @@ func (w *world) migrate(m *machine, group string, p *place, lucky bool) bool {
 			break
 		}
 		to := w.machines[p.migration.GetPeer()]
-		i := slices.IndexFunc(to, func(o *machine) bool { return o.groups[group] != nil && o.groups[group].migration.GetStep() == await })
+		i := slices.IndexFunc(to, func(o *machine) bool {
+			return o.groups[group] != nil && o.groups[group].migration.GetStep() == model.Await
+		})
 		if lucky && i >= 0 {
 			p.runs["guest"], to[i].groups[group].runs["guest"] = false, true
 			p.status["guest"] = idleStatus(v1.ResourceState_RESOURCE_STATE_OFFLINE)
@@ -103,7 +110,7 @@ func (w *world) migrate(m *machine, group string, p *place, lucky bool) bool {
 		}
 		st.Activity = v1.ResourceActivity_RESOURCE_ACTIVITY_NONE
 		w.seen["stayed"] = true
-	case await:
+	case model.Await:
 		if st.State == seen(p) {
 			return false
 		}
@@ -128,11 +135,11 @@ func seen(p *place) v1.ResourceState {
 func (w *world) landed(p *place, before *statepb.Migration) {
 	st := p.status["guest"]
 	switch {
-	case p.migration.GetStep() == await:
+	case p.migration.GetStep() == model.Await:
 		st.Activity = v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING
-	case before.GetStep() == await:
+	case before.GetStep() == model.Await:
 		p.status["guest"] = idleStatus(seen(p))
-	case before.GetStep() == send && !idle(st): // migrate is broken off, and has not moved it
+	case before.GetStep() == model.Send && !model.Idle(st): // migrate is broken off, and has not moved it
 		st.Activity = v1.ResourceActivity_RESOURCE_ACTIVITY_NONE
 	}
 }

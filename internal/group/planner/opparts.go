@@ -6,6 +6,10 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/orders"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/placement"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/refusal"
 )
 
 // An operation on a group with several instances is carried out by each of
@@ -16,69 +20,51 @@ import (
 // takeOperations picks what is carried out on the instances: of each, one
 // operation at a time. A later one is refused while an earlier one runs, but for
 // offline, which supersedes it.
-func (gr *group) takeOperations(ops []*v1.Operation) {
-	for _, w := range gr.instances {
-		if w.book.GetOperation() == 0 {
+func takeOperations(gr *model.Group, ops []*v1.Operation) {
+	for _, w := range gr.Instances {
+		if w.Book.GetOperation() == 0 {
 			continue
 		}
-		i := slices.IndexFunc(ops, func(op *v1.Operation) bool { return op.GetId() == w.book.GetOperation() })
+		i := slices.IndexFunc(ops, func(op *v1.Operation) bool { return op.GetId() == w.Book.GetOperation() })
 		switch {
 		case i < 0:
-			w.release()
-		case w.book.GetOutcome() == "":
-			w.op = ops[i]
+			release(w)
+		case w.Book.GetOutcome() == "":
+			w.Op = ops[i]
 		}
 	}
 	for _, op := range ops {
-		if len(gr.parts(op)) == 0 {
-			gr.takeOperation(op)
+		if len(partsOf(gr, op)) == 0 {
+			takeOperation(gr, op)
 		}
 	}
 }
 
-// parts are the instances that take part in an operation that has begun.
-func (gr *group) parts(op *v1.Operation) []*work {
-	return slices.DeleteFunc(slices.Clone(gr.instances), func(w *work) bool { return w.book.GetOperation() != op.GetId() })
+// partsOf are the instances that take part in an operation that has begun.
+func partsOf(gr *model.Group, op *v1.Operation) []*model.Instance {
+	return slices.DeleteFunc(slices.Clone(gr.Instances), func(w *model.Instance) bool {
+		return w.Book.GetOperation() != op.GetId()
+	})
 }
 
 // release ends all that the instance has to do with an operation.
-func (w *work) release() {
-	w.op, w.awaits = nil, ""
-	w.book.Operation, w.book.Outcome, w.book.OutcomeFailed = 0, "", false
-}
-
-// refuseWhileBusy names another operation that is in the way; empty: none is. An offline supersedes all others.
-func (gr *group) refuseWhileBusy(op *v1.Operation, concerned []*work) string {
-	busy := slices.IndexFunc(concerned, func(w *work) bool { return w.book.GetOperation() != 0 })
-	if busy < 0 || op.GetKind() == opOffline {
-		return ""
-	}
-	id := concerned[busy].book.GetOperation()
-	what, out := "operation on "+gr.g.GetName(), "take the group offline with holdfast group offline "
-	for _, other := range gr.ops[gr.g.GetName()] {
-		if other.GetId() != id {
-			continue
-		}
-		if what = gr.describe(other); other.GetKind() == opOffline {
-			out = "abandon it with holdfast group flush "
-		}
-	}
-	return fmt.Sprintf("operation %d (%s) is being carried out: wait until it has ended, or %s%s", id, what, out,
-		gr.g.GetName())
+func release(w *model.Instance) {
+	w.Op, w.Awaits = nil, ""
+	w.Book.Operation, w.Book.Outcome, w.Book.OutcomeFailed = 0, "", false
 }
 
 // takeOperation begins an operation, or refuses it.
-func (gr *group) takeOperation(op *v1.Operation) {
-	concerned := gr.concerned(op)
-	if why := gr.refuseWhileBusy(op, concerned); why != "" {
-		gr.endOperation(op, failed, why)
+func takeOperation(gr *model.Group, op *v1.Operation) {
+	concerned := concerned(gr, op)
+	if why := refusal.WhileBusy(gr, op, concerned); why != "" {
+		gr.EndOperation(op, model.Failed, why)
 		return
 	}
-	var ready, refused []*work
+	var ready, refused []*model.Instance
 	var whys []string
 	for _, w := range concerned {
-		w.wantForSite(op)
-		if why := w.refuse(op); why != "" {
+		wantForSite(w, op)
+		if why := refusal.Of(w, op); why != "" {
 			refused, whys = append(refused, w), append(whys, why)
 		} else {
 			ready = append(ready, w)
@@ -86,100 +72,109 @@ func (gr *group) takeOperation(op *v1.Operation) {
 	}
 	if len(ready) == 0 {
 		if len(concerned) == 0 {
-			whys = []string{gr.notListed(op.GetNode())}
+			whys = []string{placement.NotListed(gr, op.GetNode())}
 		}
-		gr.endOperation(op, failed, join(refused, whys))
+		gr.EndOperation(op, model.Failed, join(refused, whys))
 		return
 	}
 	for _, w := range concerned {
-		gr.supersede(w.book.GetOperation(), op)
+		supersede(gr, w.Book.GetOperation(), op)
 	}
 	for i, w := range refused {
-		w.book.Operation, w.book.Outcome, w.book.OutcomeFailed = op.GetId(), whys[i], true
+		w.Book.Operation, w.Book.Outcome, w.Book.OutcomeFailed = op.GetId(), whys[i], true
 	}
 	for _, w := range ready {
-		w.op = op
-		w.begin()
+		w.Op = op
+		begin(w)
 	}
 }
 
 // concerned are the instances that an operation is about; nil: none is.
-func (gr *group) concerned(op *v1.Operation) []*work {
-	if !gr.several() {
-		return gr.instances
+func concerned(gr *model.Group, op *v1.Operation) []*model.Instance {
+	if !gr.Several() {
+		return gr.Instances
 	}
 	if op.GetNode() != "" {
-		if w := gr.at(op.GetNode()); w != nil {
-			return []*work{w}
+		if w := gr.At(op.GetNode()); w != nil {
+			return []*model.Instance{w}
 		}
 		return nil
 	}
-	some := slices.DeleteFunc(slices.Clone(gr.instances), func(w *work) bool {
+	some := slices.DeleteFunc(slices.Clone(gr.Instances), func(w *model.Instance) bool {
 		if op.GetResource() != "" {
-			return w.resourceSpot(op) == nil
+			return w.ResourceSpot(op) == nil
 		}
-		return !w.hasMember()
+		return !orders.HasMember(w)
 	})
 	if len(some) == 0 {
-		return gr.instances
+		return gr.Instances
 	}
 	return some
 }
 
 // supersede ends an operation for a later one.
-func (gr *group) supersede(id uint64, by *v1.Operation) {
-	for _, op := range gr.ops[gr.g.GetName()] {
+func supersede(gr *model.Group, id uint64, by *v1.Operation) {
+	for _, op := range gr.Ops[gr.Config.GetName()] {
 		if op.GetId() != id {
 			continue
 		}
-		gr.endOperation(op, failed, fmt.Sprintf("superseded by operation %d (%s)", by.GetId(), gr.describe(by)))
-		for _, w := range gr.parts(op) {
-			w.release()
+		gr.EndOperation(op, model.Failed, fmt.Sprintf("superseded by operation %d (%s)", by.GetId(), gr.Describe(by)))
+		for _, w := range partsOf(gr, op) {
+			release(w)
 		}
 	}
 }
 
 // endOperations ends what all parts of have ended, and tells how far the others are.
-func (gr *group) endOperations(ops []*v1.Operation) {
+func endOperations(gr *model.Group, ops []*v1.Operation) {
 	for _, op := range ops {
-		parts := gr.parts(op)
+		parts := partsOf(gr, op)
 		if len(parts) == 0 {
 			continue // refused or superseded
 		}
-		var going, failing []*work
+		var going, failing []*model.Instance
 		var awaits, outcomes, failures []string
 		for _, w := range parts {
 			switch {
-			case w.op != nil:
-				going, awaits = append(going, w), append(awaits, w.awaits)
-			case w.book.GetOutcomeFailed():
-				failing, failures = append(failing, w), append(failures, w.book.GetOutcome())
+			case w.Op != nil:
+				going, awaits = append(going, w), append(awaits, w.Awaits)
+			case w.Book.GetOutcomeFailed():
+				failing, failures = append(failing, w), append(failures, w.Book.GetOutcome())
 			default:
-				outcomes = append(outcomes, w.book.GetOutcome())
+				outcomes = append(outcomes, w.Book.GetOutcome())
 			}
 		}
 		switch {
 		case len(going) > 0:
 			if text := join(going, awaits); text != "" {
-				gr.endOperation(op, running, text)
+				gr.EndOperation(op, model.Running, text)
 			}
 			continue
 		case len(failing) > 0:
-			gr.endOperation(op, failed, join(failing, failures))
+			gr.EndOperation(op, model.Failed, join(failing, failures))
+			gr.Plan.Operations[len(gr.Plan.Operations)-1].Held = onlyHolds(op, failing)
 		default:
-			gr.endOperation(op, done, atMost(outcomes))
+			gr.EndOperation(op, model.Done, atMost(outcomes))
 		}
 		for _, w := range parts {
-			w.release()
+			release(w)
 		}
 	}
 }
 
+// onlyHolds says whether an offline has set its hold, and has failed because a node can't tell what runs.
+func onlyHolds(op *v1.Operation, failing []*model.Instance) bool {
+	return op.GetKind() == model.OpOffline && slices.ContainsFunc(failing, func(w *model.Instance) bool {
+		untold := func(sp *model.Spot) bool { return w.Untold(sp) != "" }
+		return w.Book.GetHeldOffline() && slices.ContainsFunc(w.Spots, untold)
+	})
+}
+
 // join says of each instance what there is to say, if there are several.
-func join(of []*work, texts []string) string {
+func join(of []*model.Instance, texts []string) string {
 	if len(of) > 1 {
 		for i, w := range of {
-			texts[i] = w.title() + ": " + texts[i]
+			texts[i] = w.Title() + ": " + texts[i]
 		}
 	}
 	return atMost(texts)

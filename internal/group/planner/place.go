@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -8,90 +9,99 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/election"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/migration"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/orders"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/placement"
 )
 
 // The second phase of a pass: places for what shall be online and is not. Groups
-// come in the order of the pass ([pass.inOrder]), and each sees in the ledger what
+// come in the order of the pass ([model.Pass.inOrder]), and each sees in the ledger what
 // those before it have been given.
 
 // automatic does what happens to an instance by itself when no operation is carried out on it.
-func (w *work) automatic() {
-	h := w.home()
+func automatic(w *model.Instance) {
+	h := w.Home()
 	switch {
-	case w.held != "":
-		if h == nil && w.book.IntentOnline {
-			w.book.Waiting = w.held
+	case w.Held != "":
+		if h == nil && w.Book.IntentOnline {
+			w.Book.Waiting = w.Held
 		}
 	case h != nil:
-		w.moveAway(h)
-		if w.home() == nil {
-			w.place()
+		moveAway(w, h)
+		if w.Home() == nil {
+			findPlace(w)
 		}
-	case !w.inherit() && !w.found():
-		w.place()
+	case !migration.Inherit(w) && !found(w):
+		findPlace(w)
 	}
 }
 
 // found takes over what runs already: a group that is found online, whole or
 // in part, is kept there rather than moved.
-func (w *work) found() bool {
-	best := w.bestFound()
-	b, g := w.book, w.g.GetName()
+func found(w *model.Instance) bool {
+	best := w.BestFound()
+	b, g := w.Book, w.Config.GetName()
 	if b.LeftInPart {
 		b.LeftInPart, b.Waiting = false, ""
 	}
 	if best == nil {
 		return false
 	}
-	why := fmt.Sprintf("%s found online on %s", w.wereNames(best.online), best.node)
-	for _, sp := range w.spots { // P1: what runs elsewhere too goes down first
-		if sp != best && sp.member && sp.on.GetProbed() && sp.want() == wantNothing && len(sp.online) > 0 {
-			also := fmt.Sprintf("%s online on %s although %s also runs on %s", w.areNames(sp.online), sp.node, g, best.node)
-			w.takeOff(sp, also)
-			w.violated(sp, also)
+	why := fmt.Sprintf("%s found online on %s", wereNames(w, best.Online), best.Node)
+	for _, sp := range w.Spots { // P1: what runs elsewhere too goes down first
+		if sp != best && sp.Member && sp.On.GetProbed() && sp.Want() == model.WantNothing && len(sp.Online) > 0 {
+			also := fmt.Sprintf("%s online on %s although %s also runs on %s",
+				w.AreNames(sp.Online), sp.Node, g, best.Node)
+			orders.TakeOff(w, sp, also)
+			orders.Violated(w, sp, also)
 		}
 	}
-	if no := w.blocked(best); no != "" {
+	if no := w.Blocked(best); no != "" {
 		b.Waiting = why + ", but " + no
 		return true
 	}
-	if w.flushedInPart(best) {
-		b.Waiting = fmt.Sprintf("%s runs on %s in part, or faulted, since it was flushed: holdfast group online %s, or holdfast group offline %s", g, best.node, g, g)
+	if flushedInPart(w, best) {
+		b.Waiting = fmt.Sprintf("%s runs on %s in part, or faulted, since it was flushed: holdfast group online %s, "+
+			"or holdfast group offline %s", g, best.Node, g, g)
 		return true
 	}
-	if w.byPeople() != "" && w.election != nil && w.usurps(best) {
-		b.Waiting = fmt.Sprintf("%s; no copy follows it, and holdfast group online %s demotes it", w.leaderless(best), g)
+	if byPeople(w) != "" && w.Election != nil && placement.Usurps(w, best) {
+		b.Waiting = fmt.Sprintf("%s; no copy follows it, and holdfast group online %s demotes it",
+			election.Leaderless(w, best), g)
 		b.LeftInPart = true
 		return true
 	}
-	if by := w.byPeople(); by != "" && !w.wholly(best) {
+	if by := byPeople(w); by != "" && !wholly(w, best) {
 		b.Waiting = fmt.Sprintf("%s, and nothing else is started (%s): holdfast group online %s brings up the rest, "+
 			"holdfast group offline %s takes it down", why, by, g, g)
 		b.LeftInPart = true
 		return true
 	}
-	if !w.attr.ifPartial && !b.IntentOnline && !w.wholly(best) {
-		b.Waiting = fmt.Sprintf("%s, and autoStartIfPartial is off: holdfast group online %s brings up the rest, holdfast group offline %s takes it down", why, g, g)
+	if !w.Attr.IfPartial && !b.IntentOnline && !wholly(w, best) {
+		b.Waiting = fmt.Sprintf("%s, and autoStartIfPartial is off: holdfast group online %s brings up the rest, "+
+			"holdfast group offline %s takes it down", why, g, g)
 		return true
 	}
 	second := "a group that runs already is kept where it is"
-	if w.attr.pulledUp && !b.IntentOnline {
+	if w.Attr.PulledUp && !b.IntentOnline {
 		second = "externalStateChange makes the rest of " + g + " follow"
 	}
 	switch {
-	case w.leaderless(best) != "":
-		if w.usurps(best) {
-			w.violated(best, w.leaderless(best))
+	case election.Leaderless(w, best) != "":
+		if placement.Usurps(w, best) {
+			orders.Violated(w, best, election.Leaderless(w, best))
 		}
-		w.takeOff(best, why, w.leaderless(best))
+		orders.TakeOff(w, best, why, election.Leaderless(w, best))
 		return false
-	case !state.MayVeto(w.g) || w.wholly(best):
-		w.bring(best, nil, why, second)
-	case w.vetoed(best) != "":
-		w.takeOff(best, why, w.vetoed(best))
+	case !state.MayVeto(w.Config) || wholly(w, best):
+		orders.Bring(w, best, nil, why, second)
+	case w.Vetoed(best) != "":
+		orders.TakeOff(w, best, why, w.Vetoed(best))
 		return false
 	default: // a leftover mount must not get the service past preonline
-		w.arrive(&choice{to: best}, true, why, second)
+		arrive(w, &placement.Choice{To: best}, true, why, second)
 	}
 	return true
 }
@@ -99,103 +109,79 @@ func (w *work) found() bool {
 // byPeople says why it is left to people what runs of the instance while it is offline: one of them has taken it
 // offline, or has switched off that it starts by itself. They mount a file system to repair it, say, and want neither
 // the service on top nor the file system gone. Empty: it is not.
-func (w *work) byPeople() string {
+func byPeople(w *model.Instance) string {
 	switch {
-	case w.attr.pulledUp:
+	case w.Attr.PulledUp:
 		return "" // externalStateChange
-	case w.book.GetHeldOffline():
-		return "an administrator took " + w.g.GetName() + " offline"
-	case w.off != "":
-		return "switching of " + w.g.GetName() + " is off"
+	case w.Book.GetHeldOffline():
+		return "an administrator took " + w.Config.GetName() + " offline"
+	case w.Off != "":
+		return "switching of " + w.Config.GetName() + " is off"
 	}
 	return ""
 }
 
 // flushed: an administrator made the agents forget what they were to do, and
 // has taken the matter over.
-func (w *work) flushed() {
-	b, g := w.book, w.g.GetName()
-	if best := w.bestFound(); best != nil {
-		if w.flushedInPart(best) {
-			w.unwant("it was flushed")
+func flushed(w *model.Instance) {
+	b, g := w.Book, w.Config.GetName()
+	if best := w.BestFound(); best != nil {
+		if flushedInPart(w, best) {
+			unwant(w, "it was flushed")
 		}
 		return
 	}
-	if sp := w.spot(b.Active); b.Active != "" && sp != nil && sp.on.GetFlushed() {
-		w.unwant("it was flushed")
-		b.Waiting = fmt.Sprintf("%s was flushed on %s: bring it online with holdfast group online %s", g, sp.node, g)
+	if sp := w.Spot(b.Active); b.Active != "" && sp != nil && sp.On.GetFlushed() {
+		unwant(w, "it was flushed")
+		b.Waiting = fmt.Sprintf("%s was flushed on %s: bring it online with holdfast group online %s", g, sp.Node, g)
 	}
 }
 
-func (w *work) flushedInPart(sp *spot) bool {
-	return sp.on.GetFlushed() && (!w.wholly(sp) || w.faults(sp).group)
+func flushedInPart(w *model.Instance, sp *model.Spot) bool {
+	return sp.On.GetFlushed() && (!wholly(w, sp) || w.Faults(sp).Group)
 }
 
-// bestFound prefers the node that the group was ordered to, then the last one,
-// then the one with most of it.
-func (w *work) bestFound() *spot {
-	var best *spot
-	rank := func(sp *spot) int {
-		n := len(sp.online)
-		if sp.node == w.book.LastOnline {
-			n += len(w.res) + 1
-		}
-		if sp.node == w.book.Active {
-			n += 2 * (len(w.res) + 1)
-		}
-		return n
-	}
-	for _, sp := range w.spots {
-		if !sp.member || !sp.on.GetProbed() || sp.order != nil || sp.want() != wantNothing || len(sp.online) == 0 || w.leaves(sp) {
-			continue
-		}
-		if best == nil || rank(sp) > rank(best) {
-			best = sp
-		}
-	}
-	return best
-}
-
-func (w *work) wholly(sp *spot) bool {
-	for i := range w.res {
-		if w.res[i].starts && !w.res[i].persistent() && w.status(sp, i).GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE {
+func wholly(w *model.Instance, sp *model.Spot) bool {
+	for i := range w.Resources {
+		if w.Resources[i].Starts && !w.Resources[i].Persistent() &&
+			w.Status(sp, i).GetState() != v1.ResourceState_RESOURCE_STATE_ONLINE {
 			return false
 		}
 	}
 	return true
 }
 
-func (w *work) wereNames(at []int) string {
+func wereNames(w *model.Instance, at []int) string {
 	if len(at) == 1 {
-		return w.names(at) + " was"
+		return w.Names(at) + " was"
 	}
-	return w.names(at) + " were"
+	return w.Names(at) + " were"
 }
 
 // relax has the agents of an instance leave alone what they see, once it is offline: it follows what is started outside
 // (externalStateChange), or is left to people. It returns one of the nodes on which it did; nil: on none.
-func (w *work) relax() (relaxed *spot) {
-	b := w.book
-	starts := w.startsItself() && !b.AutoStarted && !b.HeldOffline && b.WaitsForNode == ""
-	why := w.byPeople()
-	if w.attr.pulledUp && !b.IntentOnline && !starts {
-		why = "externalStateChange makes " + w.g.GetName() + " follow when something of it is started there"
+func relax(w *model.Instance) (relaxed *model.Spot) {
+	b := w.Book
+	starts := w.StartsItself() && !b.AutoStarted && !b.HeldOffline && b.WaitsForNode == ""
+	why := byPeople(w)
+	if w.Attr.PulledUp && !b.IntentOnline && !starts {
+		why = "externalStateChange makes " + w.Config.GetName() + " follow when something of it is started there"
 	}
-	if why == "" || w.held != "" || w.home() != nil || w.bestFound() != nil {
+	if why == "" || w.Held != "" || w.Home() != nil || w.BestFound() != nil {
 		return nil
 	}
 	var nodes []string
-	for _, sp := range w.spots {
-		if sp.want() == wantOffline && sp.order == nil && sp.member && sp.confirmed() && !sp.runs() &&
-			sp.alone() == "" && (w.op == nil || w.concerns(sp)) {
-			w.order(sp, wantNothing, nil, nil)
-			if nodes = append(nodes, sp.node); relaxed == nil {
+	for _, sp := range w.Spots {
+		if sp.Want() == model.WantOffline && sp.Order == nil && sp.Member && sp.Confirmed() && !sp.Runs() &&
+			sp.Alone() == "" && (w.Op == nil || concerns(w, sp)) {
+			orders.Order(w, sp, model.WantNothing, nil, nil)
+			if nodes = append(nodes, sp.Node); relaxed == nil {
 				relaxed = sp
 			}
 		}
 	}
 	if relaxed != nil {
-		w.decided("watch "+w.g.GetName()+" on "+list(nodes), relaxed.node, nil, why)
+		orders.Decided(w.Group, "watch "+w.Config.GetName()+" on "+model.List(nodes), relaxed.Node, nil, why)
 	}
 	return relaxed
 }
@@ -203,78 +189,68 @@ func (w *work) relax() (relaxed *spot) {
 const notSeeded = "too few nodes have been seen together since the cluster started (seedNodes): " +
 	"start the missing nodes, or go on without them by holdfast cluster seed"
 
-// startsItself: the group starts by itself, on its AutoStartList.
-func (w *work) startsItself() bool {
-	return w.attr.autoStart && len(w.autoStartList()) > 0
-}
-
-// stranding is a search for a node that has found none.
-type stranding struct {
-	rank func() ranking
-	// It has been online, or an administrator wants it to be; else it would only have started by itself.
-	wanted bool
-}
-
-// place finds a node for an instance that shall be online and is not.
-func (w *work) place() {
-	b, g := w.book, w.g.GetName()
+// findPlace finds a node for an instance that shall be online and is not.
+func findPlace(w *model.Instance) {
+	b, g := w.Book, w.Config.GetName()
 	if b.Active != "" {
-		w.lost()
+		lost(w)
 	}
-	w.returned()
-	if w.g.GetPackage() != nil && b.HeldOffline && w.off == "" {
+	returned(w)
+	if w.Config.GetPackage() != nil && b.HeldOffline && w.Off == "" {
 		// Switching on starts a package that was halted.
 		b.HeldOffline, b.IntentOnline, b.Cause = false, true, "switching of "+g+" was switched on"
 	}
-	search := stranding{wanted: b.IntentOnline, rank: func() ranking { return w.together(w.byFailOver(w.systemList(), "system list")) }}
+	search := model.Stranding{Wanted: b.IntentOnline, Rank: func() model.Ranking {
+		return placement.Together(w, placement.ByFailOver(w, w.SystemList(), "system list"))
+	}}
 	switch {
 	case b.IntentOnline:
-	case !b.AutoStarted && !b.HeldOffline && b.WaitsForNode == "" && !w.startsItself():
+	case !b.AutoStarted && !b.HeldOffline && b.WaitsForNode == "" && !w.StartsItself():
 		b.Waiting = ""
 		return
 	case b.AutoStarted, b.HeldOffline, b.WaitsForNode != "":
 		return
 	default:
-		search.rank = func() ranking { return w.together(w.byAutoStart()) }
+		search.Rank = func() model.Ranking { return placement.Together(w, placement.ByAutoStart(w)) }
 	}
-	if !w.env.Seeded {
+	if !w.Env.Seeded {
 		b.Waiting = notSeeded
 		return
 	}
-	if why := w.switchedOff(); why != "" {
+	if why := w.SwitchedOff(); why != "" {
 		b.Waiting = why
 		return
 	}
-	if why := w.blocked(nil); why != "" {
+	if why := w.Blocked(nil); why != "" {
 		b.Waiting = why
 		return
 	}
-	if !search.wanted && !w.allUp() {
+	if !search.Wanted && !allUp(w) {
 		return
 	}
-	w.recovered()
-	r := search.rank()
-	if why := or(w.awaitsChildren(r), w.awaitsEarlier()); why != "" {
+	recovered(w)
+	r := search.Rank()
+	if why := cmp.Or(w.AwaitsChildren(r), awaitsEarlier(w)); why != "" {
 		b.Waiting = why
 		return
 	}
-	if why := w.poll(r, false); why != "" {
+	if why := election.Poll(w, r, false); why != "" {
 		b.Waiting = why
 		return
 	}
-	c := w.choose(r, false)
-	if c.to == nil && len(w.evacuations) > 0 {
-		w.mayReturn = true
-		c = w.choose(r, false)
+	c := placement.Choose(w, r, false)
+	if c.To == nil && len(w.Evacuations) > 0 {
+		w.MayReturn = true
+		c = placement.Choose(w, r, false)
 	}
-	if c.to == nil {
-		if !w.makeRoom(&c) {
-			w.stranded = &search
+	if c.To == nil {
+		if !makeRoom(w, &c) {
+			w.Stranded = &search
 		}
 		return
 	}
-	if why := w.evicting(c.to); why != "" {
-		w.claims = c.to.node
+	if why := w.Evicting(c.To); why != "" {
+		w.Claims = c.To.Node
 		b.Waiting = why
 		return
 	}
@@ -284,58 +260,58 @@ func (w *work) place() {
 	}
 	if cause == "" {
 		cause = g + " should be online, and is online nowhere"
-		if !search.wanted {
+		if !search.Wanted {
 			cause = g + " starts by itself when the cluster has started"
 		}
 	}
-	w.arrive(&c, true, cause, "")
+	arrive(w, &c, true, cause, "")
 }
 
 // arrive brings the instance to the node that was chosen, after preonline has
 // been run there; it says whether it did.
-func (w *work) arrive(c *choice, byItself bool, why, second string) bool {
-	facts := map[string]string{state.FactWhy: "manual", state.FactFrom: w.book.GetLastOnline()}
+func arrive(w *model.Instance, c *placement.Choice, byItself bool, why, second string) bool {
+	facts := map[string]string{state.FactWhy: "manual", state.FactFrom: w.Book.GetLastOnline()}
 	if byItself {
 		facts[state.FactWhy] = "auto"
 	}
-	if left := w.left(); left != "" && (byItself && w.book.GetIntentOnline() || w.op.GetKind() == opSwitch) {
+	if left := left(w); left != "" && (byItself && w.Book.GetIntentOnline() || w.Op.GetKind() == model.OpSwitch) {
 		facts[state.FactLeft] = left
 	}
-	if g := w.before(preOnline, c.to.node, facts); g.waits != "" {
-		w.ledger.enter(w, c.to)
-		w.claims = c.to.node // what has given way there stays away
-		w.book.Waiting = g.waits
+	if g := orders.Before(w, model.PreOnline, c.To.Node, facts); g.Waits != "" {
+		w.Ledger.Enter(c.To.Node, model.Holder{W: w, Sp: c.To})
+		w.Claims = c.To.Node // what has given way there stays away
+		w.Book.Waiting = g.Waits
 		return false
 	}
 	if second == "" {
-		second = c.why
+		second = c.Why
 	}
-	w.bring(c.to, c.rejections(), why, second)
-	d := w.plan.Decisions[len(w.plan.Decisions)-1]
-	d.Inputs, d.WouldChange = c.inputs, c.wouldChange()
+	orders.Bring(w, c.To, c.Rejections(), why, second)
+	d := w.Plan.Decisions[len(w.Plan.Decisions)-1]
+	d.Inputs, d.WouldChange = c.Inputs, c.WouldChange()
 	// Each failback to a node that vetoes would interrupt the service for nothing.
-	w.book.FailedOver = byItself && (len(w.book.Vetoes) == 0 || w.book.Vetoes[w.systemList()[0]] == "")
+	w.Book.FailedOver = byItself && (len(w.Book.Vetoes) == 0 || w.Book.Vetoes[w.SystemList()[0]] == "")
 	return true
 }
 
 // left is the node on which the instance ran, or was tried, last.
-func (w *work) left() string {
-	if b := w.book; b.Active == "" && len(b.Tried) > 0 {
+func left(w *model.Instance) string {
+	if b := w.Book; b.Active == "" && len(b.Tried) > 0 {
 		return b.Tried[len(b.Tried)-1]
 	}
-	return or(w.book.Active, w.book.LastOnline)
+	return cmp.Or(w.Book.Active, w.Book.LastOnline)
 }
 
 // allUp: all nodes of the AutoStartList are there, or have had their time. Only
 // a group that is to start where most capacity is left waits for that.
-func (w *work) allUp() bool {
-	b := w.book
-	if w.attr.startPolicy != v1.AutoStartPolicy_AUTO_START_POLICY_LOAD {
+func allUp(w *model.Instance) bool {
+	b := w.Book
+	if w.Attr.StartPolicy != v1.AutoStartPolicy_AUTO_START_POLICY_LOAD {
 		return true
 	}
 	var missing []string
-	for _, n := range w.autoStartList() {
-		if sp := w.spot(n); sp == nil || !sp.member {
+	for _, n := range w.AutoStartList() {
+		if sp := w.Spot(n); sp == nil || !sp.Member {
 			missing = append(missing, n)
 		}
 	}
@@ -344,10 +320,10 @@ func (w *work) allUp() bool {
 		b.WaitsSinceMs = 0
 		return true
 	case b.WaitsSinceMs == 0:
-		b.WaitsSinceMs = max(w.nowMs, 1)
+		b.WaitsSinceMs = max(w.NowMs, 1)
 	}
-	if !w.due(b.WaitsSinceMs + autoStartWaitMs) {
-		b.Waiting = fmt.Sprintf("it starts where most capacity is left, and waits a while for %s", list(missing))
+	if !w.Due(b.WaitsSinceMs + autoStartWaitMs) {
+		b.Waiting = fmt.Sprintf("it starts where most capacity is left, and waits a while for %s", model.List(missing))
 		return false
 	}
 	return true
@@ -358,83 +334,85 @@ func (w *work) allUp() bool {
 const autoStartWaitMs = 150_000
 
 // strand writes down, at the end of the pass, why no node could be found.
-func (w *work) strand() {
-	if w.stranded == nil {
+func strand(w *model.Instance) {
+	if w.Stranded == nil {
 		return
 	}
-	c := w.choose(w.stranded.rank(), false) // as all have been placed by now
-	if w.stranded.wanted {
-		w.noTarget(&c)
+	c := placement.Choose(w, w.Stranded.Rank(), false) // as all have been placed by now
+	if w.Stranded.Wanted {
+		noTarget(w, &c)
 		return
 	}
-	w.book.Waiting = fmt.Sprintf("no node of its autoStartList can run it: %s", c.sentence())
+	w.Book.Waiting = fmt.Sprintf("no node of its autoStartList can run it: %s", c.Sentence())
 }
 
 // noTarget: the instance stays down until a node can take it.
-func (w *work) noTarget(c *choice) {
-	b, g := w.book, w.g.GetName()
+func noTarget(w *model.Instance, c *placement.Choice) {
+	b, g := w.Book, w.Config.GetName()
 	none := "no node can run " + g
 	switch {
-	case w.g.GetParallel():
-		none = fmt.Sprintf("%s cannot run on %s", g, w.instance)
-	case w.g.GetHybrid():
-		none = fmt.Sprintf("no node of %s can run %s", w.title(), g)
+	case w.Config.GetParallel():
+		none = fmt.Sprintf("%s cannot run on %s", g, w.Key)
+	case w.Config.GetHybrid():
+		none = fmt.Sprintf("no node of %s can run %s", w.Title(), g)
 	}
-	b.Waiting = fmt.Sprintf("%s: %s", none, c.sentence())
-	if w.retriesItself() && slices.ContainsFunc(w.spots, w.faultyAt) {
-		b.Waiting += "; what has failed is tried again after " + protoyaml.Duration(time.Duration(w.retryWaitMs())*time.Millisecond)
+	b.Waiting = fmt.Sprintf("%s: %s", none, c.Sentence())
+	if retriesItself(w) && slices.ContainsFunc(w.Spots, func(sp *model.Spot) bool { return faultyAt(w, sp) }) {
+		b.Waiting += "; what has failed is tried again after " +
+			protoyaml.Duration(time.Duration(retryWaitMs(w))*time.Millisecond)
 	}
-	if w.g.GetParallel() && !w.hasMember() { // a parallel instance comes and goes with its node
+	if w.Config.GetParallel() && !orders.HasMember(w) { // a parallel instance comes and goes with its node
 		b.NoTarget = false
 		return
 	}
-	w.noteDown()
+	noteDown(w)
 	if b.NoTarget {
 		return
 	}
 	b.NoTarget = true
-	w.decided("keep "+g+" offline", "", c.rejections(), none, b.Cause)
-	if b.GetClears() == 0 || !w.retriesItself() { // that it has failed once more is no news
-		w.noFailover("", b.Waiting)
+	orders.Decided(w.Group, "keep "+g+" offline", "", c.Rejections(), none, b.Cause)
+	if b.GetClears() == 0 || !retriesItself(w) { // that it has failed once more is no news
+		noFailover(w, "", b.Waiting)
 	}
 }
 
 // noteDown remembers where persistent resources are down, and gives up where
 // their return shall not bring the group back (autoRestart).
-func (w *work) noteDown() {
-	b, g := w.book, w.g.GetName()
+func noteDown(w *model.Instance) {
+	b, g := w.Book, w.Config.GetName()
 	var down []string
-	for _, sp := range w.spots {
-		if sp.member && len(sp.down) > 0 {
-			down = append(down, sp.node)
+	for _, sp := range w.Spots {
+		if sp.Member && len(sp.Down) > 0 {
+			down = append(down, sp.Node)
 		}
 	}
 	if len(down) == 0 {
 		return
 	}
-	switch w.attr.autoRestart {
+	switch w.Attr.AutoRestart {
 	case 0:
 		b.IntentOnline, b.AutoStarted, b.Active = false, true, ""
 		b.Waiting += fmt.Sprintf("; autoRestart of %s is off: bring it online with holdfast group online %s", g, g)
 	case 2:
 		for _, n := range down {
-			b.PersistentDown = add(b.PersistentDown, n)
+			b.PersistentDown = model.AppendNew(b.PersistentDown, n)
 		}
 	}
 }
 
 // recovered makes nodes eligible again where a persistent resource is back,
 // whatever else has faulted there (autoRestart 2).
-func (w *work) recovered() {
-	b := w.book
+func recovered(w *model.Instance) {
+	b := w.Book
 	b.PersistentDown = slices.DeleteFunc(b.PersistentDown, func(n string) bool {
-		sp := w.spot(n)
-		if sp == nil || len(sp.down) > 0 {
+		sp := w.Spot(n)
+		if sp == nil || len(sp.Down) > 0 {
 			return sp == nil
 		}
-		if w.faultyAt(sp) {
-			w.clear(sp)
-			w.decided("clear "+w.g.GetName()+" on "+n, n, nil, "what was down on "+n+" is back, and autoRestart has "+w.g.GetName()+" try it again there")
+		if faultyAt(w, sp) {
+			w.Clear(sp)
+			orders.Decided(w.Group, "clear "+w.Config.GetName()+" on "+n, n, nil,
+				"what was down on "+n+" is back, and autoRestart has "+w.Config.GetName()+" try it again there")
 		}
 		b.Tried = slices.DeleteFunc(b.Tried, func(t string) bool { return t == n })
 		return true
@@ -442,33 +420,33 @@ func (w *work) recovered() {
 }
 
 // returned ends the wait for a node that is back, or that cannot come back.
-func (w *work) returned() {
-	b := w.book
-	sp := w.spot(b.WaitsForNode)
-	_, leaving := w.leaving[b.WaitsForNode]
-	removed := sp == nil || !sp.listed
-	if b.WaitsForNode == "" || !removed && (!sp.member || leaving || !sp.on.GetProbed()) {
+func returned(w *model.Instance) {
+	b := w.Book
+	sp := w.Spot(b.WaitsForNode)
+	_, leaving := w.Leaving[b.WaitsForNode]
+	removed := sp == nil || !sp.Listed
+	if b.WaitsForNode == "" || !removed && (!sp.Member || leaving || !sp.On.GetProbed()) {
 		return
 	}
 	b.WaitsForNode = ""
-	if w.startsItself() {
+	if w.StartsItself() {
 		b.Waiting = ""
 	}
 }
 
 // lost: the node that the instance was ordered to be online on knows nothing of
 // that any more; it left, or was started anew.
-func (w *work) lost() {
-	b := w.book
+func lost(w *model.Instance) {
+	b := w.Book
 	if b.Cause == "" {
-		b.Cause = w.loss(b.Active)
+		b.Cause = w.Loss(b.Active)
 	}
 	b.Online = false
 	if !b.IntentOnline {
 		b.Active = ""
 		return
 	}
-	if !w.failsOver() && !w.g.GetParallel() {
-		w.waitFor(b.Active, b.Cause+", and autoFailOver of "+w.g.GetName()+" is off")
+	if !w.FailsOver() && !w.Config.GetParallel() {
+		waitFor(w, b.Active, b.Cause+", and autoFailOver of "+w.Config.GetName()+" is off")
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
 // smallWorld has four plain groups on three nodes, and has not started.
@@ -51,7 +52,8 @@ func TestCommandsSpareTheFrozen(t *testing.T) {
 		for range 6 {
 			kept := w.keepsDependency(frozen)
 			op := &v1.Operation{
-				Kind:      rapid.SampledFrom([]v1.OperationKind{opSwitch, opOnline, opOffline}).Draw(rt, "kind"),
+				Kind: rapid.SampledFrom([]v1.OperationKind{model.OpSwitch, model.OpOnline,
+					model.OpOffline}).Draw(rt, "kind"),
 				Group:     rapid.SampledFrom(w.groups).Draw(rt, "group"),
 				Node:      rapid.SampledFrom([]string{"n1", "n2", "n3", ""}).Draw(rt, "node"),
 				Propagate: rapid.Bool().Draw(rt, "propagate"),
@@ -61,7 +63,7 @@ func TestCommandsSpareTheFrozen(t *testing.T) {
 			if kept && !w.keepsDependency(frozen) && !w.mayBeCrowded(frozen, op) {
 				rt.Fatalf("%v has broken the dependency of %s: %s", op, frozen, w.story())
 			}
-			if slices.ContainsFunc(w.s.Operations, func(op *v1.Operation) bool { return op.State == running }) {
+			if slices.ContainsFunc(w.s.Operations, func(op *v1.Operation) bool { return op.State == model.Running }) {
 				rt.Fatalf("%v never ends: %s", op, w.story())
 			}
 		}

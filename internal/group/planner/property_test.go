@@ -12,6 +12,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/orders"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/placement"
 )
 
 // TestAnythingAnywhere is the property test: safety at every step, and when
@@ -29,7 +32,7 @@ func TestAnythingAnywhere(t *testing.T) {
 		w.calm()
 		for _, g := range w.cfg.Groups {
 			w.mustBeOnline(g, false)
-			w.operate(&v1.Operation{Kind: opOnline, Group: g.Name, Propagate: len(g.DependsOn) > 0})
+			w.operate(&v1.Operation{Kind: model.OpOnline, Group: g.Name, Propagate: len(g.DependsOn) > 0})
 		}
 		w.out.Reset()
 		w.calm()
@@ -37,7 +40,7 @@ func TestAnythingAnywhere(t *testing.T) {
 			w.mustBeOnline(g, true)
 		}
 		for _, op := range w.s.Operations {
-			if op.State == running {
+			if op.State == model.Running {
 				rt.Fatalf("an operation never ended: %v", op)
 			}
 			seen[fmt.Sprint(op.Kind, op.State)]++
@@ -47,7 +50,8 @@ func TestAnythingAnywhere(t *testing.T) {
 		}
 	})
 	// No hollow pass.
-	want := []string{"evict", "rejoin", "leave", fmt.Sprint(opOnline, done), fmt.Sprint(opOnline, failed), fmt.Sprint(opOffline, done)}
+	want := []string{"evict", "rejoin", "leave", fmt.Sprint(model.OpOnline, model.Done),
+		fmt.Sprint(model.OpOnline, model.Failed), fmt.Sprint(model.OpOffline, model.Done)}
 	for _, k := range want {
 		if seen[k] == 0 {
 			t.Errorf("never seen: %s", k)
@@ -73,20 +77,21 @@ func TestAnythingSaid(t *testing.T) {
 		w.settled()
 		for range 2 { // one that there was no room for may have it when the others have settled
 			for _, g := range w.cfg.Groups {
-				w.operate(&v1.Operation{Kind: opOnline, Group: g.Name, Propagate: len(g.DependsOn) > 0})
+				w.operate(&v1.Operation{Kind: model.OpOnline, Group: g.Name, Propagate: len(g.DependsOn) > 0})
 			}
 			w.out.Reset()
 			w.settled()
 		}
 		w.onlineOrNoRoom()
 		for _, op := range w.s.Operations {
-			if op.State == running {
+			if op.State == model.Running {
 				rt.Fatalf("an operation never ended: %v\n%s", op, w.story())
 			}
 			seen[fmt.Sprint(op.Kind, op.State)]++
 		}
 		for _, d := range w.s.Decisions {
-			for _, word := range []string{"room", "failback", "evacuated", "onlineRetryLimit", "autoClearLimit", "on purpose", "autoRestart"} {
+			for _, word := range []string{"room", "failback", "evacuated", "onlineRetryLimit", "autoClearLimit",
+				"on purpose", "autoRestart"} {
 				if len(d.Reasons) > 0 && strings.Contains(strings.Join(d.Reasons, " "), word) {
 					seen[word]++
 				}
@@ -97,7 +102,8 @@ func TestAnythingSaid(t *testing.T) {
 	for range 2 { // of so many possibilities, more than the usual number is tried
 		rapid.Check(t, said)
 	}
-	for _, k := range []string{"evacuated", "trigger", fmt.Sprint(v1.OperationKind_OPERATION_KIND_NODE_EVACUATE, done)} {
+	for _, k := range []string{"evacuated", "trigger",
+		fmt.Sprint(v1.OperationKind_OPERATION_KIND_NODE_EVACUATE, model.Done)} {
 		if seen[k] == 0 {
 			t.Errorf("never seen: %s", k)
 		}
@@ -107,19 +113,20 @@ func TestAnythingSaid(t *testing.T) {
 
 // onlineOrNoRoom: every instance is online, or there is no room for it anywhere.
 func (w *world) onlineOrNoRoom() {
-	p := newPass(w.s, w.env)
-	p.openLedger()
-	for _, gr := range p.groups {
-		for _, i := range gr.instances {
-			if h := i.home(); h != nil && h.member && i.complete(h) || !i.hasMember() {
+	p := model.NewPass(w.s, w.env)
+	p.OpenLedger()
+	for _, gr := range p.Groups {
+		for _, i := range gr.Instances {
+			if h := i.Home(); h != nil && h.Member && i.Complete(h) || !orders.HasMember(i) {
 				continue
 			}
-			for _, sp := range i.spots {
-				if i.home() == nil && (i.unmet(sp) != "" || gr.g.Package != nil && i.evicting(sp) != "") {
+			for _, sp := range i.Spots {
+				if i.Home() == nil && (i.Unmet(sp) != "" || gr.Config.Package != nil && i.Evicting(sp) != "") {
 					continue // what it depends on may have no room, and a package that is run by hand displaces nobody
 				}
-				if no := i.reject(sp, true); i.home() != nil || no == nil || !no.room && sp.member {
-					w.t.Fatalf("%s %s is not online though %s could run it (%v): %s", gr.g.GetName(), i.instance, sp.node, no, w.story())
+				if no := placement.Reject(i, sp, true); i.Home() != nil || no == nil || !no.Room && sp.Member {
+					w.t.Fatalf("%s %s is not online though %s could run it (%v): %s",
+						gr.Config.GetName(), i.Key, sp.Node, no, w.story())
 				}
 			}
 		}
@@ -135,8 +142,9 @@ func (w *world) mustBeOnline(g *v1.Group, asked bool) {
 	if len(at) == 1 {
 		return
 	}
-	for _, gr := range newPass(w.s, w.env).groups {
-		if gr.g.GetName() == g.Name && len(gr.children) > 0 && gr.instances[0].awaitsChildren(gr.instances[0].inOrder(g.SystemList, "")) != "" {
+	for _, gr := range model.NewPass(w.s, w.env).Groups {
+		if gr.Config.GetName() == g.Name && len(gr.Children) > 0 &&
+			gr.Instances[0].AwaitsChildren(placement.InOrder(gr.Instances[0], g.SystemList, "")) != "" {
 			return // a child that is held, or in the way
 		}
 	}
@@ -185,7 +193,8 @@ func TestSimulateNeverTouches(t *testing.T) {
 			rt.Fatalf("%v", resp)
 		}
 		for _, g := range w.cfg.Groups {
-			if e := Explain(w.s, w.env, g.Name); e.GetSummary() == "" || len(e.GetReasons()) == 0 && len(w.online(g.Name)) == 0 {
+			if e := Explain(w.s, w.env, g.Name); e.GetSummary() == "" || len(e.GetReasons()) == 0 &&
+				len(w.online(g.Name)) == 0 {
 				rt.Fatalf("%v explained by %v", w.s.GroupStatus[g.Name], e)
 			}
 		}

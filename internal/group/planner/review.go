@@ -1,101 +1,106 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/election"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/migration"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/orders"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/placement"
 )
 
 // The first phase of a pass: what runs where, what is broken, and what has to go
 // offline because of that. Nothing is brought to a node here, so that the second
 // phase finds everything that is on its way down (place.go, operations.go).
 
-// review looks after what the group has.
-func (gr *group) review() {
-	if gr.frozen() != "" { // P5
-		gr.noteFrozen()
-		for _, w := range gr.instances {
-			w.stopForShutdown()
+// reviewGroup looks after what the group has.
+func reviewGroup(gr *model.Group) {
+	if gr.Frozen() != "" { // P5
+		noteFrozen(gr)
+		for _, w := range gr.Instances {
+			stopForShutdown(w)
 		}
 		return
 	}
-	for _, w := range gr.instances {
-		w.review()
+	for _, w := range gr.Instances {
+		review(w)
 	}
 }
 
 // noteFrozen remembers for groups that are brought online when they are unfrozen that they are frozen.
-func (gr *group) noteFrozen() {
-	for _, w := range gr.instances {
-		w.book.WasFrozen = gr.g.GetOnlineAtUnfreeze()
+func noteFrozen(gr *model.Group) {
+	for _, w := range gr.Instances {
+		w.Book.WasFrozen = gr.Config.GetOnlineAtUnfreeze()
 	}
 }
 
-func (w *work) review() {
-	w.forget()
-	for _, sp := range w.spots {
-		w.tellUnknown(sp)
+func review(w *model.Instance) {
+	forget(w)
+	for _, sp := range w.Spots {
+		tellUnknown(w, sp)
 	}
-	h := w.home()
-	w.wentOff()
-	if w.held = w.hold(); w.held != "" {
-		if h != nil && !h.member {
-			w.gone(h)
+	h := w.Home()
+	orders.WentOff(w)
+	if w.Held = hold(w); w.Held != "" {
+		if h != nil && !h.Member {
+			gone(w, h)
 		}
-		w.stopForShutdown()
+		stopForShutdown(w)
 		return
 	}
-	w.yieldToSite()
-	h = w.home()
-	w.judgeElsewhere(h)
-	w.clearFaults()
-	w.recall(h)
-	w.handOver()
-	seeking := w.seek()
+	yieldToSite(w)
+	h = w.Home()
+	judgeElsewhere(w, h)
+	clearFaults(w)
+	migration.Recall(w, h)
+	migration.HandOver(w)
+	seeking := migration.Seek(w)
 	if !seeking {
-		w.strays()
+		strays(w)
 	}
-	if h = w.home(); h != nil && !seeking {
-		w.watch(h) // a fault does not wait for an operation
-		w.judgeElsewhere(w.home())
+	if h = w.Home(); h != nil && !seeking {
+		watch(w, h) // a fault does not wait for an operation
+		judgeElsewhere(w, w.Home())
 	}
-	w.unfrozen()
-	if w.home() == nil {
-		w.flushed()
+	unfrozen(w)
+	if w.Home() == nil {
+		flushed(w)
 	}
 }
 
 // forget takes nodes that are gone out of the notebook: they come back as new ones.
-func (w *work) forget() {
-	b := w.book
-	gone := func(n string) bool { return !w.members[n] }
+func forget(w *model.Instance) {
+	b := w.Book
+	gone := func(n string) bool { return !w.Members[n] }
 	b.Tried = slices.DeleteFunc(b.Tried, gone)
-	if w.home() == nil {
+	if w.Home() == nil {
 		b.Parting, b.PartingMs = "", 0
 	}
 	b.PersistentDown = slices.DeleteFunc(b.PersistentDown, gone)
 	if b.BoundFor != "" && gone(b.BoundFor) {
 		b.BoundFor = ""
 	}
-	if b.Trigger != 0 && w.run == nil {
+	if b.Trigger != 0 && w.Run == nil {
 		b.Trigger = 0 // it was dropped
 	}
-	w.heedVeto()
-	w.forgetVetoes()
+	orders.HeedVeto(w)
+	orders.ForgetVetoes(w)
 }
 
 // unfrozen brings a group online that was frozen and is down (onlineAtUnfreeze).
-func (w *work) unfrozen() {
-	b, g := w.book, w.g.GetName()
+func unfrozen(w *model.Instance) {
+	b, g := w.Book, w.Config.GetName()
 	if !b.WasFrozen {
 		return
 	}
 	b.WasFrozen = false
-	if !w.g.GetOnlineAtUnfreeze() || w.home() != nil {
+	if !w.Config.GetOnlineAtUnfreeze() || w.Home() != nil {
 		return
 	}
 	b.IntentOnline, b.HeldOffline, b.WaitsForNode, b.Tried, b.NoTarget = true, false, "", nil, false
@@ -105,34 +110,37 @@ func (w *work) unfrozen() {
 // strays takes offline what must not run: anything beside the node on which
 // the group is ordered online, and anything on a node that leaves, that is not
 // on the system list, or where the group is faulted.
-func (w *work) strays() {
-	h := w.home()
-	for _, sp := range w.spots {
-		if sp == h || !sp.member || !sp.on.GetProbed() || sp.order != nil || sp.takes(await) || w.keepsCopy(sp) {
+func strays(w *model.Instance) {
+	h := w.Home()
+	for _, sp := range w.Spots {
+		if sp == h || !sp.Member || !sp.On.GetProbed() || sp.Order != nil || sp.Takes(model.Await) ||
+			migration.KeepsCopy(w, sp) {
 			continue
 		}
-		if sp.want() == wantOffline {
-			w.single(sp)
+		if sp.Want() == model.WantOffline {
+			single(w, sp)
 			continue // whatever else is online there is on its way down
 		}
-		l, leaving := w.leaving[sp.node]
+		l, leaving := w.Leaving[sp.Node]
 		switch {
-		case sp.want() == wantOnline:
-			w.takeOff(sp, fmt.Sprintf("%s is wanted online on %s, which is of the same zone by now", w.g.GetName(), h.node))
-		case len(sp.online)+len(sp.moving) == 0:
+		case sp.Want() == model.WantOnline:
+			orders.TakeOff(w, sp, fmt.Sprintf("%s is wanted online on %s, which is of the same zone by now",
+				w.Config.GetName(), h.Node))
+		case len(sp.Online)+len(sp.Moving) == 0:
 		case h != nil:
-			why := fmt.Sprintf("%s running on %s although %s is wanted online on %s only", w.areNames(sp.running()), sp.node, w.g.GetName(), h.node)
-			w.takeOff(sp, why)
-			w.violated(sp, why)
-		case leaving && !l.stays && !l.detach && !w.attr.leftRunning:
-			w.takeOff(sp, sp.node+" is being stopped")
-		case !sp.listed:
-			w.takeOff(sp, w.notListed(sp.node))
-		case w.givesWay(sp) != "":
-			w.takeOff(sp, w.givesWay(sp))
-		case !sp.on.GetFlushed() && w.byPeople() == "":
-			if f := w.faults(sp); f.group {
-				w.takeOff(sp, f.why, fmt.Sprintf("%s running there nevertheless", w.areNames(sp.running())))
+			why := fmt.Sprintf("%s running on %s although %s is wanted online on %s only",
+				w.AreNames(sp.Running()), sp.Node, w.Config.GetName(), h.Node)
+			orders.TakeOff(w, sp, why)
+			orders.Violated(w, sp, why)
+		case leaving && !l.Stays && !l.Detach && !w.Attr.LeftRunning:
+			orders.TakeOff(w, sp, sp.Node+" is being stopped")
+		case !sp.Listed:
+			orders.TakeOff(w, sp, placement.NotListed(w.Group, sp.Node))
+		case w.GivesWay(sp) != "":
+			orders.TakeOff(w, sp, w.GivesWay(sp))
+		case !sp.On.GetFlushed() && byPeople(w) == "":
+			if f := w.Faults(sp); f.Group {
+				orders.TakeOff(w, sp, f.Why, fmt.Sprintf("%s running there nevertheless", w.AreNames(sp.Running())))
 			}
 		}
 	}
@@ -140,378 +148,372 @@ func (w *work) strays() {
 
 // single lets go of resources that were brought online one by one and have
 // faulted or lost what they require.
-func (w *work) single(sp *spot) {
-	if sp.alone() == "" {
+func single(w *model.Instance, sp *model.Spot) {
+	if sp.Alone() == "" {
 		return
 	}
-	l, leaving := w.leaving[sp.node]
-	leaving = leaving && !l.stays && !l.detach
+	l, leaving := w.Leaving[sp.Node]
+	leaving = leaving && !l.Stays && !l.Detach
 	keep := map[string]v1.Want{}
-	way := w.givesWay(sp)
+	way := w.GivesWay(sp)
 	if !leaving && way == "" {
-		keep = w.tenable(sp, sp.resourceWants())
+		keep = tenable(w, sp, sp.ResourceWants())
 	}
-	if maps.Equal(keep, sp.resourceWants()) {
+	if maps.Equal(keep, sp.ResourceWants()) {
 		return
 	}
-	why := sp.node + " is being stopped"
-	if roots := append(slices.Clone(sp.faulted), sp.down...); way != "" {
+	why := sp.Node + " is being stopped"
+	if roots := append(slices.Clone(sp.Faulted), sp.Down...); way != "" {
 		why = way
 	} else if !leaving && len(roots) > 0 {
-		why = w.faultSentence(sp, roots[0], roots[0])
+		why = w.FaultSentence(sp, roots[0], roots[0])
 	} else if !leaving {
 		why = "the configuration has changed"
 	}
-	w.order(sp, wantOffline, keep, nil)
-	w.decided("offline single resources of "+w.g.GetName()+" on "+sp.node, sp.node, nil, why)
+	orders.Order(w, sp, model.WantOffline, keep, nil)
+	orders.Decided(w.Group, "offline single resources of "+w.Config.GetName()+" on "+sp.Node, sp.Node, nil, why)
 }
 
 // tenable are the resources of wants that may be online one by one: they are
 // not faulted, nor is what they require.
-func (w *work) tenable(sp *spot, wants map[string]v1.Want) map[string]v1.Want {
-	off := w.dependants(append(slices.Clone(sp.faulted), sp.down...), w.broken(sp))
+func tenable(w *model.Instance, sp *model.Spot, wants map[string]v1.Want) map[string]v1.Want {
+	off := w.Dependants(append(slices.Clone(sp.Faulted), sp.Down...), w.Broken(sp))
 	keep := map[string]v1.Want{}
-	for i := range w.res {
-		if wants[w.res[i].name] == wantOnline && !off[i] {
-			keep[w.res[i].name] = wantOnline
+	for i := range w.Resources {
+		if wants[w.Resources[i].Name] == model.WantOnline && !off[i] {
+			keep[w.Resources[i].Name] = model.WantOnline
 		}
 	}
 	return keep
 }
 
 // watch looks after the instance where it is ordered online.
-func (w *work) watch(h *spot) {
-	b := w.book
-	if h.order != nil {
+func watch(w *model.Instance, h *model.Spot) {
+	b := w.Book
+	if h.Order != nil {
 		return
 	}
-	if !h.member || h.fence != nil || h.on.GetDetached() {
-		w.gone(h)
+	if !h.Member || h.Fence != nil || h.On.GetDetached() {
+		gone(w, h)
 		return
 	}
-	if w.migrating(h) || w.parts(h) {
+	if migration.Migrating(w, h) || parts(w, h) {
 		return
 	}
-	if l, leaving := w.leaving[h.node]; leaving && !l.stays {
-		w.leave(h, l)
+	if l, leaving := w.Leaving[h.Node]; leaving && !l.Stays {
+		leave(w, h, l)
 		return
 	}
-	if w.reset(h.node) != "" {
+	if w.Reset(h.Node) != "" {
 		return // nothing is halted on a node that is reset
 	}
-	if !h.listed {
-		b.Cause = w.notListed(h.node) + " any more"
-		w.takeOff(h, b.Cause)
+	if !h.Listed {
+		b.Cause = placement.NotListed(w.Group, h.Node) + " any more"
+		orders.TakeOff(w, h, b.Cause)
 		return
 	}
-	if f := w.faults(h); f.group {
-		if w.mayGoOff(h, "fault") {
-			w.fault(h, f)
+	if f := w.Faults(h); f.Group {
+		if orders.MayGoOff(w, h, "fault") {
+			fault(w, h, f)
 		}
 		return
 	}
-	if w.takenDown(h) || w.forced(h, or(w.deserted(h), w.dragged(h))) {
+	if takenDown(w, h) || forced(w, h, cmp.Or(deserted(w, h), dragged(w, h))) {
 		return
 	}
-	b.Waiting = w.hindrance(h)
-	i := w.stopped(h)
-	if i < 0 || w.rival(h) == "" { // any fresh order would start what guard has stopped
-		if w.adjust(h); h.order != nil {
+	b.Waiting = w.Hindrance(h)
+	i := w.Stopped(h)
+	if i < 0 || w.Rival(h) == "" { // any fresh order would start what guard has stopped
+		if adjust(w, h); h.Order != nil {
 			return
 		}
 	}
 	if i >= 0 {
-		w.restart(h, i)
+		restart(w, h, i)
 		return
 	}
-	if w.complete(h) {
-		w.arrived(h)
-		w.tidyUp(h)
+	if w.Complete(h) {
+		arrived(w, h)
+		migration.TidyUp(w, h)
 	}
 }
 
 // forced takes the instance off its node where the groups that it depends on, or
 // that depend on it, demand that (depends.go says why). It says whether it did.
-func (w *work) forced(h *spot, why string) bool {
+func forced(w *model.Instance, h *model.Spot, why string) bool {
 	if why == "" {
 		return false
 	}
-	if w.mayGoOff(h, "dependency") {
-		w.book.Cause = why
-		w.joinEvacuation()
-		w.takeOff(h, why)
+	if orders.MayGoOff(w, h, "dependency") {
+		w.Book.Cause = why
+		joinEvacuation(w)
+		orders.TakeOff(w, h, why)
 	}
 	return true
 }
 
 // yield takes the instance off where children have come, or are about to, or from
 // where they have gone since its review.
-func (w *work) yield() {
-	if len(w.children) == 0 || w.held != "" {
+func yield(w *model.Instance) {
+	if len(w.Children) == 0 || w.Held != "" {
 		return
 	}
-	h := w.home()
-	if w.stays(h) && h.order == nil && !h.takes(send) {
-		w.forced(h, w.deserted(h))
+	h := w.Home()
+	if w.Stays(h) && h.Order == nil && !h.Takes(model.Send) {
+		forced(w, h, deserted(w, h))
 	}
-	for _, sp := range w.spots {
-		if sp.member && sp.on.GetProbed() && sp.order == nil && sp.want() == wantOffline {
-			w.single(sp)
+	for _, sp := range w.Spots {
+		if sp.Member && sp.On.GetProbed() && sp.Order == nil && sp.Want() == model.WantOffline {
+			single(w, sp)
 		}
-		if sp != h && sp.member && sp.on.GetProbed() && sp.order == nil && sp.want() == wantNothing && len(sp.running()) > 0 {
-			if why := or(w.givesWay(sp), w.driven(sp)); why != "" {
-				w.takeOff(sp, why)
+		if sp != h && sp.Member && sp.On.GetProbed() && sp.Order == nil && sp.Want() == model.WantNothing &&
+			len(sp.Running()) > 0 {
+			if why := cmp.Or(w.GivesWay(sp), driven(w, sp)); why != "" {
+				orders.TakeOff(w, sp, why)
 			}
 		}
 	}
 }
 
 // arrived: the instance is online, and the episode that brought it there is over.
-func (w *work) arrived(h *spot) {
-	b := w.book
+func arrived(w *model.Instance, h *model.Spot) {
+	b := w.Book
 	if !b.Online {
 		// A source that takes its guest back receives it too, but only where types are handed over.
-		m := h.migration()
-		if why := w.missedArrival(h); why != "" {
-			w.migrationFailed(why)
-		} else if m.GetHandOver() && b.GetStayed() == "" || !m.GetHandOver() && h.takes(receive) {
-			w.event(v1.Severity_SEVERITY_INFORMATION, "group.migrated", h.node,
-				fmt.Sprintf("%s has moved from %s to %s while it ran", w.g.GetName(), m.GetPeer(), h.node))
+		m := h.Migration()
+		if why := migration.MissedArrival(w, h); why != "" {
+			migration.MigrationFailed(w, why)
+		} else if m.GetHandOver() && b.GetStayed() == "" || !m.GetHandOver() && h.Takes(model.Receive) {
+			w.Event(v1.Severity_SEVERITY_INFORMATION, "group.migrated", h.Node,
+				fmt.Sprintf("%s has moved from %s to %s while it ran", w.Config.GetName(), m.GetPeer(), h.Node))
 		}
-		w.event(v1.Severity_SEVERITY_INFORMATION, "group.online", h.node, w.g.GetName()+" is online on "+h.node)
-		w.tell(postOnline, h.node, nil)
-		w.clearParents()
+		w.Event(v1.Severity_SEVERITY_INFORMATION, "group.online", h.Node, w.Config.GetName()+" is online on "+h.Node)
+		orders.Tell(w.Group, model.PostOnline, h.Node, nil)
+		clearParents(w)
 	}
-	b.Online, b.LastOnline, b.Tried, b.Cause = true, h.node, nil, ""
-	b.Site = w.s.GetNodes()[h.node].GetSite()
+	b.Online, b.LastOnline, b.Tried, b.Cause = true, h.Node, nil, ""
+	b.Site = w.State.GetNodes()[h.Node].GetSite()
 	b.PersistentDown = nil
 }
 
 // gone: the instance's node was evicted or detached, and what ran there may still run.
-func (w *work) gone(h *spot) {
-	b := w.book
-	if h.on.GetDetached() {
-		b.Waiting = w.detached(h)
+func gone(w *model.Instance, h *model.Spot) {
+	b := w.Book
+	if h.On.GetDetached() {
+		b.Waiting = w.Detached(h)
 		return
 	}
 	b.Parting, b.PartingMs = "", 0
 	if b.IntentOnline {
 		if b.Cause == "" {
-			b.Cause = w.loss(h.node)
+			b.Cause = w.Loss(h.Node)
 		}
-		b.Waiting = w.notClear(h)
+		b.Waiting = w.NotClear(h)
 	}
 	b.Online = false
 }
 
 // takenDown: somebody outside took something of the group offline on purpose.
 // Either that is all of it, or externalStateChange has the rest follow.
-func (w *work) takenDown(h *spot) bool {
-	missed := w.missed(h)
-	if len(missed) == 0 || !h.confirmed() {
+func takenDown(w *model.Instance, h *model.Spot) bool {
+	missed := w.Missed(h)
+	if len(missed) == 0 || !h.Confirmed() {
 		return false
 	}
-	wants, _ := w.lasting(h, h.held())
-	why := fmt.Sprintf("%s taken offline on %s on purpose", w.wereNames(missed), h.node)
+	wants, _ := w.Lasting(h, h.Held())
+	why := fmt.Sprintf("%s taken offline on %s on purpose", wereNames(w, missed), h.Node)
 	switch {
-	case w.attr.pulledDown:
-		if !w.mayGoOff(h, "external") {
+	case w.Attr.PulledDown:
+		if !orders.MayGoOff(w, h, "external") {
 			return true
 		}
-		w.unwant(why)
-		w.takeOff(h, why, "externalStateChange makes the rest of "+w.g.GetName()+" follow")
-	case w.nothingLeft(wants):
-		w.unwant(why)
-		w.takeOff(h, why, "nothing of "+w.g.GetName()+" is left to be online")
+		unwant(w, why)
+		orders.TakeOff(w, h, why, "externalStateChange makes the rest of "+w.Config.GetName()+" follow")
+	case nothingLeft(w, wants):
+		unwant(w, why)
+		orders.TakeOff(w, h, why, "nothing of "+w.Config.GetName()+" is left to be online")
 	default:
 		return false
 	}
-	w.book.Waiting = why
-	w.event(v1.Severity_SEVERITY_INFORMATION, "group.offline", h.node, w.g.GetName()+" goes offline: "+why)
+	w.Book.Waiting = why
+	w.Event(v1.Severity_SEVERITY_INFORMATION, "group.offline", h.Node, w.Config.GetName()+" goes offline: "+why)
 	return true
 }
 
 // adjust takes offline what hangs on a fault that the group survives, and
 // brings back what a persistent resource had taken down.
-func (w *work) adjust(h *spot) {
-	wants, held := w.lasting(h, h.held())
-	if maps.Equal(wants, h.on.GetResourceWants()) && slices.Equal(held, h.on.GetHeldResources()) {
+func adjust(w *model.Instance, h *model.Spot) {
+	wants, held := w.Lasting(h, h.Held())
+	if maps.Equal(wants, h.On.GetResourceWants()) && slices.Equal(held, h.On.GetHeldResources()) {
 		return
 	}
 	var why string
-	f := w.faults(h)
-	if broken := append(slices.Clone(f.tolerated), f.tolerable...); len(broken) > 0 {
-		why = w.faultSentence(h, broken[0], broken[0]) + ", which does not fault the group"
-	} else if missed := w.missed(h); len(missed) > 0 {
-		why = fmt.Sprintf("%s taken offline on %s on purpose", w.wereNames(missed), h.node)
+	f := w.Faults(h)
+	if broken := append(slices.Clone(f.Tolerated), f.Tolerable...); len(broken) > 0 {
+		why = w.FaultSentence(h, broken[0], broken[0]) + ", which does not fault the group"
+	} else if missed := w.Missed(h); len(missed) > 0 {
+		why = fmt.Sprintf("%s taken offline on %s on purpose", wereNames(w, missed), h.Node)
 	} else {
-		why = "what had faulted or gone down on " + h.node + " is back"
+		why = "what had faulted or gone down on " + h.Node + " is back"
 	}
-	w.order(h, wantOnline, wants, held)
-	w.decided("keep "+w.g.GetName()+" online on "+h.node+" with some resources changed", h.node, nil, why)
+	orders.Order(w, h, model.WantOnline, wants, held)
+	orders.Decided(w.Group, "keep "+w.Config.GetName()+" online on "+h.Node+" with some resources changed",
+		h.Node, nil, why)
 }
 
 // restart gives a fresh order after guard has stopped the group: agents start
 // nothing by the order that was current then. Nobody else was ordered to start
 // it meanwhile, so that others need not be clear (P2); but what is known to run
 // there, brought online by hand, goes offline first.
-func (w *work) restart(h *spot, i int) {
-	b, g := w.book, w.g.GetName()
+func restart(w *model.Instance, h *model.Spot, i int) {
+	b, g := w.Book, w.Config.GetName()
 	b.Online = false
-	if !w.env.Seeded {
+	if !w.Env.Seeded {
 		b.Waiting = notSeeded
 		return
 	}
-	if why := w.rival(h); why != "" {
+	if why := w.Rival(h); why != "" {
 		b.Waiting = why
 		return
 	}
-	why := fmt.Sprintf("%s is offline on %s though it is wanted online there, and nothing is starting it", w.res[i].name, h.node)
-	if m := w.status(h, i).GetMessage(); m != "" {
+	why := fmt.Sprintf("%s is offline on %s though it is wanted online there, and nothing is starting it",
+		w.Resources[i].Name, h.Node)
+	if m := w.Status(h, i).GetMessage(); m != "" {
 		why += " (" + m + ")"
 	}
-	if b.GetLead().GetGeneration() != 0 && !w.leads(h) { // each promotion needs a generation of its own
-		b.Cause, b.BoundFor = why, h.node
-		w.takeOff(h, why, w.leaderless(h))
+	if b.GetLead().GetGeneration() != 0 && !w.Leads(h) { // each promotion needs a generation of its own
+		b.Cause, b.BoundFor = why, h.Node
+		orders.TakeOff(w, h, why, election.Leaderless(w, h))
 		return
 	}
-	if no := w.reject(h, true); no != nil && !no.room { // it has its room there
+	if no := placement.Reject(w, h, true); no != nil && !no.Room { // it has its room there
 		b.Cause = why
-		w.takeOff(h, why, no.why)
+		orders.TakeOff(w, h, why, no.Why)
 		return
 	}
-	wants, held := w.lasting(h, h.held())
-	w.order(h, wantOnline, wants, held)
-	w.decided("online "+g+" on "+h.node, h.node, nil, why, h.node+" may run it, so it starts again there")
+	wants, held := w.Lasting(h, h.Held())
+	orders.Order(w, h, model.WantOnline, wants, held)
+	orders.Decided(w.Group, "online "+g+" on "+h.Node, h.Node, nil, why, h.Node+" may run it, so it starts again there")
 }
 
 // fault takes the group off a node on which it has faulted.
-func (w *work) fault(h *spot, f fault) {
-	b, g := w.book, w.g.GetName()
-	if b.GetOnline() && w.g.AutoClearLimit == nil && w.nowMs-b.GetPlacedMs() >= w.residenceMs() {
+func fault(w *model.Instance, h *model.Spot, f model.Fault) {
+	b, g := w.Book, w.Config.GetName()
+	if b.GetOnline() && w.Config.AutoClearLimit == nil && w.NowMs-b.GetPlacedMs() >= w.ResidenceMs() {
 		b.Clears = 0 // it has been well: this is a new trouble
 	}
-	b.Cause = f.why
-	if v := w.heed(h); v == v1.Verdict_VERDICT_RESET {
-		b.Tried = add(b.Tried, h.node)
-		b.Waiting = fmt.Sprintf("%s is to be reset: %s", h.node, f.why)
-		w.event(v1.Severity_SEVERITY_ERROR, "group.faulted", h.node, fmt.Sprintf("%s is faulted on %s: %s", g, h.node, f.why))
+	b.Cause = f.Why
+	if v := heed(w, h); v == v1.Verdict_VERDICT_RESET {
+		b.Tried = model.AppendNew(b.Tried, h.Node)
+		b.Waiting = fmt.Sprintf("%s is to be reset: %s", h.Node, f.Why)
+		w.Event(v1.Severity_SEVERITY_ERROR, "group.faulted",
+			h.Node, fmt.Sprintf("%s is faulted on %s: %s", g, h.Node, f.Why))
 		return
 	}
 	again := false
-	if !f.persistent {
-		v, _ := w.verdict(h, h.faulted)
-		if again = w.tryAgain(h, v); !again {
+	if !f.Persistent {
+		v, _ := verdict(w, h, h.Faulted)
+		if again = tryAgain(w, h, v); !again {
 			b.Retries = 0 // they count anew where it goes
-			w.faulted = add(w.faulted, h.node)
-			b.Tried = add(b.Tried, h.node)
-			slices.Sort(w.faulted)
+			w.Faulted = model.AppendNew(w.Faulted, h.Node)
+			b.Tried = model.AppendNew(b.Tried, h.Node)
+			slices.Sort(w.Faulted)
 		}
 	}
-	w.takeOff(h, f.why)
-	w.event(v1.Severity_SEVERITY_ERROR, "group.faulted", h.node, fmt.Sprintf("%s is faulted on %s: %s", g, h.node, f.why))
-	if again || w.failsOver() {
+	orders.TakeOff(w, h, f.Why)
+	w.Event(v1.Severity_SEVERITY_ERROR, "group.faulted",
+		h.Node, fmt.Sprintf("%s is faulted on %s: %s", g, h.Node, f.Why))
+	if again || w.FailsOver() {
 		return
 	}
 	b.IntentOnline, b.Active = false, ""
-	b.Waiting = fmt.Sprintf("%s, and autoFailOver of %s is off: bring it online with holdfast group online %s", f.why, g, g)
-	w.noFailover("", b.Waiting)
+	b.Waiting = fmt.Sprintf("%s, and autoFailOver of %s is off: bring it online with holdfast group online %s",
+		f.Why, g, g)
+	noFailover(w, "", b.Waiting)
 }
 
 // noFailover tells that the group stays down.
-func (w *work) noFailover(node, why string) {
-	w.event(v1.Severity_SEVERITY_CRITICAL, "group.nofailover", node, why)
-	w.tell(noFailover, w.lowest(), map[string]string{state.FactWhy: why, state.FactLeft: w.left()})
-}
-
-func (w *work) failsOver() bool { return w.attr.autoFailOver > 0 }
-
-func add(list []string, s string) []string {
-	if slices.Contains(list, s) {
-		return list
-	}
-	return append(list, s)
+func noFailover(w *model.Instance, node, why string) {
+	w.Event(v1.Severity_SEVERITY_CRITICAL, "group.nofailover", node, why)
+	orders.Tell(w.Group, model.NoFailover, orders.Lowest(w.Pass),
+		map[string]string{state.FactWhy: why, state.FactLeft: left(w)})
 }
 
 // leave takes the instance off a node that is being stopped.
-func (w *work) leave(h *spot, l leave) {
-	b, g := w.book, w.g.GetName()
-	why := h.node + " is being stopped"
+func leave(w *model.Instance, h *model.Spot, l model.Leave) {
+	b, g := w.Book, w.Config.GetName()
+	why := h.Node + " is being stopped"
 	switch {
-	case l.detach:
-		b.Waiting = fmt.Sprintf("%s is being detached: %s goes on there without the cluster", h.node, g)
+	case l.Detach:
+		b.Waiting = fmt.Sprintf("%s is being detached: %s goes on there without the cluster", h.Node, g)
 		return
-	case w.leftRunning(h):
-		b.Waiting = w.leftRunningSentence(h)
+	case w.LeftRunning(h):
+		b.Waiting = leftRunningSentence(w, h)
 		return
-	case l.evacuate && w.attr.evacuate && w.leavesLive(h):
+	case l.Evacuate && w.Attr.Evacuate && migration.LeavesLive(w, h):
 		return
-	case w.servesGuest(h.node) != "":
-		b.Waiting = w.servesGuest(h.node)
+	case migration.ServesGuest(w.Group, h.Node) != "":
+		b.Waiting = migration.ServesGuest(w.Group, h.Node)
 		return
-	case !w.mayGoOff(h, "stop"):
+	case !orders.MayGoOff(w, h, "stop"):
 		return
-	case l.evacuate && w.attr.evacuate && !w.g.GetParallel():
+	case l.Evacuate && w.Attr.Evacuate && !w.Config.GetParallel():
 		b.Cause = why + ", and its groups move away first"
-		w.takeOff(h, b.Cause)
+		orders.TakeOff(w, h, b.Cause)
 		return
 	}
 	b.Cause = ""
-	if l.evacuate && !w.attr.evacuate {
-		w.takeOff(h, why+", and evacuate of "+g+" is off")
+	if l.Evacuate && !w.Attr.Evacuate {
+		orders.TakeOff(w, h, why+", and evacuate of "+g+" is off")
 	} else {
-		w.takeOff(h, why+" without moving its groups away")
+		orders.TakeOff(w, h, why+" without moving its groups away")
 	}
-	w.waitFor(h.node, fmt.Sprintf("%s was stopped, and %s with it", h.node, g))
+	waitFor(w, h.Node, fmt.Sprintf("%s was stopped, and %s with it", h.Node, g))
 }
 
-// leftRunning: the node is being stopped, and what runs of the group there goes on (sysDownPolicy).
-func (w *work) leftRunning(sp *spot) bool {
-	l, leaving := w.leaving[sp.node]
-	return leaving && !l.stays && !l.detach && w.attr.leftRunning && sp.want() == wantOnline
-}
-
-func (w *work) leftRunningSentence(sp *spot) string {
-	return fmt.Sprintf("%s is being stopped, and sysDownPolicy leaves %s running there until it is back", sp.node, w.g.GetName())
+func leftRunningSentence(w *model.Instance, sp *model.Spot) string {
+	return fmt.Sprintf("%s is being stopped, and sysDownPolicy leaves %s running there until it is back",
+		sp.Node, w.Config.GetName())
 }
 
 // waitFor keeps the instance offline until the node is back; then its
 // AutoStartList applies.
-func (w *work) waitFor(node, why string) {
-	b, g := w.book, w.g.GetName()
+func waitFor(w *model.Instance, node, why string) {
+	b, g := w.Book, w.Config.GetName()
 	b.IntentOnline, b.AutoStarted, b.Active, b.Online, b.Cause = false, false, "", false, ""
 	b.WaitsForNode = node
-	b.Waiting = fmt.Sprintf("%s: it starts by its autoStartList when %s is back, or with holdfast group online %s", why, node, g)
-	if !w.startsItself() {
+	b.Waiting = fmt.Sprintf("%s: it starts by its autoStartList when %s is back, or with holdfast group online %s",
+		why, node, g)
+	if !w.StartsItself() {
 		b.Waiting = fmt.Sprintf("%s: bring it online with holdfast group online %s", why, g)
 	}
 }
 
 // unwant: an administrator, or somebody outside, has taken the matter over.
-func (w *work) unwant(why string) {
-	b := w.book
+func unwant(w *model.Instance, why string) {
+	b := w.Book
 	b.IntentOnline, b.HeldOffline, b.Active, b.Online, b.Cause, b.NoTarget = false, true, "", false, "", false
 	b.BoundFor, b.LeftInPart = "", false
-	if w.g.GetPackage() != nil {
-		w.switchOff(why) // halting a package turns off that it starts and moves by itself
+	if w.Config.GetPackage() != nil {
+		switchOff(w.Group, why) // halting a package turns off that it starts and moves by itself
 	}
 }
 
-// loss says how an instance lost the node that it was ordered to be online on.
-func (w *work) loss(node string) string {
-	where := "where " + w.g.GetName() + " was online"
-	if !w.book.Online {
-		where = "where " + w.g.GetName() + " was to be online"
-	}
-	ns := w.s.GetNodeStatus()[node]
-	switch {
-	case ns.GetFence() != nil:
-		return fmt.Sprintf("%s, %s, was evicted in epoch %d", node, where, ns.GetFence().GetEpoch())
-	case w.members[node]:
-		return fmt.Sprintf("%s, %s, was started anew", node, where)
-	case ns.GetPhase() == statepb.NodePhase_NODE_PHASE_FAULTED:
-		return fmt.Sprintf("%s, %s, left the cluster unexpectedly", node, where)
-	default:
-		return fmt.Sprintf("%s, %s, has left the cluster", node, where)
+// stopForShutdown takes an instance that is held offline on such machines. Its hold still keeps it from starting
+// elsewhere.
+func stopForShutdown(w *model.Instance) {
+	for _, sp := range w.Spots {
+		if !sp.Member || !w.ShutsDown(sp.Node) || w.LeftRunning(sp) {
+			continue
+		}
+		up := sp.Want() == model.WantOnline || sp.Alone() != "" || sp.Want() != model.WantOffline && sp.Runs()
+		if !up || orders.Relied(w, sp) != "" {
+			continue
+		}
+		orders.GoOff(w, sp, sp.Node+" shuts down")
+		if sp.Node == w.Book.Active {
+			w.Book.Active = ""
+			w.Book.Online = false
+		}
 	}
 }

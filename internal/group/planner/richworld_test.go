@@ -13,13 +13,16 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
 // richWorld has groups with attributes of all kinds, on nodes with capacities.
 func richWorld(t *rapid.T) *world {
-	w := &world{bench: &bench{env: Env{Seeded: true, ClockMs: 1000}}, t: t, machines: map[string][]*machine{}, seen: map[string]bool{}, episode: map[string]map[string]bool{}, rich: true}
+	w := &world{bench: &bench{env: Env{Seeded: true, ClockMs: 1000}}, t: t, machines: map[string][]*machine{},
+		seen: map[string]bool{}, episode: map[string]map[string]bool{}, rich: true}
 	w.cfg = &v1.Configuration{Cluster: &v1.Cluster{Name: "c"}, Types: []*v1.ResourceType{
-		{Name: "any", Operations: v1.Operations_OPERATIONS_ON_OFF, IntentionalOffline: true}, {Name: "nic", Operations: v1.Operations_OPERATIONS_NONE},
+		{Name: "any", Operations: v1.Operations_OPERATIONS_ON_OFF, IntentionalOffline: true},
+		{Name: "nic", Operations: v1.Operations_OPERATIONS_NONE},
 	}}
 	for i := range rapid.IntRange(3, 4).Draw(t, "nodes") {
 		n := &v1.Node{Name: fmt.Sprintf("n%d", i+1), Site: []string{"east", "west"}[i%2]}
@@ -43,7 +46,8 @@ func richWorld(t *rapid.T) *world {
 func (w *world) drawGroup(name string) *v1.Group {
 	t := w.t
 	one := func(label string, of int) bool { return rapid.IntRange(0, of-1).Draw(t, label) == of-1 }
-	g := &v1.Group{Name: name, SystemList: rapid.Permutation(w.nodes).Draw(t, "list")[:rapid.IntRange(1, len(w.nodes)).Draw(t, "length")]}
+	g := &v1.Group{Name: name,
+		SystemList: rapid.Permutation(w.nodes).Draw(t, "list")[:rapid.IntRange(1, len(w.nodes)).Draw(t, "length")]}
 	if !one("no auto", 3) {
 		g.AutoStartList = g.SystemList
 	}
@@ -84,7 +88,8 @@ func (w *world) drawGroup(name string) *v1.Group {
 	}
 	g.OnlineAtUnfreeze = one("unfreeze", 6)
 	g.ExternalStateChange = v1.ExternalStateChange(rapid.IntRange(0, 4).Draw(t, "external"))
-	for _, trigger := range []string{preOnline, preOffline, preSwitch, postOnline, postOffline, noFailover, violation} {
+	for _, trigger := range []string{model.PreOnline, model.PreOffline, model.PreSwitch, model.PostOnline,
+		model.PostOffline, model.NoFailover, model.Violation} {
 		if one(trigger, 5) {
 			g.TriggersEnabled = append(g.TriggersEnabled, trigger)
 		}
@@ -94,7 +99,8 @@ func (w *world) drawGroup(name string) *v1.Group {
 		g.Package = &v1.Package{Name: name}
 	}
 	g.Resources = []*v1.Resource{{Name: "nic", Type: "nic"}, {Name: "ip", Type: "any", Requires: []string{"nic"}},
-		{Name: "app", Type: "any", Requires: []string{"ip"}}, {Name: "log", Type: "any", Critical: proto.Bool(false), Requires: []string{"ip"}}}
+		{Name: "app", Type: "any", Requires: []string{"ip"}}, {Name: "log", Type: "any",
+			Critical: proto.Bool(false), Requires: []string{"ip"}}}
 	if one("log waits", 4) {
 		g.Resources[3].AutoStart = proto.Bool(false)
 	}
@@ -109,9 +115,11 @@ func (w *world) drawDependency(i int) {
 	}
 	child := w.cfg.Groups[rapid.IntRange(0, i-1).Draw(w.t, "child")]
 	many := func(g *v1.Group) bool { return g.Parallel || g.Hybrid }
-	d := &v1.GroupDependency{Group: child.Name, Category: v1.GroupDependency_OFFLINE, Location: v1.GroupDependency_LOCAL}
+	d := &v1.GroupDependency{Group: child.Name, Category: v1.GroupDependency_OFFLINE,
+		Location: v1.GroupDependency_LOCAL}
 	if rapid.IntRange(0, 3).Draw(w.t, "offline") > 0 {
-		locations := []v1.GroupDependency_Location{v1.GroupDependency_LOCAL, v1.GroupDependency_GLOBAL, v1.GroupDependency_REMOTE}
+		locations := []v1.GroupDependency_Location{v1.GroupDependency_LOCAL, v1.GroupDependency_GLOBAL,
+			v1.GroupDependency_REMOTE}
 		if many(g) && many(child) {
 			locations = locations[:2]
 		} else if many(g) {
@@ -140,10 +148,10 @@ func (w *world) drawHints(i int) {
 
 // noHintWaits: when agents have nothing to do, no group waits for another one's start or stop (P13).
 func (w *world) noHintWaits() {
-	for _, gr := range newPass(w.s, w.env).groups {
-		for _, i := range gr.instances {
-			if gr.frozen() == "" && i.hold() == "" && strings.Contains(i.book.GetWaiting(), "starts after") {
-				w.t.Fatalf("P13: %s: %s", i.book.GetWaiting(), w.story())
+	for _, gr := range model.NewPass(w.s, w.env).Groups {
+		for _, i := range gr.Instances {
+			if gr.Frozen() == "" && hold(i) == "" && strings.Contains(i.Book.GetWaiting(), "starts after") {
+				w.t.Fatalf("P13: %s: %s", i.Book.GetWaiting(), w.story())
 			}
 		}
 	}
@@ -153,11 +161,13 @@ func (w *world) noHintWaits() {
 func (w *world) say(node, group string) {
 	switch rapid.IntRange(0, 10).Draw(w.t, "say") {
 	case 0:
-		w.must(&statepb.Command{Change: &statepb.Command_Enable{Enable: &statepb.Enable{Group: group, Node: node, Disabled: "drawn"}}})
+		w.must(&statepb.Command{Change: &statepb.Command_Enable{Enable: &statepb.Enable{Group: group, Node: node,
+			Disabled: "drawn"}}})
 	case 1:
 		w.must(&statepb.Command{Change: &statepb.Command_Enable{Enable: &statepb.Enable{Group: group, Node: node}}})
 	case 2:
-		w.must(&statepb.Command{Change: &statepb.Command_SetSwitching{SetSwitching: &statepb.SetSwitching{Group: group, Off: "drawn"}}})
+		w.must(&statepb.Command{Change: &statepb.Command_SetSwitching{SetSwitching: &statepb.SetSwitching{Group: group,
+			Off: "drawn"}}})
 	case 3:
 		w.must(&statepb.Command{Change: &statepb.Command_SetSwitching{SetSwitching: &statepb.SetSwitching{Group: group}}})
 	case 4:
@@ -165,9 +175,11 @@ func (w *world) say(node, group string) {
 	case 5:
 		w.must(&statepb.Command{Change: &statepb.Command_SetMaintenance{SetMaintenance: &statepb.SetMaintenance{Group: group}}})
 	case 6:
-		w.must(&statepb.Command{Change: &statepb.Command_SetFrozen{SetFrozen: &statepb.SetFrozen{Group: group, Frozen: true, Temporary: &statepb.Freeze{UntilClockMs: max(w.env.ClockMs, w.s.ClockMs) + 60_000}}}})
+		w.must(&statepb.Command{Change: &statepb.Command_SetFrozen{SetFrozen: &statepb.SetFrozen{Group: group,
+			Frozen: true, Temporary: &statepb.Freeze{UntilClockMs: max(w.env.ClockMs, w.s.ClockMs) + 60_000}}}})
 	case 7:
-		w.must(&statepb.Command{Change: &statepb.Command_SetLoad{SetLoad: &statepb.SetLoad{Node: node, Load: map[string]int64{"cpu": rapid.Int64Range(0, 100).Draw(w.t, "measured")}}}})
+		w.must(&statepb.Command{Change: &statepb.Command_SetLoad{SetLoad: &statepb.SetLoad{Node: node,
+			Load: map[string]int64{"cpu": rapid.Int64Range(0, 100).Draw(w.t, "measured")}}}})
 	case 8:
 		w.must(&statepb.Command{Change: &statepb.Command_SetLoad{SetLoad: &statepb.SetLoad{Node: node}}})
 	case 9:
@@ -187,7 +199,8 @@ func (w *world) endWaits(group string) {
 			continue
 		}
 		for name, st := range m.groups[group].status {
-			if is := w.s.GroupStatus[group].Nodes[node].GetResources()[name]; st.AdminWait != 0 && is.GetAdminWait() == 0 {
+			if is := w.s.GroupStatus[group].Nodes[node].GetResources()[name]; st.AdminWait != 0 &&
+				is.GetAdminWait() == 0 {
 				m.groups[group].status[name] = proto.CloneOf(is)
 				m.groups[group].runs[name] = is.State == v1.ResourceState_RESOURCE_STATE_ONLINE
 			}
@@ -204,7 +217,7 @@ func (w *world) upsetRich(m *machine, group string) {
 	}
 	r := rapid.SampledFrom([]string{"app", "ip", "log"}).Draw(w.t, "resource")
 	st := p.status[r]
-	online := st.State == v1.ResourceState_RESOURCE_STATE_ONLINE && idle(st)
+	online := st.State == v1.ResourceState_RESOURCE_STATE_ONLINE && model.Idle(st)
 	switch rapid.IntRange(0, 3).Draw(w.t, "how") {
 	case 0:
 		if online {
@@ -222,7 +235,8 @@ func (w *world) upsetRich(m *machine, group string) {
 			p.status[r].Intentional, p.left[r] = true, p.intent
 		}
 	case 3: // started by hand where it may; elsewhere, that would be against P1 and not the planner's doing
-		if w.wantOf(p, r) != wantOnline && st.State == v1.ResourceState_RESOURCE_STATE_OFFLINE && idle(st) && w.quietElsewhere(group, m.node) {
+		if w.wantOf(p, r) != model.WantOnline && st.State == v1.ResourceState_RESOURCE_STATE_OFFLINE &&
+			model.Idle(st) && w.quietElsewhere(group, m.node) {
 			p.status[r], p.runs[r] = idleStatus(v1.ResourceState_RESOURCE_STATE_ONLINE), true
 			defer func() { // or it would be started elsewhere before anybody knows
 				for len(m.reports) > 0 {
@@ -241,16 +255,17 @@ func (w *world) quietElsewhere(group, at string) bool {
 		if node == at || state.InstanceAt(g, node) != state.InstanceAt(g, at) {
 			continue
 		}
-		if on := w.s.GroupStatus[group].Nodes[node]; on.GetWant() == wantOnline {
+		if on := w.s.GroupStatus[group].Nodes[node]; on.GetWant() == model.WantOnline {
 			return false
 		}
 		for _, m := range w.machines[node] {
-			if p := m.groups[group]; p != nil && (p.want == wantOnline || len(p.wants) > 0 || slices.ContainsFunc([]string{"ip", "app", "log"}, func(r string) bool { return p.runs[r] })) {
+			if p := m.groups[group]; p != nil && (p.want == model.WantOnline || len(p.wants) > 0 ||
+				slices.ContainsFunc([]string{"ip", "app", "log"}, func(r string) bool { return p.runs[r] })) {
 				return false
 			}
 		}
 	}
-	return w.s.GroupStatus[group].Nodes[at].GetWant() != wantOnline
+	return w.s.GroupStatus[group].Nodes[at].GetWant() != model.WantOnline
 }
 
 // endTriggers ends all runs that are waited for.

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -17,9 +18,11 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
-// TestRules runs the corpus: one rule per file, its title in the first line, with the items of the specification that it proves.
+// TestRules runs the corpus: one rule per file, its title in the first line, with the items of the specification that
+// it proves.
 //
 //	cluster nodes=(n1,n2,n3)        the members; agents have probed nothing yet
 //	group web list=(n1,n2) auto=(n1) [no-failover] [takeover=power] [parallel|hybrid] [zones=(n1:0,n2:1)]
@@ -113,7 +116,8 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 			{Name: state.LeaderType, Operations: v1.Operations_OPERATIONS_ON_OFF},
 			{Name: "nic", Operations: v1.Operations_OPERATIONS_NONE},
 			{Name: "once", Operations: v1.Operations_OPERATIONS_ON_ONLY},
-			{Name: "shared", Operations: v1.Operations_OPERATIONS_ON_OFF, SharedData: true, PrivateIf: []string{"opt=ro"}},
+			{Name: "shared", Operations: v1.Operations_OPERATIONS_ON_OFF, SharedData: true,
+				PrivateIf: []string{"opt=ro"}},
 			{Name: "quiet", Operations: v1.Operations_OPERATIONS_ON_OFF, FaultPropagation: proto.Bool(false)},
 			{Name: "guest", Operations: v1.Operations_OPERATIONS_ON_OFF, Migrate: true,
 				Attributes: []*v1.Attribute{{Name: "Domain", Unique: true}}},
@@ -170,45 +174,58 @@ func (b *bench) do(t *testing.T, d *datadriven.TestData) {
 		fmt.Fprintln(&b.out, state.SortedKeys(Immobile(b.s, b.env)))
 	case "stuck":
 		st := b.s.GroupStatus[word(1)].Nodes[word(0)].Resources[word(2)]
-		st.State, st.UnableToOffline, st.Activity = v1.ResourceState_RESOURCE_STATE_ONLINE, true, v1.ResourceActivity_RESOURCE_ACTIVITY_NONE
+		st.State, st.UnableToOffline, st.Activity = v1.ResourceState_RESOURCE_STATE_ONLINE, true,
+			v1.ResourceActivity_RESOURCE_ACTIVITY_NONE
 		b.s.PlanRevision++
 	case "evict":
 		b.evict(words)
 	case "proven":
-		b.must(&statepb.Command{Change: &statepb.Command_Proven{Proven: &statepb.Proven{Node: word(0), RaftId: b.s.NodeStatus[word(0)].GetFence().GetRaftId(), Proof: statepb.Proof_PROOF_TIME}}})
+		b.must(&statepb.Command{Change: &statepb.Command_Proven{Proven: &statepb.Proven{Node: word(0),
+			RaftId: b.s.NodeStatus[word(0)].GetFence().GetRaftId(), Proof: statepb.Proof_PROOF_TIME}}})
 	case "levels":
 		b.s.Nodes[word(0)].FenceLevels = []*v1.FenceLevel{{Devices: []string{"pdu"}}}
 	case "fencing":
-		b.must(&statepb.Command{Change: &statepb.Command_FenceStarted{FenceStarted: &statepb.FenceStarted{Node: word(0), RaftId: b.s.NodeStatus[word(0)].GetFence().GetRaftId(), By: node, ByRaftId: state.MemberOf(b.s, node).GetRaftId()}}})
+		b.must(&statepb.Command{Change: &statepb.Command_FenceStarted{FenceStarted: &statepb.FenceStarted{Node: word(0),
+			RaftId: b.s.NodeStatus[word(0)].GetFence().GetRaftId(), By: node,
+			ByRaftId: state.MemberOf(b.s, node).GetRaftId()}}})
 	case "fenced":
 		r := v1.FenceResult_value["FENCE_RESULT_"+strings.ToUpper(word(0))]
 		b.must(&statepb.Command{Change: &statepb.Command_FenceDone{FenceDone: &statepb.FenceDone{Number: b.s.NextFenceOperation, Result: v1.FenceResult(r)}}})
 	case "confirm":
-		b.must(&statepb.Command{Change: &statepb.Command_ConfirmDown{ConfirmDown: &statepb.ConfirmDown{Node: word(0), RaftId: b.s.NodeStatus[word(0)].GetFence().GetRaftId(), By: "user alice"}}})
+		b.must(&statepb.Command{Change: &statepb.Command_ConfirmDown{ConfirmDown: &statepb.ConfirmDown{Node: word(0),
+			RaftId: b.s.NodeStatus[word(0)].GetFence().GetRaftId(), By: "user alice"}}})
 	case "join":
 		id := b.s.NextRaftId
-		b.must(&statepb.Command{Change: &statepb.Command_Join{Join: &statepb.Join{Node: word(0), RaftId: id, GuardIncarnation: 7, EndedRaftId: b.s.NodeStatus[word(0)].GetFence().GetRaftId()}}})
+		b.must(&statepb.Command{Change: &statepb.Command_Join{Join: &statepb.Join{Node: word(0), RaftId: id,
+			GuardIncarnation: 7, EndedRaftId: b.s.NodeStatus[word(0)].GetFence().GetRaftId()}}})
 		if word(1) != "learner" {
 			b.must(&statepb.Command{Change: &statepb.Command_Promote{Promote: &statepb.Promote{BaseEpoch: b.s.View.Epoch, Node: word(0), RaftId: id}}})
 		}
 	case "promote":
-		b.must(&statepb.Command{Change: &statepb.Command_Promote{Promote: &statepb.Promote{BaseEpoch: b.s.View.Epoch, Node: word(0), RaftId: b.s.Learners[word(0)].GetRaftId()}}})
+		b.must(&statepb.Command{Change: &statepb.Command_Promote{Promote: &statepb.Promote{BaseEpoch: b.s.View.Epoch,
+			Node: word(0), RaftId: b.s.Learners[word(0)].GetRaftId()}}})
 	case "leave":
-		b.must(&statepb.Command{Change: &statepb.Command_Leave{Leave: &statepb.Leave{BaseEpoch: b.s.View.Epoch, Node: word(0)}}})
+		b.must(&statepb.Command{Change: &statepb.Command_Leave{Leave: &statepb.Leave{BaseEpoch: b.s.View.Epoch,
+			Node: word(0)}}})
 	case "reboot":
 		m := state.MemberOf(b.s, word(0))
-		b.must(&statepb.Command{Change: &statepb.Command_GuardStarted{GuardStarted: &statepb.GuardStarted{Node: m.Node, RaftId: m.RaftId, GuardIncarnation: m.GuardIncarnation + 1, Rebooted: true}}})
+		b.must(&statepb.Command{Change: &statepb.Command_GuardStarted{GuardStarted: &statepb.GuardStarted{Node: m.Node,
+			RaftId: m.RaftId, GuardIncarnation: m.GuardIncarnation + 1, Rebooted: true}}})
 	case "start":
 		m := b.s.View.Members[0]
 		b.must(&statepb.Command{Change: &statepb.Command_ClusterStarted{ClusterStarted: &statepb.ClusterStarted{Node: m.Node, RaftId: m.RaftId, GuardIncarnation: m.GuardIncarnation}}})
 	case "online", "offline", "switch", "migrate":
-		kinds := map[string]v1.OperationKind{"online": opOnline, "offline": opOffline, "switch": opSwitch, "migrate": opMigrate}
-		b.operate(&v1.Operation{Kind: kinds[d.Cmd], Group: word(0), Node: node, Propagate: d.HasArg("propagate"), Force: d.HasArg("force")})
+		kinds := map[string]v1.OperationKind{"online": model.OpOnline, "offline": model.OpOffline,
+			"switch": model.OpSwitch, "migrate": model.OpMigrate}
+		b.operate(&v1.Operation{Kind: kinds[d.Cmd], Group: word(0), Node: node, Propagate: d.HasArg("propagate"),
+			Force: d.HasArg("force")})
 	case "resource-online", "resource-offline":
-		kinds := map[string]v1.OperationKind{"resource-online": opResourceOnline, "resource-offline": opResourceOffline}
+		kinds := map[string]v1.OperationKind{"resource-online": model.OpResourceOnline,
+			"resource-offline": model.OpResourceOffline}
 		b.operate(&v1.Operation{Kind: kinds[d.Cmd], Group: word(0), Resource: word(1), Node: word(2)})
 	case "stop":
-		b.operate(&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: word(0), Evacuate: word(1) == "evacuate", Force: d.HasArg("force")})
+		b.operate(&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: word(0),
+			Evacuate: word(1) == "evacuate", Force: d.HasArg("force")})
 	case "freeze", "unfreeze":
 		f := &statepb.SetFrozen{Group: word(0), Frozen: d.Cmd == "freeze"}
 		if b.s.Nodes[word(0)] != nil {
@@ -313,7 +330,8 @@ func parseDependency(t *testing.T, d *datadriven.TestData, word string) *v1.Grou
 		d.Fatalf(t, "%s: child:category:location:rigidity", word)
 	}
 	child, _, _ := strings.Cut(word, ":")
-	return &v1.GroupDependency{Group: child, Category: v1.GroupDependency_Category(category), Location: v1.GroupDependency_Location(location),
+	return &v1.GroupDependency{Group: child, Category: v1.GroupDependency_Category(category),
+		Location: v1.GroupDependency_Location(location),
 		Rigidity: v1.GroupDependency_Rigidity(rigidity)}
 }
 
@@ -337,7 +355,8 @@ func (b *bench) init(t *testing.T) {
 	}
 	b.s = s
 	for _, m := range s.View.Members {
-		b.must(&statepb.Command{Change: &statepb.Command_GuardStarted{GuardStarted: &statepb.GuardStarted{Node: m.Node, RaftId: m.RaftId, GuardIncarnation: 1}}})
+		b.must(&statepb.Command{Change: &statepb.Command_GuardStarted{GuardStarted: &statepb.GuardStarted{Node: m.Node,
+			RaftId: m.RaftId, GuardIncarnation: 1}}})
 	}
 }
 
@@ -366,7 +385,8 @@ func (b *bench) configure(t *testing.T, d *datadriven.TestData, group string) {
 			g.Resources = append(g.Resources, &v1.Resource{Name: vals(d, "add")[0], Type: "any"})
 		}
 	}
-	b.must(&statepb.Command{Change: &statepb.Command_Configure{Configure: &statepb.Configure{BaseRevision: c.Revision, Configuration: c}}})
+	b.must(&statepb.Command{Change: &statepb.Command_Configure{Configure: &statepb.Configure{BaseRevision: c.Revision,
+		Configuration: c}}})
 }
 
 func (b *bench) must(c *statepb.Command) {
@@ -387,8 +407,9 @@ func (b *bench) evict(nodes []string) {
 		about := state.MemberOf(b.s, n)
 		for _, v := range b.s.View.Members {
 			if v.Node != n && (!slices.Contains(nodes, v.Node)) {
-				e.Statements = append(e.Statements, &statepb.Statement{Voter: v.Node, VoterRaftId: v.RaftId, VoterGuardIncarnation: v.GuardIncarnation,
-					About: n, AboutRaftId: about.GetRaftId(), Stays: b.s.NodeStatus[n].GetStays()})
+				e.Statements = append(e.Statements,
+					&statepb.Statement{Voter: v.Node, VoterRaftId: v.RaftId, VoterGuardIncarnation: v.GuardIncarnation,
+						About: n, AboutRaftId: about.GetRaftId(), Stays: b.s.NodeStatus[n].GetStays()})
 			}
 		}
 	}
@@ -428,13 +449,15 @@ func (b *bench) report(t *testing.T, d *datadriven.TestData, words []string) {
 		if !ok || act != "" && !ok2 {
 			d.Fatalf(t, "no state %s", a.Vals[0])
 		}
-		r.Resources[a.Key] = &v1.ResourceStatus{State: v1.ResourceState(n), Activity: v1.ResourceActivity(m), Message: strings.Join(vals(d, "msg"), " ")}
+		r.Resources[a.Key] = &v1.ResourceStatus{State: v1.ResourceState(n), Activity: v1.ResourceActivity(m),
+			Message: strings.Join(vals(d, "msg"), " ")}
 		statusFacts(t, d, r.Resources[a.Key])
 		r.Resources[a.Key].StartFailed = slices.Contains(words, "start-failed")
 	}
 	m := state.MemberOf(b.s, words[0])
 	b.reports++
-	b.must(&statepb.Command{Request: b.reports, Change: &statepb.Command_Report{Report: &statepb.Report{Node: words[0], RaftId: m.RaftId, Groups: []*statepb.GroupReport{r}}}})
+	b.must(&statepb.Command{Request: b.reports, Change: &statepb.Command_Report{Report: &statepb.Report{Node: words[0],
+		RaftId: m.RaftId, Groups: []*statepb.GroupReport{r}}}})
 }
 
 // plan prints and applies a plan, and holds it to P1 to P4.
@@ -465,8 +488,8 @@ func (b *bench) plan() {
 // twice as many plans as groups are deep, or as they compete with each other.
 func restless(s *statepb.State, env Env, compete int) *statepb.Plan {
 	deep := compete
-	for _, gr := range newPass(s, env).groups {
-		deep = max(deep, gr.depth)
+	for _, gr := range model.NewPass(s, env).Groups {
+		deep = max(deep, gr.Depth)
 	}
 	s = state.Clone(s)
 	for range deep * 2 {
@@ -496,12 +519,14 @@ func (b *bench) print(p *statepb.Plan) {
 			fmt.Fprintf(&b.out, " held=%s", strings.Join(o.HeldResources, ","))
 		}
 		if m := o.Migration; m != nil {
-			fmt.Fprintf(&b.out, " %s %s", strings.ToLower(strings.TrimPrefix(m.Step.String(), "MIGRATION_STEP_")), m.Peer)
+			fmt.Fprintf(&b.out, " %s %s", strings.ToLower(strings.TrimPrefix(m.Step.String(), "MIGRATION_STEP_")),
+				m.Peer)
 		}
 		b.out.WriteString("\n")
 	}
 	for _, c := range p.GroupChanges {
-		if was := state.Book(b.s.GroupStatus[c.Group], c.Instance).GetWaiting(); was != c.Book.GetWaiting() && c.Book.GetWaiting() != "" {
+		if was := state.Book(b.s.GroupStatus[c.Group], c.Instance).GetWaiting(); was != c.Book.GetWaiting() &&
+			c.Book.GetWaiting() != "" {
 			fmt.Fprintf(&b.out, "%s waits: %s\n", instanceName(c), c.Book.GetWaiting())
 		} else if was != "" && c.Book.GetWaiting() == "" {
 			fmt.Fprintf(&b.out, "%s waits no more\n", instanceName(c))
@@ -509,10 +534,12 @@ func (b *bench) print(p *statepb.Plan) {
 	}
 	b.printMore(p)
 	for _, e := range p.Events {
-		fmt.Fprintf(&b.out, "event %s %s: %s\n", strings.ToLower(strings.TrimPrefix(e.Severity.String(), "SEVERITY_")), e.Code, e.Message)
+		fmt.Fprintf(&b.out, "event %s %s: %s\n", strings.ToLower(strings.TrimPrefix(e.Severity.String(), "SEVERITY_")),
+			e.Code, e.Message)
 	}
 	for _, o := range p.Operations {
-		fmt.Fprintf(&b.out, "operation %d %s: %s\n", o.Id, strings.ToLower(strings.TrimPrefix(o.State.String(), "OPERATION_STATE_")), o.Message)
+		fmt.Fprintf(&b.out, "operation %d %s: %s\n",
+			o.Id, strings.ToLower(strings.TrimPrefix(o.State.String(), "OPERATION_STATE_")), o.Message)
 	}
 }
 
@@ -528,7 +555,7 @@ func (b *bench) where() {
 	for _, name := range state.SortedKeys(b.s.GroupStatus) {
 		var on []string
 		for _, n := range state.SortedKeys(b.s.GroupStatus[name].Nodes) {
-			if p := b.s.GroupStatus[name].Nodes[n]; p.Want == wantOnline {
+			if p := b.s.GroupStatus[name].Nodes[n]; p.Want == model.WantOnline {
 				on = append(on, n)
 			}
 		}
@@ -547,14 +574,16 @@ func (b *bench) state() {
 			if key != "" {
 				title += "/" + key
 			}
-			fmt.Fprintf(&b.out, "%s intent=%v tried=%v\n", title, gs.Instances[key].GetIntentOnline(), gs.Instances[key].GetTried())
+			fmt.Fprintf(&b.out, "%s intent=%v tried=%v\n", title, gs.Instances[key].GetIntentOnline(),
+				gs.Instances[key].GetTried())
 		}
 		if len(gs.Instances) == 0 {
 			fmt.Fprintf(&b.out, "%s\n", name)
 		}
 		for _, n := range state.SortedKeys(gs.Nodes) {
 			on := gs.Nodes[n]
-			fmt.Fprintf(&b.out, "  %s want=%s faulted=%v:", n, strings.TrimPrefix(on.Want.String(), "WANT_"), on.Faulted)
+			fmt.Fprintf(&b.out, "  %s want=%s faulted=%v:", n, strings.TrimPrefix(on.Want.String(), "WANT_"),
+				on.Faulted)
 			for _, r := range state.SortedKeys(on.Resources) {
 				fmt.Fprintf(&b.out, " %s=%s", r, strings.TrimPrefix(on.Resources[r].State.String(), "RESOURCE_STATE_"))
 			}
@@ -598,7 +627,8 @@ func (b *bench) simulate(t *testing.T, d *datadriven.TestData) {
 			}
 		}
 		for _, m := range st.Moves {
-			fmt.Fprintf(&b.out, "  %s: %s -> %s: %s\n", m.Group, or(m.Before, "offline"), or(m.After, "offline"), m.Reason)
+			fmt.Fprintf(&b.out, "  %s: %s -> %s: %s\n",
+				m.Group, cmp.Or(m.Before, "offline"), cmp.Or(m.After, "offline"), m.Reason)
 		}
 	}
 	fmt.Fprintf(&b.out, "%s\n", resp.Verdict)
@@ -629,11 +659,14 @@ func parseStep(t *testing.T, d *datadriven.TestData, f []string) *v1.SimulateSte
 	case "clear":
 		return &v1.SimulateStep{Step: &v1.SimulateStep_Clear{Clear: on}}
 	case "fault":
-		return &v1.SimulateStep{Step: &v1.SimulateStep_Fault{Fault: &v1.ResourceOnNodeName{Group: at(1), Resource: at(2), Node: at(3)}}}
+		return &v1.SimulateStep{Step: &v1.SimulateStep_Fault{Fault: &v1.ResourceOnNodeName{Group: at(1),
+			Resource: at(2), Node: at(3)}}}
 	case "stop":
-		return &v1.SimulateStep{Step: &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: at(1), Evacuate: at(2) == "evacuate"}}}
+		return &v1.SimulateStep{Step: &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: at(1),
+			Evacuate: at(2) == "evacuate"}}}
 	case "freeze", "unfreeze":
-		return &v1.SimulateStep{Step: &v1.SimulateStep_Freeze{Freeze: &v1.FreezeName{Group: at(1), Frozen: f[0] == "freeze"}}}
+		return &v1.SimulateStep{Step: &v1.SimulateStep_Freeze{Freeze: &v1.FreezeName{Group: at(1),
+			Frozen: f[0] == "freeze"}}}
 	case "freeze-node":
 		return &v1.SimulateStep{Step: &v1.SimulateStep_Freeze{Freeze: &v1.FreezeName{Node: at(1), Frozen: true}}}
 	}

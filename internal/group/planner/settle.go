@@ -6,6 +6,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
 // maxRounds bounds how often a copy of the state is planned until nothing
@@ -95,7 +96,8 @@ func succeed(s *statepb.State, all bool) bool {
 
 func succeedAt(s *statepb.State, node string, g *v1.Group, on *statepb.GroupOnNode) (changed bool) {
 	news := on.GetReportedIntent() != on.GetIntent()
-	if on.GetAtRest() && on.GetMigration() == nil && on.GetWant() != wantOnline && len(on.GetResourceWants()) == 0 {
+	if on.GetAtRest() && on.GetMigration() == nil && on.GetWant() != model.WantOnline &&
+		len(on.GetResourceWants()) == 0 {
 		on.ReportedIntent = on.GetIntent()
 		return news
 	}
@@ -113,8 +115,9 @@ func succeedAt(s *statepb.State, node string, g *v1.Group, on *statepb.GroupOnNo
 				st = &v1.ResourceStatus{}
 				on.Resources[r.GetName()], changed = st, true
 			}
-			asIs := st.GetUnableToOffline() || st.GetAdminWait() != v1.AdminWait_ADMIN_WAIT_UNSPECIFIED || st.GetIntentional() && !news
-			if !state.Enabled(r) || asIs || stopping && wantOf(on, r) == wantOnline {
+			asIs := st.GetUnableToOffline() || st.GetAdminWait() != v1.AdminWait_ADMIN_WAIT_UNSPECIFIED ||
+				st.GetIntentional() && !news
+			if !state.Enabled(r) || asIs || stopping && wantOf(on, r) == model.WantOnline {
 				continue
 			}
 			now, busy := outcome(s, node, g, on, r)
@@ -133,7 +136,7 @@ func succeedAt(s *statepb.State, node string, g *v1.Group, on *statepb.GroupOnNo
 
 // transitOf is what a node has of a resource after its step of a migration.
 func transitOf(s *statepb.State, on *statepb.GroupOnNode, r *v1.Resource) v1.Transit {
-	if m := on.GetMigration(); m.GetHandOver() && m.GetStep() != receive && canMigrate(s, r) {
+	if m := on.GetMigration(); m.GetHandOver() && m.GetStep() != model.Receive && model.CanMigrate(s, r) {
 		return v1.Transit_TRANSIT_HELD
 	}
 	return 0
@@ -156,7 +159,7 @@ func outcome(
 	st := on.GetResources()[r.GetName()].GetState()
 	known := st == v1.ResourceState_RESOURCE_STATE_ONLINE || st == v1.ResourceState_RESOURCE_STATE_OFFLINE
 	frozen := g.GetFrozen() || s.GetGroupStatus()[g.GetName()].GetFreeze() != nil
-	if on.GetWant() == wantOffline && state.ShutsDown(s, node) {
+	if on.GetWant() == model.WantOffline && state.ShutsDown(s, node) {
 		frozen = false
 	}
 	switch restarts := restartable(on.GetResources()[r.GetName()]); {
@@ -175,19 +178,19 @@ func outcome(
 		return st, none
 	}
 	want := wantOf(on, r)
-	if canMigrate(s, r) && on.GetMigration().GetStep() == send {
+	if model.CanMigrate(s, r) && on.GetMigration().GetStep() == model.Send {
 		return v1.ResourceState_RESOURCE_STATE_OFFLINE, none
 	}
-	if canMigrate(s, r) && on.GetMigration().GetStep() == await {
+	if model.CanMigrate(s, r) && on.GetMigration().GetStep() == model.Await {
 		return v1.ResourceState_RESOURCE_STATE_OFFLINE, v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING
 	}
 	switch {
 	case frozen, r.GetMonitorOnly():
-	case want == wantOnline && (st == v1.ResourceState_RESOURCE_STATE_ONLINE || served(g, on, r)):
+	case want == model.WantOnline && (st == v1.ResourceState_RESOURCE_STATE_ONLINE || served(g, on, r)):
 		return v1.ResourceState_RESOURCE_STATE_ONLINE, none
-	case want == wantOnline:
+	case want == model.WantOnline:
 		return v1.ResourceState_RESOURCE_STATE_OFFLINE, v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE
-	case want == wantOffline && ops != v1.Operations_OPERATIONS_ON_ONLY:
+	case want == model.WantOffline && ops != v1.Operations_OPERATIONS_ON_ONLY:
 		return v1.ResourceState_RESOURCE_STATE_OFFLINE, none
 	}
 	if !known {

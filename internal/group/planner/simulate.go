@@ -14,6 +14,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/orders"
 )
 
 // Simulate says what the planner would do if the steps happened one after
@@ -49,51 +51,57 @@ func SimulateWith(
 	moved, down := 0, 0
 	for _, g := range state.SortedKeys(c.GetGroups()) {
 		resp.Groups = append(resp.Groups, sim.group(g, sim.first[g], last[g], nil))
-		if last[g] != "" && slices.ContainsFunc(strings.Split(last[g], ", "), func(n string) bool { return !slices.Contains(strings.Split(sim.first[g], ", "), n) }) {
+		isNew := func(node string) bool { return !slices.Contains(sim.first[g], node) }
+		if slices.ContainsFunc(last[g], isNew) {
 			moved++
 		}
-		if sim.first[g] != "" && last[g] == "" {
+		if len(sim.first[g]) > 0 && len(last[g]) == 0 {
 			down++
 		}
 	}
-	resp.Verdict = fmt.Sprintf("%s of %d start elsewhere, %s no longer online anywhere", groups(moved), len(resp.Groups), groups(down))
+	resp.Verdict = fmt.Sprintf("%s of %d start elsewhere, %s no longer online anywhere",
+		groups(moved), len(resp.Groups), groups(down))
 	for _, st := range req.GetSteps() {
-		resp.Verdict += volumesLost(s, st)
+		remarkOnVolumes(resp, s, st)
 	}
 	return resp
 }
 
-// volumesLost continues a sentence with what a step does to volumes that have only one complete copy.
-func volumesLost(s *statepb.State, st *v1.SimulateStep) (text string) {
-	for _, node := range st.GetFailNodes().GetNodes() {
-		text += failsWith(s, node)
-	}
-	node := st.GetStopNode().GetNode()
-	if why := state.AwaitsCopy(s, node); why != "" {
-		return "; the stop waits, because " + why
-	}
-	return text + failsWith(s, node) + unmountWaits(s, node)
+// Remark adds to a simulation what its moves do not show. joint leads to it in the verdict.
+func Remark(resp *v1.SimulateResponse, joint, text string) {
+	resp.Verdict += joint + text
+	resp.Remarks = append(resp.Remarks, text)
 }
 
-// unmountWaits continues a sentence with a cluster file system that a node could not sync if it were stopped now.
-func unmountWaits(s *statepb.State, node string) string {
-	for _, volume := range state.SortedKeys(s.GetMounted()) {
-		fs := s.GetMounted()[volume]
-		if trouble := state.FSTrouble(fs); trouble != "" && state.SessionOf(fs, node) != nil {
-			return fmt.Sprintf("; the stop waits for the unmount of %s, up to its offlineTimeout: %s", volume, trouble)
+// remarkOnVolumes says what a step does to volumes with only one complete copy, and to file systems that can't sync.
+func remarkOnVolumes(resp *v1.SimulateResponse, s *statepb.State, st *v1.SimulateStep) {
+	stopped := st.GetStopNode().GetNode()
+	if why := state.AwaitsCopy(s, stopped); why != "" {
+		Remark(resp, "; ", "the stop waits, because "+why)
+		return
+	}
+	for _, node := range append([]string{stopped}, st.GetFailNodes().GetNodes()...) {
+		if text := failsWith(s, node); text != "" {
+			Remark(resp, "; but ", text)
 		}
 	}
-	return ""
+	for _, volume := range state.SortedKeys(s.GetMounted()) {
+		fs := s.GetMounted()[volume]
+		if trouble := state.FSTrouble(fs); trouble != "" && state.SessionOf(fs, stopped) != nil {
+			Remark(resp, "; ", "the stop waits for the unmount of "+volume+", up to its offlineTimeout: "+trouble)
+			return
+		}
+	}
 }
 
-// failsWith continues a sentence with the volumes that fail with a node.
+// failsWith names the volumes that fail with a node; empty: none.
 func failsWith(s *statepb.State, node string) string {
 	volumes, _ := state.SoleCopies(s, node)
-	if volumes == "" {
+	if len(volumes) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("; but the only complete copy of %s is on %s: whatever uses it fails until %[2]s is back",
-		volumes, node)
+	return fmt.Sprintf("the only complete copy of %s is on %s: whatever uses it fails until %[2]s is back",
+		strings.Join(volumes, ", "), node)
 }
 
 func groups(n int) string {
@@ -131,10 +139,14 @@ func copyState(s *statepb.State) *statepb.State {
 // would be a quarter of a simulation.
 func copyPlace(on *statepb.GroupOnNode) *statepb.GroupOnNode {
 	return &statepb.GroupOnNode{
-		Want: on.GetWant(), Intent: on.GetIntent(), ReportedIntent: on.GetReportedIntent(), Resources: maps.Clone(on.GetResources()),
-		Faulted: on.GetFaulted(), ResourceWants: maps.Clone(on.GetResourceWants()), Probed: on.GetProbed(), HeldResources: slices.Clone(on.GetHeldResources()),
-		Flushed: on.GetFlushed(), Disabled: on.GetDisabled(), AutoDisabled: on.GetAutoDisabled(), FaultedMs: on.GetFaultedMs(),
-		Detached: on.GetDetached(), Vouched: on.GetVouched(), AtRest: on.GetAtRest(), Migration: proto.CloneOf(on.GetMigration()),
+		Want: on.GetWant(), Intent: on.GetIntent(), ReportedIntent: on.GetReportedIntent(),
+		Resources: maps.Clone(on.GetResources()),
+		Faulted:   on.GetFaulted(), ResourceWants: maps.Clone(on.GetResourceWants()), Probed: on.GetProbed(),
+		HeldResources: slices.Clone(on.GetHeldResources()),
+		Flushed:       on.GetFlushed(), Disabled: on.GetDisabled(), AutoDisabled: on.GetAutoDisabled(),
+		FaultedMs: on.GetFaultedMs(),
+		Detached:  on.GetDetached(), Vouched: on.GetVouched(), AtRest: on.GetAtRest(),
+		Migration: proto.CloneOf(on.GetMigration()),
 	}
 }
 
@@ -160,7 +172,7 @@ type simulation struct {
 	s     *statepb.State
 	env   Env
 	merge Merge
-	first map[string]string
+	first map[string][]string
 	// Why nothing runs any more, empty: it does.
 	over string
 }
@@ -183,13 +195,14 @@ func (m *simulation) step(st *v1.SimulateStep) *v1.SimulatedStep {
 		out.Decisions = append(out.Decisions, settle(m.s, m.env)...)
 	}
 	for _, op := range m.s.GetOperations() {
-		if op.GetId() > ops && op.GetState() != done && out.Note == "" && op.GetKind() != v1.OperationKind_OPERATION_KIND_NODE_STOP {
+		if op.GetId() > ops && op.GetState() != model.Done && out.Note == "" &&
+			op.GetKind() != v1.OperationKind_OPERATION_KIND_NODE_STOP {
 			out.Note = op.GetMessage()
 		}
 	}
 	after := m.places()
 	for _, g := range state.SortedKeys(m.s.GetGroups()) {
-		if before[g] != after[g] {
+		if !slices.Equal(before[g], after[g]) {
 			out.Moves = append(out.Moves, m.group(g, before[g], after[g], out.Decisions))
 		}
 	}
@@ -225,7 +238,8 @@ func title(st *v1.SimulateStep) (string, string) {
 	case *v1.SimulateStep_Migrate:
 		return "migrate " + x.Migrate.GetGroup() + " to " + x.Migrate.GetNode(), x.Migrate.GetNode()
 	case *v1.SimulateStep_Fault:
-		return x.Fault.GetResource() + " of " + x.Fault.GetGroup() + " faults" + at(x.Fault.GetNode()), x.Fault.GetNode()
+		return x.Fault.GetResource() + " of " + x.Fault.GetGroup() + " faults" + at(x.Fault.GetNode()),
+			x.Fault.GetNode()
 	case *v1.SimulateStep_JoinNode:
 		return x.JoinNode + " joins", x.JoinNode
 	case *v1.SimulateStep_StopNode:
@@ -257,22 +271,27 @@ func (m *simulation) happen(st *v1.SimulateStep, node string) string {
 	case *v1.SimulateStep_Fault:
 		return m.fault(x.Fault)
 	case *v1.SimulateStep_Online:
-		return m.ask(&v1.Operation{Kind: opOnline, Group: x.Online.GetGroup(), Node: node, Propagate: x.Online.GetPropagate()})
+		return m.ask(&v1.Operation{Kind: model.OpOnline, Group: x.Online.GetGroup(), Node: node,
+			Propagate: x.Online.GetPropagate()})
 	case *v1.SimulateStep_Offline:
-		return m.ask(&v1.Operation{Kind: opOffline, Group: x.Offline.GetGroup(), Node: node, Propagate: x.Offline.GetPropagate()})
+		return m.ask(&v1.Operation{Kind: model.OpOffline, Group: x.Offline.GetGroup(), Node: node,
+			Propagate: x.Offline.GetPropagate()})
 	case *v1.SimulateStep_Switch:
-		return m.ask(&v1.Operation{Kind: opSwitch, Group: x.Switch.GetGroup(), Node: node, Propagate: x.Switch.GetPropagate()})
+		return m.ask(&v1.Operation{Kind: model.OpSwitch, Group: x.Switch.GetGroup(), Node: node,
+			Propagate: x.Switch.GetPropagate()})
 	case *v1.SimulateStep_Migrate:
 		return m.ask(&v1.Operation{
-			Kind: opMigrate, Group: x.Migrate.GetGroup(), Node: node, Bandwidth: x.Migrate.GetBandwidth(),
+			Kind: model.OpMigrate, Group: x.Migrate.GetGroup(), Node: node, Bandwidth: x.Migrate.GetBandwidth(),
 		})
 	case *v1.SimulateStep_StopNode:
-		return m.ask(&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: node, Evacuate: x.StopNode.GetEvacuate()})
+		return m.ask(&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: node,
+			Evacuate: x.StopNode.GetEvacuate()})
 	case *v1.SimulateStep_Freeze:
 		return m.apply(&statepb.Command{Change: &statepb.Command_SetFrozen{SetFrozen: &statepb.SetFrozen{
 			Group: x.Freeze.GetGroup(), Node: x.Freeze.GetNode(), Frozen: x.Freeze.GetFrozen()}}})
 	case *v1.SimulateStep_Clear:
-		return m.apply(&statepb.Command{Change: &statepb.Command_Clear{Clear: &statepb.Clear{Group: x.Clear.GetGroup(), Node: node}}})
+		return m.apply(&statepb.Command{Change: &statepb.Command_Clear{Clear: &statepb.Clear{Group: x.Clear.GetGroup(),
+			Node: node}}})
 	}
 	return m.change(st)
 }
@@ -331,10 +350,13 @@ func (m *simulation) remove(nodes []string, phase statepb.NodePhase) {
 	v := m.s.GetView()
 	if phase == statepb.NodePhase_NODE_PHASE_FAULTED {
 		for _, n := range nodes {
-			m.s.NodeStatus[n].Fence = &statepb.Fence{RaftId: state.MemberOf(m.s, n).GetRaftId(), Epoch: v.GetEpoch() + 1}
+			m.s.NodeStatus[n].Fence = &statepb.Fence{RaftId: state.MemberOf(m.s, n).GetRaftId(),
+				Epoch: v.GetEpoch() + 1}
 		}
 	}
-	v.Members = slices.DeleteFunc(v.Members, func(x *statepb.Member) bool { return slices.Contains(nodes, x.GetNode()) })
+	v.Members = slices.DeleteFunc(v.Members, func(x *statepb.Member) bool {
+		return slices.Contains(nodes, x.GetNode())
+	})
 	v.Epoch++
 	for _, n := range nodes {
 		m.s.NodeStatus[n].Phase, m.s.NodeStatus[n].Evacuate = phase, false
@@ -371,12 +393,12 @@ func (m *simulation) join(node string) string {
 // left ends the stop of a node, which is the operation with that number.
 func (m *simulation) left(node string, stop uint64) string {
 	for _, op := range m.s.GetOperations() {
-		if op.GetId() == stop && op.GetState() == failed {
+		if op.GetId() == stop && op.GetState() == model.Failed {
 			return op.GetMessage()
 		}
 	}
 	if busy := state.BusyGroups(m.s, node); len(busy) > 0 {
-		return fmt.Sprintf("%s could not leave: %s would still run there", node, list(busy))
+		return fmt.Sprintf("%s could not leave: %s would still run there", node, model.List(busy))
 	}
 	if len(m.s.GetView().GetMembers()) == 1 {
 		m.over = node + " is the last node: the cluster is down"
@@ -384,8 +406,9 @@ func (m *simulation) left(node string, stop uint64) string {
 	}
 	m.remove([]string{node}, statepb.NodePhase_NODE_PHASE_DOWN)
 	for _, op := range m.s.GetOperations() {
-		if op.GetKind() == v1.OperationKind_OPERATION_KIND_NODE_STOP && op.GetNode() == node && op.GetState() == running {
-			op.State = done
+		if op.GetKind() == v1.OperationKind_OPERATION_KIND_NODE_STOP && op.GetNode() == node &&
+			op.GetState() == model.Running {
+			op.State = model.Done
 		}
 	}
 	return ""
@@ -397,8 +420,8 @@ func (m *simulation) fault(f *v1.ResourceOnNodeName) string {
 		return "there is no group " + f.GetGroup()
 	}
 	node := f.GetNode()
-	if node == "" {
-		node, _, _ = strings.Cut(m.places()[f.GetGroup()], ", ")
+	if online := m.places()[f.GetGroup()]; node == "" && len(online) > 0 {
+		node = online[0]
 	}
 	st := gs.GetNodes()[node].GetResources()[f.GetResource()]
 	switch {
@@ -416,44 +439,44 @@ func (m *simulation) fault(f *v1.ResourceOnNodeName) string {
 	return ""
 }
 
-// places says on which members each group is wanted online: "n1", and of
-// several instances "n1, n3".
-func places(s *statepb.State) map[string]string {
-	at := map[string]string{}
+// places says on which members each group is wanted online.
+func places(s *statepb.State) map[string][]string {
+	at := map[string][]string{}
 	for name, gs := range s.GetGroupStatus() {
 		var nodes []string
 		for node, on := range gs.GetNodes() {
-			if on.GetWant() == wantOnline && state.MemberOf(s, node) != nil {
+			if on.GetWant() == model.WantOnline && state.MemberOf(s, node) != nil {
 				nodes = append(nodes, node)
 			}
 		}
 		slices.Sort(nodes)
-		at[name] = strings.Join(nodes, ", ")
+		at[name] = nodes
 	}
 	return at
 }
 
-func (m *simulation) places() map[string]string {
+func (m *simulation) places() map[string][]string {
 	if m.over != "" {
-		return map[string]string{}
+		return nil
 	}
 	return places(m.s)
 }
 
-func (m *simulation) group(g, before, after string, made []*v1.Decision) *v1.SimulatedGroup {
-	out := &v1.SimulatedGroup{Group: g, Before: before, After: after}
+func (m *simulation) group(g string, before, after []string, made []*v1.Decision) *v1.SimulatedGroup {
+	out := &v1.SimulatedGroup{Group: g, NodesBefore: before, NodesAfter: after,
+		Before: strings.Join(before, ", "), After: strings.Join(after, ", ")}
 	for _, d := range made {
-		if d.GetGroup() == g && slices.Contains(strings.Split(after, ", "), d.GetNode()) && len(d.GetReasons()) > 0 {
-			out.Reason = strings.Join(d.GetReasons(), "; ") + unlessVetoed(m.s.GetGroups()[g])
+		if d.GetGroup() == g && slices.Contains(after, d.GetNode()) && len(d.GetReasons()) > 0 {
+			out.Reason = strings.Join(d.GetReasons(), "; ") + orders.UnlessVetoed(m.s.GetGroups()[g])
 		}
 	}
-	if after != "" && after != before {
+	if len(after) > 0 && !slices.Equal(after, before) {
 		out.Loss = state.Book(m.s.GetGroupStatus()[g], "").GetLead().GetLoss()
 	}
 	switch {
 	case m.over != "":
 		out.Reason = m.over
-	case after == "":
+	case len(after) == 0:
 		var whys []string
 		gr, gs := m.s.GetGroups()[g], m.s.GetGroupStatus()[g]
 		for _, node := range gr.GetSystemList() {

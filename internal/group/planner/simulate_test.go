@@ -50,7 +50,9 @@ func TestStopWaitsForAnUnmount(t *testing.T) {
 	s := &statepb.State{Mounted: map[string]*v1.MountedFS{"data/home": {Server: 1, Sessions: sessions}}}
 	for node, waits := range map[string]bool{"n1": true, "n2": false} {
 		stop := &v1.SimulateStep{Step: &v1.SimulateStep_StopNode{StopNode: &v1.StopNodeName{Node: node}}}
-		if said := volumesLost(s, stop); strings.Contains(said, "unmount of data/home") != waits {
+		resp := &v1.SimulateResponse{}
+		remarkOnVolumes(resp, s, stop)
+		if said := resp.Verdict; strings.Contains(said, "unmount of data/home") != waits {
 			t.Errorf("of the stop of %s it says %q", node, said)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
 // Steps of a simulation that change what the planner goes by.
@@ -25,9 +26,11 @@ func titleOfChange(st *v1.SimulateStep) (title, node string) {
 		}
 		return verb + x.Enable.GetGroup() + onNode(node), node
 	case *v1.SimulateStep_Switching:
-		return "switch switching of " + x.Switching.GetGroup() + map[bool]string{true: " on", false: " off"}[x.Switching.GetOn()], ""
+		return "switch switching of " + x.Switching.GetGroup() + map[bool]string{true: " on",
+			false: " off"}[x.Switching.GetOn()], ""
 	case *v1.SimulateStep_Maintenance:
-		return "begin maintenance of " + x.Maintenance.GetGroup() + onNode(x.Maintenance.GetNode()), x.Maintenance.GetNode()
+		return "begin maintenance of " + x.Maintenance.GetGroup() + onNode(x.Maintenance.GetNode()),
+			x.Maintenance.GetNode()
 	case *v1.SimulateStep_EndMaintenance:
 		return "end maintenance of " + x.EndMaintenance.GetGroup(), ""
 	case *v1.SimulateStep_Load:
@@ -65,7 +68,7 @@ func objects(d *v1.Configuration) string {
 	if len(names) == 0 {
 		return "no documents"
 	}
-	return list(names)
+	return model.List(names)
 }
 
 // change makes such a step happen; it says why it cannot.
@@ -124,10 +127,10 @@ func (m *simulation) thawed(st *v1.SimulateStep) (made []*v1.Decision) {
 			st, want := places[node].GetResources()[r.GetName()], wantOf(places[node], r)
 			switch {
 			case state.MemberOf(m.s, node) == nil || !state.Enabled(r) || r.GetMonitorOnly():
-			case restartable(st) && want == wantOnline:
+			case restartable(st) && want == model.WantOnline:
 				does("restart", r, node, fmt.Sprintf("%s went down while %s was frozen, "+
 					"and may be restarted in place (restartLimit)", r.GetName(), g.GetName()))
-			case st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && want == wantOffline &&
+			case st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && want == model.WantOffline &&
 				m.s.GetTypes()[r.GetType()].GetOperations() == v1.Operations_OPERATIONS_ON_OFF:
 				does("offline", r, node,
 					fmt.Sprintf("%s is online, and %s is wanted offline there", r.GetName(), g.GetName()))
@@ -147,7 +150,8 @@ func noMajority(s *statepb.State, left, members int) string {
 	if left > 0 && alive >= state.Majority(voters) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d nodes would be left, which is no majority: what runs there stops within its lease, and nothing starts", left, members)
+	return fmt.Sprintf("%d of %d nodes would be left, which is no majority: what runs there stops within its lease, "+
+		"and nothing starts", left, members)
 }
 
 // leavesFaults says whether the agent leaves a failure of a resource to a person, and reports no fault.

@@ -6,17 +6,21 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/election"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/orders"
 )
 
 // What scripts say about a fault beyond itself, and how faults end without an administrator.
 
 // verdict of faulted resources there, the worst first: what a fault of the
 // group means beyond itself.
-func (w *work) verdict(sp *spot, among []int) (worst v1.Verdict, at int) {
-	rank := []v1.Verdict{v1.Verdict_VERDICT_RESET, v1.Verdict_VERDICT_NEITHER, v1.Verdict_VERDICT_NOWHERE, v1.Verdict_VERDICT_NOT_HERE}
+func verdict(w *model.Instance, sp *model.Spot, among []int) (worst v1.Verdict, at int) {
+	rank := []v1.Verdict{v1.Verdict_VERDICT_RESET, v1.Verdict_VERDICT_NEITHER, v1.Verdict_VERDICT_NOWHERE,
+		v1.Verdict_VERDICT_NOT_HERE}
 	for _, v := range rank {
 		for _, i := range among {
-			if w.status(sp, i).GetVerdict() == v && w.criticalAbove(sp, i) >= 0 {
+			if w.Status(sp, i).GetVerdict() == v && w.CriticalAbove(sp, i) >= 0 {
 				return v, i
 			}
 		}
@@ -25,127 +29,114 @@ func (w *work) verdict(sp *spot, among []int) (worst v1.Verdict, at int) {
 }
 
 // heed the verdict about a fault of the group on a node, once.
-func (w *work) heed(sp *spot) v1.Verdict {
-	v, i := w.verdict(sp, slices.Concat(sp.faulted, sp.down))
+func heed(w *model.Instance, sp *model.Spot) v1.Verdict {
+	v, i := verdict(w, sp, slices.Concat(sp.Faulted, sp.Down))
 	if i < 0 {
 		return v
 	}
-	why := w.faultSentence(sp, i, i)
+	why := w.FaultSentence(sp, i, i)
 	switch v {
 	case v1.Verdict_VERDICT_NEITHER:
-		w.disable(sp, why)
-		w.switchOff(why + ", and took so long that it is not tried elsewhere")
+		disable(w, sp, why)
+		switchOff(w.Group, why+", and took so long that it is not tried elsewhere")
 	case v1.Verdict_VERDICT_NOWHERE:
-		w.switchOff(why + ", and its script forbids a start elsewhere")
+		switchOff(w.Group, why+", and its script forbids a start elsewhere")
 	case v1.Verdict_VERDICT_NOT_HERE:
-		w.disable(sp, why)
+		disable(w, sp, why)
 	case v1.Verdict_VERDICT_RESET:
-		w.disable(sp, why)
-		if w.reset(sp.node) == "" {
-			if w.plan.Resets == nil {
-				w.plan.Resets = map[string]string{}
+		disable(w, sp, why)
+		if w.Reset(sp.Node) == "" {
+			if w.Plan.Resets == nil {
+				w.Plan.Resets = map[string]string{}
 			}
-			w.plan.Resets[sp.node] = fmt.Sprintf("%s of %s demands it", why, w.g.GetName())
+			w.Plan.Resets[sp.Node] = fmt.Sprintf("%s of %s demands it", why, w.Config.GetName())
 		}
 	}
 	return v
 }
 
-// reset says why a node is to be reset; empty: it is not.
-func (p *pass) reset(node string) string {
-	return or(p.s.GetNodeStatus()[node].GetReset_(), p.plan.GetResets()[node])
-}
-
 // judgeElsewhere heeds verdicts about faults on nodes on which the instance is
 // not wanted online: a halt that failed.
-func (w *work) judgeElsewhere(home *spot) {
-	for _, sp := range w.spots {
-		if sp == home || !sp.member || sp.on == nil || slices.Contains(w.faulted, sp.node) || len(sp.faulted) == 0 {
+func judgeElsewhere(w *model.Instance, home *model.Spot) {
+	for _, sp := range w.Spots {
+		if sp == home || !sp.Member || sp.On == nil || slices.Contains(w.Faulted, sp.Node) || len(sp.Faulted) == 0 {
 			continue
 		}
-		if v, _ := w.verdict(sp, sp.faulted); v == v1.Verdict_VERDICT_UNSPECIFIED {
+		if v, _ := verdict(w, sp, sp.Faulted); v == v1.Verdict_VERDICT_UNSPECIFIED {
 			continue
 		}
-		w.heed(sp)
-		w.faulted = add(w.faulted, sp.node)
-		slices.Sort(w.faulted)
+		heed(w, sp)
+		w.Faulted = model.AppendNew(w.Faulted, sp.Node)
+		slices.Sort(w.Faulted)
 	}
-}
-
-// clear takes the faults of the instance off a node. They count as gone in this very pass.
-func (w *work) clear(sp *spot) {
-	w.plan.Clears = append(w.plan.Clears, &statepb.Clear{Group: w.g.GetName(), Node: sp.node})
-	if len(sp.faulted)+len(sp.stuck)+len(sp.aborted) > 0 {
-		sp.faulted, sp.stuck, sp.aborted = nil, nil, nil
-	}
-	w.faulted = slices.DeleteFunc(w.faulted, func(n string) bool { return n == sp.node })
 }
 
 // faultyAt: the instance counts as faulted there.
-func (w *work) faultyAt(sp *spot) bool {
-	return len(sp.faulted) > 0 || slices.Contains(w.faulted, sp.node)
+func faultyAt(w *model.Instance, sp *model.Spot) bool {
+	return len(sp.Faulted) > 0 || slices.Contains(w.Faulted, sp.Node)
 }
 
 // clearFaults clears what needs no administrator: faults of packages, of which the verdict is all
 // that remains (switching), and with autoClearLimit those of any group after a while.
-func (w *work) clearFaults() {
-	home, retried := w.home(), false
-	for _, sp := range w.spots {
-		if sp == home || !sp.member || sp.on == nil || !sp.on.GetProbed() || !w.faultyAt(sp) || len(sp.stuck) > 0 || sp.runs() || !sp.confirmed() {
+func clearFaults(w *model.Instance) {
+	home, retried := w.Home(), false
+	for _, sp := range w.Spots {
+		if sp == home || !sp.Member || sp.On == nil || !sp.On.GetProbed() || !faultyAt(w, sp) || len(sp.Stuck) > 0 ||
+			sp.Runs() || !sp.Confirmed() {
 			continue
 		}
 		switch {
-		case w.g.GetPackage() != nil:
-			w.clear(sp)
-		case w.retrying(sp):
-			w.clear(sp) // it is tried there once more (onlineRetryLimit)
-		case w.followed(sp):
-			for _, i := range sp.faulted { // what is down stays so
-				w.plan.Clears = append(w.plan.Clears,
-					&statepb.Clear{Group: w.g.GetName(), Resource: w.res[i].name, Node: sp.node})
+		case w.Config.GetPackage() != nil:
+			w.Clear(sp)
+		case w.Retrying(sp):
+			w.Clear(sp) // it is tried there once more (onlineRetryLimit)
+		case followed(w, sp):
+			for _, i := range sp.Faulted { // what is down stays so
+				w.Plan.Clears = append(w.Plan.Clears,
+					&statepb.Clear{Group: w.Config.GetName(), Resource: w.Resources[i].Name, Node: sp.Node})
 			}
-			sp.faulted, w.faulted = nil, slices.DeleteFunc(w.faulted, func(n string) bool { return n == sp.node })
-			w.again(sp)
-			w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil,
-				w.downSentence(sp, sp.down[0])+", and what has faulted there requires it: that ends with it")
-		case w.lostOnlyTheLead(sp):
-			w.clear(sp)
-			w.again(sp)
-			w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil,
-				"another copy leads, and the bid of "+sp.node+" shows whether it can lead again")
-		case w.passes(sp):
-			w.clearPassing(sp)
-		case w.retriesItself():
-			retried = w.retryLater(sp) || retried
-		case w.book.GetClears() >= w.attr.autoClearLimit:
-		case sp.on.GetFaulted() && w.due(sp.on.GetFaultedMs()+w.attr.clearIntervalMs):
-			w.clear(sp)
-			w.book.Clears++
-			w.book.ClearedMs = w.nowMs
-			w.again(sp)
-			w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil,
-				fmt.Sprintf("autoClearLimit clears the faults of %s, for the %s of %d times", w.g.GetName(),
-					ordinal(int(w.book.GetClears())), w.attr.autoClearLimit))
+			sp.Faulted, w.Faulted = nil, slices.DeleteFunc(w.Faulted, func(n string) bool { return n == sp.Node })
+			again(w, sp)
+			orders.Decided(w.Group, "clear "+w.Config.GetName()+" on "+sp.Node, sp.Node, nil,
+				w.DownSentence(sp, sp.Down[0])+", and what has faulted there requires it: that ends with it")
+		case election.LostOnlyTheLead(w, sp):
+			w.Clear(sp)
+			again(w, sp)
+			orders.Decided(w.Group, "clear "+w.Config.GetName()+" on "+sp.Node, sp.Node, nil,
+				"another copy leads, and the bid of "+sp.Node+" shows whether it can lead again")
+		case passes(w, sp):
+			clearPassing(w, sp)
+		case retriesItself(w):
+			retried = retryLater(w, sp) || retried
+		case w.Book.GetClears() >= w.Attr.AutoClearLimit:
+		case sp.On.GetFaulted() && w.Due(sp.On.GetFaultedMs()+w.Attr.ClearIntervalMs):
+			w.Clear(sp)
+			w.Book.Clears++
+			w.Book.ClearedMs = w.NowMs
+			again(w, sp)
+			orders.Decided(w.Group, "clear "+w.Config.GetName()+" on "+sp.Node, sp.Node, nil,
+				fmt.Sprintf("autoClearLimit clears the faults of %s, for the %s of %d times", w.Config.GetName(),
+					ordinal(int(w.Book.GetClears())), w.Attr.AutoClearLimit))
 		}
 	}
 	if retried {
-		w.book.Clears++
+		w.Book.Clears++
 	}
 }
 
 // again: the node counts as not tried yet.
-func (w *work) again(sp *spot) {
-	w.book.Tried = slices.DeleteFunc(w.book.Tried, func(n string) bool { return n == sp.node })
+func again(w *model.Instance, sp *model.Spot) {
+	w.Book.Tried = slices.DeleteFunc(w.Book.Tried, func(n string) bool { return n == sp.Node })
 }
 
 // followed: all that has faulted there requires a persistent resource that is down. It may have been seen first, as an
 // address is whose link goes down.
-func (w *work) followed(sp *spot) bool {
-	if len(sp.down) == 0 || len(sp.faulted) == 0 {
+func followed(w *model.Instance, sp *model.Spot) bool {
+	if len(sp.Down) == 0 || len(sp.Faulted) == 0 {
 		return false
 	}
-	above := w.dependants(sp.down, w.broken(sp))
-	return !slices.ContainsFunc(sp.faulted, func(i int) bool { return !above[i] || slices.Contains(sp.down, i) })
+	above := w.Dependants(sp.Down, w.Broken(sp))
+	return !slices.ContainsFunc(sp.Faulted, func(i int) bool { return !above[i] || slices.Contains(sp.Down, i) })
 }
 
 // A group that no node can run because it has failed on all of them is tried again after a while, and then after twice
@@ -155,33 +146,33 @@ const (
 	lastRetryMs  = 3_600_000
 )
 
-func (w *work) retryWaitMs() int64 {
-	return min(int64(firstRetryMs)<<min(w.book.GetClears(), 10), lastRetryMs)
+func retryWaitMs(w *model.Instance) int64 {
+	return min(int64(firstRetryMs)<<min(w.Book.GetClears(), 10), lastRetryMs)
 }
 
 // retriesItself: nobody has said how often faults of the instance are cleared by themselves (autoClearLimit), and it
 // should be online.
-func (w *work) retriesItself() bool {
-	return w.g.AutoClearLimit == nil && w.g.GetPackage() == nil && w.book.GetIntentOnline() &&
-		w.book.GetOperation() == 0 && w.switchedOff() == ""
+func retriesItself(w *model.Instance) bool {
+	return w.Config.AutoClearLimit == nil && w.Config.GetPackage() == nil && w.Book.GetIntentOnline() &&
+		w.Book.GetOperation() == 0 && w.SwitchedOff() == ""
 }
 
 // retryLater clears the fault on a node if it is time for that, and says whether it did.
-func (w *work) retryLater(sp *spot) bool {
-	if !w.book.GetNoTarget() {
+func retryLater(w *model.Instance, sp *model.Spot) bool {
+	if !w.Book.GetNoTarget() {
 		return false
 	}
-	since := max(sp.on.GetFaultedMs(), w.book.GetPlacedMs())
-	for _, o := range w.spots { // all of them at once: the best one is taken
-		since = max(since, o.on.GetFaultedMs())
+	since := max(sp.On.GetFaultedMs(), w.Book.GetPlacedMs())
+	for _, o := range w.Spots { // all of them at once: the best one is taken
+		since = max(since, o.On.GetFaultedMs())
 	}
-	if !w.due(since + w.retryWaitMs()) {
+	if !w.Due(since + retryWaitMs(w)) {
 		return false
 	}
-	w.clear(sp)
-	w.again(sp)
-	w.decided("clear "+w.g.GetName()+" on "+sp.node, sp.node, nil,
-		fmt.Sprintf("no node can run %s, and what has failed is tried again after a while", w.g.GetName()))
+	w.Clear(sp)
+	again(w, sp)
+	orders.Decided(w.Group, "clear "+w.Config.GetName()+" on "+sp.Node, sp.Node, nil,
+		fmt.Sprintf("no node can run %s, and what has failed is tried again after a while", w.Config.GetName()))
 	return true
 }
 
@@ -197,34 +188,28 @@ func ordinal(n int) string {
 	return fmt.Sprintf("%dth", n)
 }
 
-// retrying: the group is to be tried on that node once more after a fault there.
-func (w *work) retrying(sp *spot) bool {
-	b := w.book
-	return b.GetBoundFor() == sp.node && b.GetRetries() > 0 && b.GetRetriedMs() >= b.GetPlacedMs()
-}
-
 // tryAgain says whether the group is tried on the same node once more after a
 // fault (onlineRetryLimit), and notes that it is.
-func (w *work) tryAgain(h *spot, v v1.Verdict) bool {
-	b, a := w.book, &w.attr
-	window := a.retryIntervalMs
+func tryAgain(w *model.Instance, h *model.Spot, v v1.Verdict) bool {
+	b, a := w.Book, &w.Attr
+	window := a.RetryIntervalMs
 	if window == 0 {
-		window = w.residenceMs()
+		window = w.ResidenceMs()
 	}
-	since := w.nowMs - b.GetRetriedMs()
-	limit := max(a.onlineRetryLimit, w.restartsLeader(h))
+	since := w.NowMs - b.GetRetriedMs()
+	limit := max(a.OnlineRetryLimit, election.RestartsLeader(w, h))
 	switch {
-	case limit == 0, v != v1.Verdict_VERDICT_UNSPECIFIED, w.switchedOff() != "":
+	case limit == 0, v != v1.Verdict_VERDICT_UNSPECIFIED, w.SwitchedOff() != "":
 		return false
 	case b.GetRetries() > 0 && since >= window:
 		b.Retries = 0 // it has been well for so long that this is a new trouble
-	case b.GetRetries() > 0 && a.retryIntervalMs > 0:
+	case b.GetRetries() > 0 && a.RetryIntervalMs > 0:
 		return false // it came up, and has failed again too soon
 	case b.GetRetries() >= limit:
 		return false
 	}
 	b.Retries++
-	b.RetriedMs = w.nowMs
-	b.BoundFor = h.node
+	b.RetriedMs = w.NowMs
+	b.BoundFor = h.Node
 	return true
 }

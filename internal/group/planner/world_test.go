@@ -12,6 +12,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/group/planner/model"
 )
 
 // world is a cluster in which anything may happen between any two steps: what
@@ -60,16 +61,19 @@ func newWorld(t *rapid.T) *world {
 
 // plainWorld has one or two failover groups, one of which may depend on the other.
 func plainWorld(t *rapid.T) *world {
-	w := &world{bench: &bench{env: Env{Seeded: true}}, t: t, machines: map[string][]*machine{}, seen: map[string]bool{}, episode: map[string]map[string]bool{}}
+	w := &world{bench: &bench{env: Env{Seeded: true}}, t: t, machines: map[string][]*machine{}, seen: map[string]bool{},
+		episode: map[string]map[string]bool{}}
 	w.cfg = &v1.Configuration{Cluster: &v1.Cluster{Name: "c"}, Types: []*v1.ResourceType{
-		{Name: "any", Operations: v1.Operations_OPERATIONS_ON_OFF}, {Name: "nic", Operations: v1.Operations_OPERATIONS_NONE},
+		{Name: "any", Operations: v1.Operations_OPERATIONS_ON_OFF},
+		{Name: "nic", Operations: v1.Operations_OPERATIONS_NONE},
 	}}
 	for i := range rapid.IntRange(3, 5).Draw(t, "nodes") {
 		w.nodes = append(w.nodes, fmt.Sprintf("n%d", i+1))
 		w.cfg.Nodes = append(w.cfg.Nodes, &v1.Node{Name: w.nodes[i]})
 	}
 	for _, name := range []string{"db", "web"}[:rapid.IntRange(1, 2).Draw(t, "groups")] {
-		g := &v1.Group{Name: name, SystemList: rapid.Permutation(w.nodes).Draw(t, "list")[:rapid.IntRange(1, len(w.nodes)).Draw(t, "length")]}
+		g := &v1.Group{Name: name,
+			SystemList: rapid.Permutation(w.nodes).Draw(t, "list")[:rapid.IntRange(1, len(w.nodes)).Draw(t, "length")]}
 		if rapid.Bool().Draw(t, "auto") {
 			g.AutoStartList = g.SystemList
 		}
@@ -77,7 +81,8 @@ func plainWorld(t *rapid.T) *world {
 			g.AutoFailOver = proto.Uint32(0)
 		}
 		g.Resources = []*v1.Resource{{Name: "nic", Type: "nic"}, {Name: "ip", Type: "any", Requires: []string{"nic"}},
-			{Name: "app", Type: "any", Requires: []string{"ip"}}, {Name: "log", Type: "any", Critical: proto.Bool(false), Requires: []string{"ip"}}}
+			{Name: "app", Type: "any", Requires: []string{"ip"}}, {Name: "log", Type: "any",
+				Critical: proto.Bool(false), Requires: []string{"ip"}}}
 		if name == "web" && rapid.Bool().Draw(t, "depends") {
 			g.DependsOn = []*v1.GroupDependency{{Group: "db",
 				Category: v1.GroupDependency_Category(rapid.IntRange(1, 2).Draw(t, "category")),
@@ -98,7 +103,8 @@ func (w *world) start() {
 	}
 	w.s = s
 	for _, m := range s.View.Members {
-		w.must(&statepb.Command{Change: &statepb.Command_GuardStarted{GuardStarted: &statepb.GuardStarted{Node: m.Node, RaftId: m.RaftId, GuardIncarnation: 1}}})
+		w.must(&statepb.Command{Change: &statepb.Command_GuardStarted{GuardStarted: &statepb.GuardStarted{Node: m.Node,
+			RaftId: m.RaftId, GuardIncarnation: 1}}})
 		w.boot(m.Node, m.RaftId)
 	}
 }
@@ -147,7 +153,9 @@ func (w *world) deliver(m *machine) {
 		}
 		p.intent, p.want, p.wants = on.Intent, on.Want, maps.Clone(on.ResourceWants)
 		for r, st := range p.status { // clear reaches the agents this way
-			if st.State == v1.ResourceState_RESOURCE_STATE_FAULTED && on.Resources[r].GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE && on.Resources[r].GetMessage() == "cleared" {
+			if st.State == v1.ResourceState_RESOURCE_STATE_FAULTED &&
+				on.Resources[r].GetState() == v1.ResourceState_RESOURCE_STATE_OFFLINE &&
+				on.Resources[r].GetMessage() == "cleared" {
 				p.status[r] = idleStatus(v1.ResourceState_RESOURCE_STATE_OFFLINE)
 				changed = true
 			}
@@ -159,8 +167,8 @@ func (w *world) deliver(m *machine) {
 }
 
 func (w *world) wantOf(p *place, r string) v1.Want {
-	if p.migration != nil && p.migration.Step != receive {
-		return wantNothing
+	if p.migration != nil && p.migration.Step != model.Receive {
+		return model.WantNothing
 	}
 	if x, ok := p.wants[r]; ok {
 		return x
@@ -174,7 +182,8 @@ func (w *world) tell(m *machine, group string) {
 	rep := &statepb.GroupReport{Group: group, Intent: p.intent, Resources: map[string]*v1.ResourceStatus{}}
 	for r, st := range p.status {
 		st = proto.CloneOf(st)
-		if w.typeOf(group, r) != "nic" && st.State == v1.ResourceState_RESOURCE_STATE_OFFLINE && idle(st) && w.wantOf(p, r) == wantOnline && p.void != p.intent && !(st.Intentional && p.left[r] == p.intent) {
+		if w.typeOf(group, r) != "nic" && st.State == v1.ResourceState_RESOURCE_STATE_OFFLINE && model.Idle(st) &&
+			w.wantOf(p, r) == model.WantOnline && p.void != p.intent && !(st.Intentional && p.left[r] == p.intent) {
 			st.Activity = v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE
 		}
 		rep.Resources[r] = st
@@ -199,7 +208,8 @@ func (w *world) commit(m *machine) {
 	w.reports++
 	r := m.reports[0]
 	m.reports = m.reports[1:]
-	w.must(&statepb.Command{Request: w.reports, Change: &statepb.Command_Report{Report: &statepb.Report{Node: m.node, RaftId: m.raftID, Groups: []*statepb.GroupReport{r}}}})
+	w.must(&statepb.Command{Request: w.reports, Change: &statepb.Command_Report{Report: &statepb.Report{Node: m.node,
+		RaftId: m.raftID, Groups: []*statepb.GroupReport{r}}}})
 	w.out.Reset()
 }
 
@@ -210,7 +220,7 @@ func (w *world) act(m *machine, group string, lucky bool) bool {
 	if p == nil || g.Frozen || w.s.GroupStatus[group].GetFreeze() != nil {
 		return false
 	}
-	if p.migration != nil && p.migration.Step != receive { // by then it is there, or is started as any other
+	if p.migration != nil && p.migration.Step != model.Receive { // by then it is there, or is started as any other
 		return w.migrate(m, group, p, lucky)
 	}
 	for i := range g.Resources {
@@ -228,10 +238,12 @@ func (w *world) act(m *machine, group string, lucky bool) bool {
 			}
 		case st.Activity == v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE:
 			p.status[r.Name], p.runs[r.Name] = idleStatus(v1.ResourceState_RESOURCE_STATE_OFFLINE), false
-		case w.wantOf(p, r.Name) == wantOnline && st.State == v1.ResourceState_RESOURCE_STATE_OFFLINE && p.void != p.intent && w.below(p, r):
+		case w.wantOf(p, r.Name) == model.WantOnline && st.State == v1.ResourceState_RESOURCE_STATE_OFFLINE &&
+			p.void != p.intent && w.below(p, r):
 			p.runs[r.Name] = true
 			p.status[r.Name].Activity = v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE
-		case w.wantOf(p, r.Name) == wantOffline && st.State == v1.ResourceState_RESOURCE_STATE_ONLINE && w.above(p, g, r):
+		case w.wantOf(p, r.Name) == model.WantOffline && st.State == v1.ResourceState_RESOURCE_STATE_ONLINE &&
+			w.above(p, g, r):
 			p.status[r.Name].Activity = v1.ResourceActivity_RESOURCE_ACTIVITY_OFFLINE
 		default:
 			continue
@@ -394,7 +406,8 @@ func (w *world) prove(node string) {
 		return
 	}
 	w.machines[node] = nil // it has stopped before that can be proven
-	w.must(&statepb.Command{Change: &statepb.Command_Proven{Proven: &statepb.Proven{Node: node, RaftId: f.RaftId, Proof: statepb.Proof_PROOF_TIME}}})
+	w.must(&statepb.Command{Change: &statepb.Command_Proven{Proven: &statepb.Proven{Node: node, RaftId: f.RaftId,
+		Proof: statepb.Proof_PROOF_TIME}}})
 }
 
 func (w *world) rejoin(node string) {
@@ -404,16 +417,21 @@ func (w *world) rejoin(node string) {
 	}
 	id := w.s.NextRaftId
 	w.machines[node] = nil
-	w.must(&statepb.Command{Change: &statepb.Command_Join{Join: &statepb.Join{Node: node, RaftId: id, GuardIncarnation: id, EndedRaftId: f.GetRaftId()}}})
-	w.must(&statepb.Command{Change: &statepb.Command_GuardStarted{GuardStarted: &statepb.GuardStarted{Node: node, RaftId: id, GuardIncarnation: id + 1}}})
-	w.must(&statepb.Command{Change: &statepb.Command_Promote{Promote: &statepb.Promote{BaseEpoch: w.s.View.Epoch, Node: node, RaftId: id}}})
+	w.must(&statepb.Command{Change: &statepb.Command_Join{Join: &statepb.Join{Node: node, RaftId: id,
+		GuardIncarnation: id, EndedRaftId: f.GetRaftId()}}})
+	w.must(&statepb.Command{Change: &statepb.Command_GuardStarted{GuardStarted: &statepb.GuardStarted{Node: node,
+		RaftId: id, GuardIncarnation: id + 1}}})
+	w.must(&statepb.Command{Change: &statepb.Command_Promote{Promote: &statepb.Promote{BaseEpoch: w.s.View.Epoch,
+		Node: node, RaftId: id}}})
 	w.boot(node, id)
 	w.seen["rejoin"] = true
 }
 
 func (w *world) leaveIfClear(node string) {
-	if w.s.NodeStatus[node].GetPhase() == statepb.NodePhase_NODE_PHASE_LEAVING && len(state.BusyGroups(w.s, node)) == 0 && len(w.s.View.Members) > 2 {
-		w.must(&statepb.Command{Change: &statepb.Command_Leave{Leave: &statepb.Leave{BaseEpoch: w.s.View.Epoch, Node: node}}})
+	if w.s.NodeStatus[node].GetPhase() == statepb.NodePhase_NODE_PHASE_LEAVING &&
+		len(state.BusyGroups(w.s, node)) == 0 && len(w.s.View.Members) > 2 {
+		w.must(&statepb.Command{Change: &statepb.Command_Leave{Leave: &statepb.Leave{BaseEpoch: w.s.View.Epoch,
+			Node: node}}})
 		w.machines[node] = nil
 		w.seen["leave"] = true
 	}
@@ -421,20 +439,23 @@ func (w *world) leaveIfClear(node string) {
 
 func (w *world) ask() {
 	op := &v1.Operation{Group: rapid.SampledFrom(w.groups).Draw(w.t, "group")}
-	op.Kind = rapid.SampledFrom([]v1.OperationKind{opOnline, opOnline, opOffline, opSwitch, opSwitch, opResourceOnline, opResourceOffline, v1.OperationKind_OPERATION_KIND_NODE_STOP}).Draw(w.t, "operation")
+	op.Kind = rapid.SampledFrom([]v1.OperationKind{model.OpOnline, model.OpOnline, model.OpOffline, model.OpSwitch,
+		model.OpSwitch, model.OpResourceOnline, model.OpResourceOffline,
+		v1.OperationKind_OPERATION_KIND_NODE_STOP}).Draw(w.t, "operation")
 	if rapid.Bool().Draw(w.t, "any") {
 		op.Node = rapid.SampledFrom(w.nodes).Draw(w.t, "node")
 	}
 	switch op.Kind {
-	case opOnline, opOffline, opSwitch:
+	case model.OpOnline, model.OpOffline, model.OpSwitch:
 		op.Propagate = w.s.GetNextOperation()%2 == 1
-	case opResourceOnline, opResourceOffline:
+	case model.OpResourceOnline, model.OpResourceOffline:
 		op.Resource = rapid.SampledFrom([]string{"nic", "ip", "app", "log"}).Draw(w.t, "resource")
 	case v1.OperationKind_OPERATION_KIND_NODE_STOP:
-		op.Group, op.Node, op.Evacuate = "", rapid.SampledFrom(w.nodes).Draw(w.t, "node"), rapid.Bool().Draw(w.t, "evacuate")
+		op.Group, op.Node, op.Evacuate = "", rapid.SampledFrom(w.nodes).Draw(w.t, "node"),
+			rapid.Bool().Draw(w.t, "evacuate")
 	}
 	w.operate(op)
-	if op.Kind == opSwitch {
+	if op.Kind == model.OpSwitch {
 		w.perhapsCancel()
 	}
 }
@@ -585,9 +606,9 @@ func (w *world) story() string {
 // heal takes away all that keeps a group from being online.
 func (w *world) heal() {
 	for _, op := range w.s.Operations { // a cluster of which too much has been stopped never gets smaller
-		if op.State == running && op.Kind == v1.OperationKind_OPERATION_KIND_NODE_STOP {
+		if op.State == model.Running && op.Kind == v1.OperationKind_OPERATION_KIND_NODE_STOP {
 			w.must(&statepb.Command{Change: &statepb.Command_Plan{Plan: &statepb.Plan{BasePlanRevision: w.s.PlanRevision,
-				Operations: []*statepb.OperationChange{{Id: op.Id, State: failed, Message: "healed"}}}}})
+				Operations: []*statepb.OperationChange{{Id: op.Id, State: model.Failed, Message: "healed"}}}}})
 		}
 	}
 	for _, g := range w.cfg.Groups {
@@ -614,12 +635,12 @@ func (w *world) online(group string) (at []string) {
 	for _, node := range w.nodes {
 		on := w.s.GroupStatus[group].GetNodes()[node]
 		m := w.up(node)
-		if m == nil || m.groups[group] == nil || on.GetWant() != wantOnline {
+		if m == nil || m.groups[group] == nil || on.GetWant() != model.WantOnline {
 			continue
 		}
 		all := true
 		for _, r := range w.parts(group) {
-			all = all && (m.groups[group].runs[r] || on.ResourceWants[r] == wantOffline)
+			all = all && (m.groups[group].runs[r] || on.ResourceWants[r] == model.WantOffline)
 		}
 		if all {
 			at = append(at, node)

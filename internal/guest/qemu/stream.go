@@ -247,9 +247,9 @@ func Take(ctx context.Context, c *qmp.Client, dir string, peer io.ReadWriteClose
 		}
 		state, err := c.Status(ctx)
 		switch {
-		case err == nil && state == "paused":
+		case err == nil && state == qmp.Paused:
 			return nil
-		case err != nil || state != "inmigrate":
+		case err != nil || state != qmp.InMigrate:
 			own.Close()
 			return ErrBroken
 		case ended == nil:

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 )
 
 // resync is never part of JSON: it makes the agent drop a half command, and marks the start of its answer.
@@ -106,11 +108,12 @@ func Run(ctx context.Context, agent Executor, argv []string, capture bool) (Exit
 	if err := agent.Execute(ctx, "guest-exec", q, &started); err != nil {
 		return Exit{}, err
 	}
-	for pause := 20 * time.Millisecond; ; pause = min(2*pause, time.Second/2) {
+	pauses := backoff.Doubling(20*time.Millisecond, time.Second/2)
+	for {
 		select {
 		case <-ctx.Done():
 			return Exit{}, ErrUnfinished
-		case <-time.After(pause):
+		case <-time.After(pauses.Next()):
 		}
 		var e Exit
 		if err := agent.Execute(ctx, "guest-exec-status", started, &e); err != nil || e.Exited {

@@ -3,18 +3,22 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
-	"unicode"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -93,6 +97,8 @@ var permissions = map[string]permission{
 	"ClusterService/Backup":   {administrator, cluster},
 	"ClusterService/Snapshot": {guest, cluster},
 
+	"ClusterService/Acknowledge": {operator, cluster},
+
 	"ClusterService/Certify":   {administrator, cluster},
 	"ClusterService/Readdress": {administrator, cluster},
 
@@ -112,9 +118,10 @@ var permissions = map[string]permission{
 
 	"ClusterFSService/List":  {guest, cluster},
 	"ClusterFSService/Watch": {guest, cluster},
+	"ContentService/ShowFS":  {guest, cluster},
 	"LockspaceService/Watch": {guest, cluster},
 
-	// What volumes.go passes on to vold.
+	// What volumes.go passes on to vold. Changes are an administrator's.
 	"DiskGroupService/List":        {guest, cluster},
 	"DiskGroupService/Show":        {guest, cluster},
 	"DiskGroupService/ShowCluster": {guest, cluster},
@@ -123,6 +130,18 @@ var permissions = map[string]permission{
 	"SiteService/List":             {guest, cluster},
 	"DiskService/List":             {guest, cluster},
 	"SnapshotService/List":         {guest, cluster},
+	"DiskGroupService/History":     {guest, cluster},
+	"VolumeService/List":           {guest, cluster},
+	"VolumeService/Show":           {guest, cluster},
+	"VolumeService/ListDeleted":    {guest, cluster},
+	"VolumeService/ListSets":       {guest, cluster},
+	"TaskService/Watch":            {guest, cluster},
+	"PathService/List":             {guest, cluster},
+	"TierService/Show":             {guest, cluster},
+	"SnapshotService/Diff":         {guest, cluster},
+	"ReplicaService/Show":          {guest, cluster},
+	"MessageService/Status":        {guest, cluster},
+	"LoadService/Advise":           {guest, cluster},
 	"VolumeService/Largest":        {guest, cluster},
 
 	// These commands are root's in a shell.
@@ -169,6 +188,13 @@ var permissions = map[string]permission{
 	"GlobalService/ListPlans":    {operator, cluster},
 	"GlobalService/Yield":        {administrator, group},
 	"GlobalService/Takeover":     {administrator, group},
+
+	// runs.go asks for more, by the kind of the run.
+	"RunService/Plan":   {operator, someone},
+	"RunService/Start":  {operator, someone},
+	"RunService/Cancel": {operator, someone},
+	"RunService/Get":    {guest, someone},
+	"RunService/List":   {guest, someone},
 
 	"LinkService/List": {guest, someone},
 
@@ -228,12 +254,18 @@ var permissions = map[string]permission{
 
 	"RecipeService/List":         {guest, someone},
 	"RecipeService/ListServices": {guest, someone},
+	"RecipeService/ShowService":  {guest, someone},
 	"RecipeService/Create":       {administrator, cluster},
 	"RecipeService/Test":         {operator, group},
 	"RecipeService/Delete":       {administrator, cluster},
 	"RecipeService/GetRun":       {guest, someone},
 	"RecipeService/ListRuns":     {guest, someone},
 	"RecipeService/CancelRun":    {operator, someone}, // and only one's own
+
+	"RecipeService/ListPool":       {guest, someone},
+	"RecipeService/AddToPool":      {administrator, cluster},
+	"RecipeService/RemoveFromPool": {administrator, cluster},
+	"RecipeService/TakeFromPool":   {administrator, cluster},
 
 	"TypeService/List": {guest, someone},
 	"TypeService/Show": {guest, someone},
@@ -300,7 +332,9 @@ func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 			name := procedureName(req.Spec())
 			ofDaemon := strings.HasPrefix(name, "MonitorService/") || name == "ClusterFSService/Change" ||
 				name == "LockspaceService/Change"
-			if audit.Changes(req) && !ofDaemon && !fromAgent(ctx, req) {
+			matters := audit.Changes(req) ||
+				name == "RunService/Plan" && connect.CodeOf(err) == connect.CodePermissionDenied
+			if matters && !ofDaemon && !fromAgent(ctx, req) && !errors.As(err, new(ofVold)) {
 				a.s.noteMishap(ctx, auditOf(ctx, req.Spec(), req.Any()), err)
 			}
 			return nil, err
@@ -314,6 +348,9 @@ func (a *access) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 
 // hideSecrets in an answer (S5). Its parts may belong to the state, so they are replaced and not changed.
 func hideSecrets(answer proto.Message) {
+	if carrier, ok := answer.(*apiclient.AnyMessage); ok {
+		answer = carrier.Message
+	}
 	if hidden := secret.Hide(answer); hidden != answer {
 		proto.Reset(answer)
 		proto.Merge(answer, hidden)
@@ -326,7 +363,7 @@ func (a *access) WrapStreamingClient(next connect.StreamingClientFunc) connect.S
 
 func (a *access) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		// All streams only read, and for all of them any role is enough: no request is needed to decide.
+		// No stream is given for a group, so no request is needed to decide.
 		ctx, err := a.admit(ctx, conn.Spec(), nil)
 		if err != nil {
 			return err
@@ -335,9 +372,27 @@ func (a *access) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect
 	}
 }
 
-func auditOf(ctx context.Context, spec connect.Spec, request any) *statepb.Audit {
+func auditOf(ctx context.Context, spec connect.Spec, request any) *audit.Call {
 	caller := callerOf(ctx)
-	return &statepb.Audit{Who: caller.Who, From: caller.From, Procedure: procedureName(spec), Object: describe(request)}
+	message, _ := request.(proto.Message) // a stream is admitted without it
+	return audit.Describe(caller.Who, caller.From, procedureName(spec), message)
+}
+
+// A denial is a refusal whose event needs only a part of its message.
+type denial struct {
+	error
+	why string
+}
+
+func (d denial) Unwrap() error { return d.error }
+
+// Needs says who may call a procedure such as "GroupService/Switch", for the reference of the API.
+func Needs(procedure string) string {
+	if slices.Contains(betweenDaemons, procedure) {
+		return "only daemons"
+	}
+	p := permissionFor(procedure)
+	return terms.RoleName(p.role) + map[scope]string{group: " of the group", someone: " of any group"}[p.scope]
 }
 
 // admit a call, or say why not.
@@ -349,7 +404,7 @@ func (a *access) admit(ctx context.Context, spec connect.Spec, request any) (con
 	if caller.below(need.role) {
 		err := fail(CodeRole, "an administrator at that site can allow it with holdfast site set SITE --role",
 			"%s may not do this: that needs the role %s, and its site is only %s there",
-			caller.Who, state.RoleName(need.role), state.RoleName(caller.AtMost))
+			caller.Who, terms.RoleName(need.role), terms.RoleName(caller.AtMost))
 		a.s.noteMishap(ctx, auditOf(ctx, spec, request), err)
 		return nil, err
 	}
@@ -394,11 +449,11 @@ func allowed(st *statepb.State, caller Caller, need permission, request any) err
 	if may(st, u, need, request) {
 		return nil
 	}
-	role := state.RoleName(need.role)
+	role := terms.RoleName(need.role)
 	where := map[scope]string{cluster: " in the cluster", group: " of the group or in the cluster"}[need.scope]
-	return fail(CodeRole, "an administrator can give it with: holdfast user add "+u.GetName()+" --role "+role,
-		"user %s may not do this: that needs the role %s, and %[1]s is %[3]s", u.GetName(), role+where,
-		state.RolesOf(u))
+	why := fmt.Sprintf("that needs the role %s, and %s is %s", role+where, u.GetName(), terms.RolesOf(u))
+	next := "an administrator can give it with: holdfast user add " + u.GetName() + " --role " + role
+	return denial{fail(CodeRole, next, "user %s may not do this: %s", u.GetName(), why), why}
 }
 
 // may says whether a user has a role for what a request is about.
@@ -467,46 +522,9 @@ func alsoActed(st *statepb.State, request any) []string {
 	return nil
 }
 
-// objectOf a request, for the log of events.
-func objectOf(request any) string {
-	var parts []string
-	if r, ok := request.(interface{ GetGroup() string }); ok && r.GetGroup() != "" {
-		parts = append(parts, "group "+r.GetGroup())
-	}
-	if r, ok := request.(interface{ GetResource() string }); ok && r.GetResource() != "" {
-		parts = append(parts, "resource "+r.GetResource())
-	}
-	if r, ok := request.(interface {
-		GetName() string
-		GetNode() string
-	}); ok { // a signal
-		parts = append(parts, "signal "+r.GetName())
-	}
-	switch r := request.(type) {
-	case interface{ GetNode() string }:
-		if r.GetNode() != "" {
-			parts = append(parts, "node "+r.GetNode())
-		}
-	case interface{ GetNode() *v1.Node }:
-		parts = append(parts, "node "+r.GetNode().GetName())
-	case *v1.SetUserRequest:
-		parts = append(parts, "user "+r.GetUser().GetName())
-	case interface{ GetName() string }:
-		parts = append(parts, r.GetName())
-	case *v1.RotateRequest:
-		parts = append(parts, strings.ToLower(strings.TrimPrefix(r.GetWhat().String(), "ROTATABLE_")))
-	}
-	return printable(strings.Join(parts, ", "))
-}
-
-// printable, for the request was not checked yet.
-func printable(text string) string {
-	text = strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, text)
+// echoed makes a part of a request that was not checked yet fit for a message.
+func echoed(text string) string {
+	text = printable.Line(text)
 	if r := []rune(text); len(r) > objectMax {
 		return string(r[:objectMax]) + "…"
 	}

@@ -27,6 +27,7 @@ func TestEveryProcedureHasAPermission(t *testing.T) {
 	services = append(services, v1.File_api_holdfast_v1_global_proto.Services().Get(0))
 	services = append(services, v1.File_api_holdfast_v1_nodeattributes_proto.Services().Get(0))
 	services = append(services, v1.File_api_holdfast_v1_machine_proto.Services().Get(0))
+	services = append(services, v1.File_api_holdfast_v1_runs_proto.Services().Get(0))
 	for i := range v1.File_api_holdfast_v1_console_proto.Services().Len() {
 		services = append(services, v1.File_api_holdfast_v1_console_proto.Services().Get(i))
 	}
@@ -130,8 +131,5 @@ func TestMay(t *testing.T) {
 		if got := may(s, c.user, permissionFor(c.procedure), c.request); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
-	}
-	if got := objectOf(&v1.StopNodeRequest{Node: "n1\n" + strings.Repeat("x", 200)}); strings.Contains(got, "\n") || len(got) > objectMax+8 {
-		t.Errorf("%q", got)
 	}
 }

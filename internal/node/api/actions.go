@@ -65,7 +65,7 @@ func (l *look) gainsAction(r *v1.Resource, action string) bool {
 
 // renewTypes commits the configuration as it is, with the bundled types of this program.
 func (s *server) renewTypes(ctx context.Context, l *look) error {
-	if len(l.versionConditions()) > 0 {
+	if len(l.facts().Versions()) > 1 {
 		return fail(CodeConflict, "upgrade all nodes; holdfast cluster security shows their versions",
 			"the action is new, and the members run different versions")
 	}
@@ -87,5 +87,5 @@ func (l *look) knowsAction(r *v1.Resource, action string) error {
 			"resource %s is of type %s, which has no actions", r.GetName(), r.GetType())
 	}
 	return fail(CodeNotFound, protoyaml.DidYouMean(action, known, "actions"),
-		"resource %s is of type %s, which has no action %q", r.GetName(), r.GetType(), printable(action))
+		"resource %s is of type %s, which has no action %q", r.GetName(), r.GetType(), echoed(action))
 }

@@ -163,7 +163,8 @@ func TestVerdicts(t *testing.T) {
 		"a frozen group lacks what it requires": {func(s *statepb.State, _ *api.Local) {
 			s.Groups["db"] = &v1.Group{Name: "db", SystemList: []string{"n1"}}
 			s.Groups["web"].Frozen, s.Groups["web"].DependsOn = true, []*v1.GroupDependency{{Group: "db"}}
-		}, "degraded: a dependency of a frozen group is not kept: web is active on n1, and db is online nowhere; " +
+		}, "degraded: 1 of 2 groups is online, but " +
+			"a dependency of a frozen group is not kept: web is active on n1, and db is online nowhere; " +
 			"quorum survives the loss of any one node"},
 		"a group could not start again": {func(s *statepb.State, _ *api.Local) {
 			s.Groups["db"] = &v1.Group{Name: "db", SystemList: []string{"n1"}}
@@ -171,47 +172,64 @@ func TestVerdicts(t *testing.T) {
 		}, "healthy: all 3 nodes up, 1 of 2 groups online (the others are not meant to be); " +
 			"but at risk: web can't fail over, since db is offline on n1"},
 		"a link down": {func(_ *statepb.State, l *api.Local) { linkDown(l, "n3", 0) },
-			"degraded: link net1 to n3 is down; the next link failure would lose n3"},
+			"degraded: all groups are online, but " +
+				"link net1 to n3 is down; " +
+				"the next link failure would lose n3"},
 		"a node evicted": {func(s *statepb.State, _ *api.Local) {
 			s.NodeStatus["n3"].Phase = statepb.NodePhase_NODE_PHASE_FAULTED
 			s.View.Members = s.View.Members[:2]
-		}, "degraded: node n3 has failed; the next node failure stops all groups: the other one can't tell who is left"},
+		}, "degraded: all groups are online, but " +
+			"node n3 has failed; " +
+			"the next node failure stops all groups: no arbiter or lock disk can break the tie"},
 		"not proven": {func(s *statepb.State, _ *api.Local) {
 			s.NodeStatus["n1"].Phase = statepb.NodePhase_NODE_PHASE_FAULTED
 			s.NodeStatus["n1"].Fence = &statepb.Fence{Wait: durationpb.New(time.Second)}
 			s.View.Members = s.View.Members[1:]
-		}, "failed: group web is unknown: it is not proven yet that n1 has stopped (on n1); node n1 has failed, and it is not proven yet that it has stopped; the next node failure stops all groups: the other one can't tell who is left"},
+		}, "failed: no group is online; " +
+			"group web is unknown: it is not proven yet that n1 has stopped (on n1); " +
+			"node n1 has failed, and it is not proven yet that it has stopped; " +
+			"the next node failure stops all groups: no arbiter or lock disk can break the tie"},
 		"faulted": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			s.GroupStatus["web"].Nodes["n1"].Faulted = true
 			s.GroupStatus["web"].Instances[""].NoTarget = true
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}
-		}, "failed: group web is faulted: app on n1: it crashed; quorum survives the loss of any one node"},
+		}, "failed: no group is online; " +
+			"group web is faulted: app on n1: it crashed; " +
+			"quorum survives the loss of any one node"},
 		"starting": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"].State = v1.ResourceState_RESOURCE_STATE_OFFLINE
-		}, "degraded: group web is starting on n1; quorum survives the loss of any one node"},
+		}, "degraded: no group is online; " +
+			"group web is starting on n1; " +
+			"quorum survives the loss of any one node"},
 		"no quorum": {func(_ *statepb.State, l *api.Local) {
 			l.Lease = api.Lease{Reason: "n2 and n3 silent for 1.2s", Stopped: true}
 			l.Leader = ""
-		}, "failed: no quorum: n1 runs nothing and changes nothing (n2 and n3 silent for 1.2s)"},
+		}, "failed: no quorum: n1 runs nothing and changes nothing: n2 and n3 silent for 1.2s"},
 		"a resource held offline": {func(s *statepb.State, _ *api.Local) {
 			second(s)
 			on := s.GroupStatus["web"].Nodes["n1"]
 			on.Want, on.HeldResources = v1.Want_WANT_ONLINE, []string{"app"}
 			on.Resources["app"].State = v1.ResourceState_RESOURCE_STATE_OFFLINE
-		}, "degraded: group web is partial on n1: an administrator took app offline; quorum survives the loss of any one node"},
+		}, "degraded: no group is online; " +
+			"group web is partial on n1: an administrator took app offline; " +
+			"quorum survives the loss of any one node"},
 		"a part missing that nobody took offline": {func(s *statepb.State, _ *api.Local) {
 			second(s)
 			on := s.GroupStatus["web"].Nodes["n1"]
 			on.Want = v1.Want_WANT_NOTHING
 			on.Resources["app"].State = v1.ResourceState_RESOURCE_STATE_OFFLINE
-		}, "failed: group web is partial on n1; quorum survives the loss of any one node"},
+		}, "failed: no group is online; " +
+			"group web is partial on n1; " +
+			"quorum survives the loss of any one node"},
 		"a part started by hand": {func(s *statepb.State, _ *api.Local) {
 			second(s)
 			on, b := s.GroupStatus["web"].Nodes["n1"], s.GroupStatus["web"].Instances[""]
 			on.Want, b.HeldOffline, b.IntentOnline = v1.Want_WANT_NOTHING, true, false
 			on.Resources["app"].State = v1.ResourceState_RESOURCE_STATE_OFFLINE
-		}, "degraded: group web is partial on n1; quorum survives the loss of any one node"},
+		}, "degraded: no group is online; " +
+			"group web is partial on n1; " +
+			"quorum survives the loss of any one node"},
 		"last words": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			s.GroupStatus["web"].Instances[""].NoTarget = true
@@ -222,7 +240,8 @@ func TestVerdicts(t *testing.T) {
 					Message: fmt.Sprintf("online had no effect: process %d exited with status 3; "+
 						"its last output: starting; bind: port in use; log: /var/app.log", 40+i)}
 			}
-		}, `failed: group web is faulted: app on n1, n2: ended after "bind: port in use"; ` +
+		}, "failed: no group is online; " +
+			"group web is faulted: app on n1, n2: ended after \"bind: port in use\"; " +
 			"quorum survives the loss of any one node"},
 		"its node was stopped": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
@@ -231,36 +250,48 @@ func TestVerdicts(t *testing.T) {
 			s.GroupStatus["web"].Nodes["n2"].Faulted = true
 			s.NodeStatus["n1"].Phase = statepb.NodePhase_NODE_PHASE_DOWN
 			s.View.Members = s.View.Members[1:]
-		}, "degraded: node n1 is stopped; group web is offline: n1 was stopped, and web with it; the next node failure stops all groups: the other one can't tell who is left"},
+		}, "degraded: no group is online; " +
+			"node n1 is stopped; " +
+			"the next node failure stops all groups: no arbiter or lock disk can break the tie"},
 		"a node configured for later": {func(s *statepb.State, _ *api.Local) {
 			s.Nodes["n4"] = &v1.Node{Name: "n4"}
 			s.NodeStatus["n4"] = &statepb.NodeStatus{Phase: statepb.NodePhase_NODE_PHASE_DOWN}
-		}, "degraded: node n4 has not joined yet; quorum survives the loss of any one node"},
+		}, "degraded: all groups are online, but " +
+			"node n4 has not joined yet; " +
+			"quorum survives the loss of any one node"},
 		"held offline after a fault": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			s.GroupStatus["web"].Instances[""].HeldOffline = true
 			s.GroupStatus["web"].Nodes["n2"].Faulted = true
 			s.GroupStatus["web"].Nodes["n2"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}
-		}, "degraded: group web, which an administrator took offline, is faulted: app on n2: it crashed; " +
+		}, "degraded: no group is online; " +
+			"group web, which an administrator took offline, is faulted: app on n2: it crashed; " +
 			"quorum survives the loss of any one node"},
 		"nowhere else to go": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n2"] = &statepb.GroupOnNode{Probed: true, Faulted: true}
-		}, "degraded: group web: a fault is not cleared yet: holdfast group clear web --node n2 (on n2); quorum survives the loss of any one node"},
+		}, "degraded: all groups are online, but " +
+			"group web: a fault is not cleared yet: holdfast group clear web --node n2 (on n2); " +
+			"quorum survives the loss of any one node"},
 		"a disk is missing": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE, Confidence: 50, Message: "online with a confidence of 50%: disk n2 is missing"}
-		}, "degraded: group web: app on n1: online with a confidence of 50%: disk n2 is missing; " +
+		}, "degraded: all groups are online, but " +
+			"group web: app on n1: online with a confidence of 50%: disk n2 is missing; " +
 			"quorum survives the loss of any one node"},
 		"nobody can tell": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE, MonitorUnsure: true, Message: "monitor failed"}
-		}, "degraded: group web: app on n1: may be online or not: monitor failed; " +
+		}, "degraded: all groups are online, but " +
+			"group web: app on n1: may be online or not: monitor failed; " +
 			"quorum survives the loss of any one node"},
 		"dead while it is frozen": {func(s *statepb.State, _ *api.Local) {
 			s.Groups["web"].Frozen = true
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_FAULTED, Activity: v1.ResourceActivity_RESOURCE_ACTIVITY_WAITING_ONLINE, Message: "it crashed"}
-		}, "failed: group web is faulted: app on n1: it crashed; quorum survives the loss of any one node"},
+		}, "failed: no group is online; " +
+			"group web is faulted: app on n1: it crashed; " +
+			"quorum survives the loss of any one node"},
 		"dead, and a person is waited for": {func(s *statepb.State, _ *api.Local) {
 			s.GroupStatus["web"].Nodes["n1"].Resources["app"] = &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_ONLINE, AdminWait: v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE, Message: "it crashed"}
-		}, "failed: group web is faulted: app on n1: went offline by itself: it crashed; " +
+		}, "failed: no group is online; " +
+			"group web is faulted: app on n1: went offline by itself: it crashed; " +
 			"quorum survives the loss of any one node"},
 		"several faulted": {func(s *statepb.State, _ *api.Local) {
 			for _, name := range []string{"web", "mail", "shop"} {
@@ -272,23 +303,28 @@ func TestVerdicts(t *testing.T) {
 						Resources: map[string]*v1.ResourceStatus{name + "-app": {
 							State: v1.ResourceState_RESOURCE_STATE_FAULTED, Message: "it crashed"}}}}}
 			}
-		}, "failed: 3 groups are faulted: mail, shop, web; quorum survives the loss of any one node"},
+		}, "failed: no group is online; " +
+			"3 groups are faulted: mail, shop and web; " +
+			"quorum survives the loss of any one node"},
 		"no node can start a group after the cluster's start": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			s.Groups["web"].AutoStartList = []string{"n1"}
 			s.GroupStatus["web"].Instances[""] = &statepb.Instance{Waiting: "web is disabled on n1"}
-		}, "degraded: group web is offline, though nobody has taken it offline: web is disabled on n1; " +
+		}, "degraded: no group is online; " +
+			"group web is offline, though nobody has taken it offline: web is disabled on n1; " +
 			"quorum survives the loss of any one node"},
 		"a fault without failover is cleared": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			s.GroupStatus["web"].Instances[""] = &statepb.Instance{AutoStarted: true, Waiting: "autoFailOver is off"}
-		}, "degraded: group web is offline, though nobody has taken it offline: autoFailOver is off; " +
+		}, "degraded: no group is online; " +
+			"group web is offline, though nobody has taken it offline: autoFailOver is off; " +
 			"quorum survives the loss of any one node"},
 		"switching is off after a power cut": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			s.Groups["web"].AutoStartList, s.GroupStatus["web"].SwitchingOff = []string{"n1"}, "by hand"
 			s.GroupStatus["web"].Instances[""] = &statepb.Instance{LastOnline: "n1", Waiting: "switching is off"}
-		}, "degraded: group web is offline, though nobody has taken it offline: switching is off; " +
+		}, "degraded: no group is online; " +
+			"group web is offline, though nobody has taken it offline: switching is off; " +
 			"quorum survives the loss of any one node"},
 		"two copies are promoted": {func(s *statepb.State, _ *api.Local) {
 			s.Types["copy"] = &v1.ResourceType{Name: "copy", Promotable: true}
@@ -297,7 +333,9 @@ func TestVerdicts(t *testing.T) {
 			s.Clones = map[string]*statepb.Clone{
 				"db": {Group: "copies", Copies: map[string]*statepb.Copy{"n2": leads, "n3": leads}},
 			}
-		}, "failed: resource db is promoted on n2 and n3 at once; quorum survives the loss of any one node"},
+		}, "failed: 1 of 2 groups is online, but " +
+			"resource db is promoted on n2 and n3 at once; " +
+			"quorum survives the loss of any one node"},
 		"held offline": {func(s *statepb.State, _ *api.Local) {
 			apifake.Runs(s, "web", "")
 			s.GroupStatus["web"].Instances[""].HeldOffline = true

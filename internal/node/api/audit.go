@@ -1,27 +1,25 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
-// The event of a change is part of its command, so that neither is committed without the other. This file words it,
-// and records what has no command: refusals, failures and secrets that leave (S4).
+// The event of a change is part of its command, so that neither is committed without the other. Package audit words
+// it. This file records what has no command: refusals, failures and secrets that leave (S4).
 
 const (
 	// noteFor is how long an answer waits for its event.
@@ -34,28 +32,30 @@ const (
 
 type auditKey struct{}
 
-// describe a request: its object first, since holds finds events by it, then what else it says.
-func describe(request any) string {
-	parts := []string{objectOf(request)}
-	switch r := request.(type) {
-	case *v1.ApplyRequest, *v1.DiffRequest, *v1.SimulateRequest: // too long; withChanges says what matters
-	case *v1.SetUserRequest:
-		parts = append(parts, audit.Fields(r.GetUser(), "name")...)
-	case proto.Message:
-		parts = append(parts, audit.Fields(r, "group", "resource", "node", "name", "what")...)
+// callOf returns the call for which changes are recorded; nil: they are not.
+func callOf(ctx context.Context) *audit.Call {
+	c, _ := ctx.Value(auditKey{}).(*audit.Call)
+	return c
+}
+
+// Recorded returns what a command of the log keeps of its call, which may be nil.
+func Recorded(c *audit.Call) *statepb.Audit {
+	if c == nil {
+		return nil
 	}
-	return audit.Line(strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ", "))
+	return &statepb.Audit{Who: c.Who, From: c.From, Procedure: c.Procedure, Object: c.Listed(), Event: c.Done()}
 }
 
 // withChanges makes the event of a call list what it changes in the configuration.
 func withChanges(ctx context.Context, changes []*v1.Change) context.Context {
-	by, _ := ctx.Value(auditKey{}).(*statepb.Audit)
+	by := callOf(ctx)
 	if by == nil {
 		return ctx
 	}
 	const most = 30
-	var parts []string
+	var parts, paths []string
 	for _, c := range changes[:min(len(changes), most)] {
+		paths = append(paths, c.GetPath())
 		switch {
 		case c.GetKind() == v1.ChangeKind_CHANGE_KIND_REMOVED:
 			parts = append(parts, "removed "+c.GetPath())
@@ -67,20 +67,17 @@ func withChanges(ctx context.Context, changes []*v1.Change) context.Context {
 			parts = append(parts, c.GetPath()+": "+c.GetNew())
 		}
 	}
-	by = proto.CloneOf(by)
-	by.Object = strings.TrimSpace(fmt.Sprintf("%s (%s: %s)",
-		by.GetObject(), human.Count(len(changes), "change"), audit.Line(strings.Join(parts, "; "))))
+	by = by.With(human.Count(len(changes), "change") + ": " + audit.Line(strings.Join(parts, "; ")))
+	by.Object = cmp.Or(by.Object, audit.Line(strings.Join(paths, "; ")))
 	return context.WithValue(ctx, auditKey{}, by)
 }
 
 // outcome is the event of a call that was allowed; failure is empty if it was done.
-func outcome(by *statepb.Audit, failure string) *v1.Event {
-	e := state.AuditEvent(by, "")
+func outcome(by *audit.Call, failure string) *v1.Event {
 	if failure == "" {
-		return e
+		return by.Done()
 	}
-	message := e.GetMessage() + " failed: " + audit.Line(failure)
-	return &v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "audit.failed", Message: message}
+	return by.Failed(failure)
 }
 
 // note commits an event by itself, also if the caller has gone.
@@ -123,16 +120,19 @@ func (m *mishaps) count(who string, now time.Time) (skipped int, ok bool) {
 }
 
 // noteMishap records a call that was refused or has failed. Without a quorum only this node's log has it.
-func (s *server) noteMishap(ctx context.Context, by *statepb.Audit, err error) {
+func (s *server) noteMishap(ctx context.Context, by *audit.Call, err error) {
 	why := err.Error()
 	if answer, ok := errors.AsType[*connect.Error](err); ok {
 		why = answer.Message()
 	}
-	e := outcome(by, why)
-	if connect.CodeOf(err) == connect.CodePermissionDenied {
-		e = state.AuditEvent(by, audit.Line(why))
+	if d, ok := errors.AsType[denial](err); ok {
+		why = d.why
 	}
-	who := accountOf(by.GetWho())
+	e := by.Failed(why)
+	if connect.CodeOf(err) == connect.CodePermissionDenied {
+		e = by.Refused(why)
+	}
+	who := accountOf(by.Who)
 	if !callerOf(ctx).known {
 		who = "" // there is no end to the names of strangers
 	}
@@ -152,8 +152,8 @@ func (s *server) noteMishap(ctx context.Context, by *statepb.Audit, err error) {
 // at once, and the cluster gets it when a quorum is back.
 func (s *server) noteSecret(ctx context.Context, procedure, what string) {
 	caller := callerOf(ctx)
-	e := &v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "audit.secret", TimeMs: s.now().UnixMilli(),
-		Message: fmt.Sprintf("%s from %s: %s handed out %s", caller.Who, caller.From, procedure, audit.Line(what))}
+	e := audit.Describe(caller.Who, caller.From, procedure, nil).Received(what)
+	e.TimeMs = s.now().UnixMilli()
 	s.noteOrOwe(ctx, e)
 }
 
@@ -172,4 +172,11 @@ func (s *server) noteOrOwe(ctx context.Context, e *v1.Event) {
 		defer cancel()
 		_ = s.follow(ctx, func(l *look) (bool, error) { return l.quorum() && s.note(ctx, e) == nil, nil })
 	}()
+}
+
+// noteDone records a call whose change is no command of the log.
+func (s *server) noteDone(ctx context.Context, by *audit.Call) {
+	e := by.Done()
+	e.TimeMs = s.now().UnixMilli()
+	s.noteOrOwe(ctx, e)
 }

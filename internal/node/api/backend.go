@@ -3,11 +3,10 @@ package api
 import (
 	"context"
 	"crypto"
-	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // Backend is the node that a handler speaks for. Its methods may be called
@@ -41,64 +40,13 @@ type Backend interface {
 	Watch(ctx context.Context) (<-chan struct{}, error)
 }
 
-// Local is what one node knows by itself. The receiver only reads it.
-type Local struct {
-	Node string
-	// Version of this daemon.
-	Version string
-	// Leader as this node knows it, empty: none.
-	Leader string
-	// Joint: the votes of the view before still count beside those of the present one.
-	Joint bool
-	// Lease that guard holds for this node.
-	Lease Lease
-	// Peers as guard sees them, nil: guard is not connected.
-	Peers *guardpb.Peers
-	// Links has counters of each link to each peer.
-	Links []*guardpb.LinkStats
-	// Points are the coordination points as this node sees them.
-	Points []PointStatus
-	// Conditions that this node wants people to know.
-	Conditions []Condition
-	// FenceFaults are what is wrong with fence devices here.
-	FenceFaults []string
-	// AppliedIndex of the log.
-	AppliedIndex uint64
-	// ClockMs is the cluster's clock as this node reckons it: State.clock_ms and what has passed since that was applied here.
-	ClockMs int64
-	// Authority that signs certificates here: SHA-256 of its public key, and when it ends.
-	Authority     []byte
-	AuthorityEnds time.Time
-}
-
-// Lease is the state of this node's lease.
-type Lease struct {
-	Held bool
-	// Remaining until it ends if nothing renews it.
-	Remaining time.Duration
-	// Reason why it is not held.
-	Reason string
-	// Stopping: it is over, and not everything that it allowed has ended yet.
-	Stopping bool
-	// Stopped: guard has ended everything that it allowed.
-	Stopped bool
-}
-
-// Condition is something that people should know about a node.
-type Condition struct {
-	// Code is stable: "no-realtime".
-	Code    string
-	Warning bool // else for information only
-	Message string
-	// Node is set in warnings about the machine or the ports of a node, this one or another.
-	Node string
-}
-
-// DiskFull is the code of the condition that a node's state directory or run directory has too little room.
-const DiskFull = "disk-full"
-
-// PortClosed is the condition of a node whose firewalld keeps the clients or peers of a service out.
-const PortClosed = "port-closed"
+// What a backend knows by itself are facts for the judgement of health.
+type (
+	Local       = health.Local
+	Lease       = health.Lease
+	Condition   = health.Reported
+	PointStatus = health.PointStatus
+)
 
 // Refusal is the answer no: nothing was changed.
 type Refusal struct {

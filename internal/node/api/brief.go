@@ -1,12 +1,14 @@
 package api
 
 import (
-	"regexp"
 	"strings"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/proto"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // This file says in a few words why something is as it is: what a line of a list has room for.
@@ -15,8 +17,8 @@ import (
 const briefMost = 90
 
 // brief is the nearest cause of an instance's state: the first resource that has a problem, and where. "": nothing is
-// wrong.
-func (l *look) brief(g *v1.Group, i *v1.InstanceInfo) string {
+// wrong. where names the node whose message the instance has, if any.
+func (l *look) brief(g *v1.Group, i *v1.InstanceInfo, where string) string {
 	if i.GetMessage() == "" {
 		return ""
 	}
@@ -26,7 +28,7 @@ func (l *look) brief(g *v1.Group, i *v1.InstanceInfo) string {
 		var nodes []string
 		for _, n := range i.GetNodes() {
 			st := on[n].GetResources()[r.GetName()]
-			if problemOf(st) == "" || !state.Enabled(r) || i.GetNode() != "" && i.GetNode() != n {
+			if health.ProblemOf(st) == "" || !state.Enabled(r) || i.GetNode() != "" && i.GetNode() != n {
 				continue
 			}
 			why := briefProblem(st)
@@ -42,52 +44,36 @@ func (l *look) brief(g *v1.Group, i *v1.InstanceInfo) string {
 		}
 	}
 	text, _, _ := strings.Cut(i.GetMessage(), "; ")
+	if where != "" { // a fault on a standby
+		return shorten(text) + where
+	}
+	b := state.Book(l.GetGroupStatus()[g.GetName()], i.GetInstance())
 	for _, n := range i.GetNodes() {
-		if where := " (on " + n + ")"; strings.HasSuffix(i.GetMessage(), where) { // a fault on a standby
-			return shorten(strings.TrimSuffix(text, where)) + where
-		}
-		veto := state.Book(l.GetGroupStatus()[g.GetName()], state.InstanceAt(g, n)).GetVetoes()[n]
-		if veto != "" && strings.Contains(text, veto) {
+		if veto := b.GetVetoes()[n]; veto != "" && b.GetNoTarget() {
 			return shorten(veto)
 		}
 	}
 	return shorten(text)
 }
 
-// endedAfter matches a process that has ended by itself. Its last line usually names the cause, and would be the
-// first thing that a narrow terminal cuts off.
-var endedAfter = regexp.MustCompile(`^process \d+ (?:exited with status \d+|has ended); its last output: (.+)`)
-
 // briefProblem of a resource that has one: what its agent has found, without what was being done.
 func briefProblem(st *v1.ResourceStatus) string {
+	cause, lastLine := state.PartsOf(st)
 	switch {
-	case st.GetAdminWait() != 0 && st.GetMessage() != "":
-		return shorten(adminWait(st.GetAdminWait()) + ": " + st.GetMessage())
-	case st.GetAdminWait() != 0, st.GetUnableToOffline(), st.GetMonitorUnsure():
-		return shorten(problemOf(st))
+	case st.GetAdminWait() != 0 && cause != "":
+		return shorten(health.AdminWait(st.GetAdminWait()) + ": " + cause)
+	case cause == "", st.GetUnableToOffline(), st.GetMonitorUnsure():
+		bare := proto.CloneOf(st)
+		bare.Message = cause
+		return shorten(health.ProblemOf(bare))
+	case lastLine != "": // it usually names the cause, and would be the first thing that a narrow terminal cuts off
+		return shorten(`ended after "` + lastLine + `"`)
 	}
-	text := st.GetMessage()
-	for _, doing := range []string{"online failed: ", "online had no effect: "} {
-		text = strings.TrimPrefix(text, doing)
-	}
-	if text == "" {
-		return problemOf(st)
-	}
-	if m := endedAfter.FindStringSubmatch(text); m != nil {
-		said, _, _ := strings.Cut(m[1], "; log: ")
-		lines := strings.Split(said, "; ")
-		return shorten(`ended after "` + lines[len(lines)-1] + `"`)
-	}
-	// An error, and what the monitor said of the same thing a moment later.
-	if parts := strings.SplitN(text, ": ", 2); len(parts) == 2 && parts[0] == parts[1] {
-		text = parts[0]
-	}
-	return shorten(text)
+	return shorten(cause)
 }
 
 // shorten a text to its first words.
 func shorten(text string) string {
-	text, _, _ = strings.Cut(text, "; log: ")
 	text = strings.Join(strings.Fields(text), " ")
 	if utf8.RuneCountInString(text) <= briefMost {
 		return text

@@ -13,34 +13,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
 	"github.com/holdfast-ha/holdfast/internal/config"
-	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
 type clusterServer struct{ *server }
-
-func (s *clusterServer) Status(ctx context.Context, _ *connect.Request[v1.StatusRequest]) (*connect.Response[v1.StatusResponse], error) {
-	l, err := s.look(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return connect.NewResponse(l.status()), nil
-}
-
-func (l *look) status() *v1.StatusResponse {
-	resp := &v1.StatusResponse{
-		Source: l.source(), Cluster: l.GetCluster().GetName(), Epoch: l.GetView().GetEpoch(), ConfigRevision: l.GetConfigRevision(),
-		Nodes: l.nodeInfos(), Groups: l.groupInfos(), Failed: l.failed(),
-	}
-	resp.Sites, resp.GlobalGroups = sites.Sites(l.State, l.local.Version), sites.Groups(l.State)
-	resp.Conditions = l.conditions(resp.Nodes, resp.Groups)
-	for _, op := range l.GetOperations() {
-		if op.GetState() == v1.OperationState_OPERATION_STATE_RUNNING {
-			resp.Operations = append(resp.Operations, op)
-		}
-	}
-	resp.Health, resp.Verdict = l.judge(resp)
-	return resp
-}
 
 func (l *look) seedNodes() uint32 { return config.SeedNodes(state.Configuration(l.State)) }
 
@@ -54,7 +29,7 @@ func (s *clusterServer) Show(ctx context.Context, _ *connect.Request[v1.ShowClus
 		Source: l.source(), Cluster: l.GetCluster(), EffectiveTimers: config.EffectiveTimers(l.GetCluster()), EffectiveSeedNodes: l.seedNodes(),
 		EffectiveEngineDownLimit: durationpb.New(timers.EngineDownLimit(l.GetCluster())),
 		Lease:                    durationpb.New(timers.Lease(inact)), Stop: durationpb.New(timers.Stop(inact)), Margin: durationpb.New(timers.Margin(inact)),
-		Epoch: l.GetView().GetEpoch(), ConfigRevision: l.GetConfigRevision(), Tolerates: uint32(l.tolerance().atOnce),
+		Epoch: l.GetView().GetEpoch(), ConfigRevision: l.GetConfigRevision(), Tolerates: uint32(l.facts().SpareVotes()),
 	}
 	for _, m := range l.GetView().GetMembers() {
 		resp.Members = append(resp.Members, m.GetNode())

@@ -8,10 +8,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 type clusterFSServer struct{ *server }
@@ -119,10 +121,10 @@ func (l *look) clusterFSMount(g *v1.Group, r *v1.Resource, node string) (volume 
 	if state.MemberOf(l.State, node) != nil {
 		mount.Mounted = status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && mount.Session != 0
 		mount.State = strings.ToLower(strings.TrimPrefix(status.GetState().String(), "RESOURCE_STATE_"))
-		if mount.State == "offline" && status.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE {
+		if mount.State == states.MountOffline && status.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE {
 			mount.State = mounting
 		}
-		if failing(status) {
+		if health.Failing(status) {
 			mount.Mounted, mount.State = false, "faulted"
 		}
 		mount.Message = status.GetWarning()
@@ -163,7 +165,7 @@ func (s *clusterFSServer) Change(ctx context.Context, req *connect.Request[v1.Ch
 	if caller := callerOf(ctx); !caller.Trusted || caller.Session {
 		return nil, fail(CodeRole, "", "only the daemons of a node change the sessions of a cluster file system")
 	}
-	ctx = context.WithValue(ctx, auditKey{}, (*statepb.Audit)(nil)) // the state makes its own events
+	ctx = context.WithValue(ctx, auditKey{}, nil) // the state makes its own events
 	command := &statepb.Command{Change: &statepb.Command_ChangeMounted{ChangeMounted: req.Msg}}
 	if err := s.submit(ctx, command); err != nil {
 		return nil, err

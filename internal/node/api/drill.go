@@ -14,9 +14,12 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
+	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
 // A drill asks whether a group would come online on a node, without starting
@@ -26,12 +29,9 @@ import (
 // DrillAction is the check that agents of Holdfast know. Scripts for Veritas
 // name theirs NAME.vfd, those for packages and OCF agents validate.
 const (
-	DrillAction = "drill"
+	DrillAction = terms.DrillAction
 	drillSuffix = ".vfd"
 )
-
-// MigrationCheck judges a node for a guest as it runs. Its message begins with [state.CannotMigrate] if that is so.
-const MigrationCheck = "migration"
 
 var drillActions = []string{DrillAction, "validate", "validate-all"}
 
@@ -66,8 +66,13 @@ func (s *groupServer) Drill(ctx context.Context, req *connect.Request[v1.DrillGr
 		return nil, fail(CodeBadRequest, "", "a drill takes 1s to %s, not %s", protoyaml.Duration(maxDrill), protoyaml.Duration(limit))
 	}
 	d := &drill{server: s.server, look: l, g: g, node: m.GetNode()}
-	d.placement(s.env(l))
-	if why := l.shortOfSpace(d.node); why != "" {
+	if hasCarrier(g) { // that would come along
+		d.placement(l.State, s.env(l), recipe.CarrierOf(g.GetName()))
+		d.placement(withoutCarrier(l.State, g.GetName()), s.env(l), g.GetName())
+	} else {
+		d.placement(l.State, s.env(l), g.GetName())
+	}
+	if why := l.facts().ShortOfSpace(d.node); why != "" {
 		d.found("space", "", "", v1.DrillResult_DRILL_RESULT_FAILED, why)
 	}
 	if err := d.probed(); err == nil {
@@ -89,14 +94,17 @@ func (d *drill) compare(ctx context.Context, active string) {
 		l = d.look
 	}
 	for _, r := range d.g.GetResources() {
-		if why := l.standby(d.g, d.node).OtherAccount(r); why != "" {
+		if why := l.facts().Standby(d.g, d.node).OtherAccount(r); why != "" {
 			d.found("account", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
-		if why := l.standby(d.g, d.node).OtherDisk(r); why != "" {
+		if why := l.facts().Standby(d.g, d.node).OtherFormat(r); why != "" {
+			d.found("format", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
+		}
+		if why := l.facts().Standby(d.g, d.node).OtherDisk(r); why != "" {
 			d.found("disks", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
-		if why := l.standby(d.g, d.node).LeftBehind(r); why != "" {
-			d.found(state.LeftBehindCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
+		if why := l.facts().Standby(d.g, d.node).LeftBehind(r); why != "" {
+			d.found(terms.LeftBehindCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, why)
 		}
 		if active != "" && d.isGuest(r) {
 			d.sender(l, r, active)
@@ -110,8 +118,8 @@ func (d *drill) isGuest(r *v1.Resource) bool {
 	return t.GetBundled() && t.GetMigrate() && slices.Contains(d.actions(r), agent.DrillAction)
 }
 
-// askActive drills the group's guests where they run, and returns that node; empty: there is no other. The checks of
-// the standby build on what that finds.
+// askActive drills the group's guests and data where they run, and returns that node; empty: there is no other. The
+// checks of the standby build on what that finds.
 func (d *drill) askActive(ctx context.Context, limit time.Duration) (active string) {
 	ctx, cancel := context.WithTimeout(ctx, limit) // a guest that is busy must leave time for those
 	defer cancel()
@@ -120,7 +128,7 @@ func (d *drill) askActive(ctx context.Context, limit time.Duration) (active stri
 		return ""
 	}
 	for _, r := range d.g.GetResources() {
-		if !d.isGuest(r) {
+		if !d.isGuest(r) && !d.facts().Standby(d.g, d.node).FormatUnknown(r) {
 			continue
 		}
 		op, err := d.operate(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_RESOURCE_ACTION, Group: group,
@@ -134,13 +142,14 @@ func (d *drill) askActive(ctx context.Context, limit time.Duration) (active stri
 
 // sender reports what the guest's node lacks to send it, such as the trust of the other end.
 func (d *drill) sender(l *look, r *v1.Resource, active string) {
-	why := l.GetGroupStatus()[d.g.GetName()].GetNodes()[active].GetResources()[r.GetName()].GetUnready()
-	compared := l.cannotSend(d.g, active)
-	if why == "" && strings.Contains(compared, state.CannotMigrateTo(d.node)+":") {
-		why = strings.TrimPrefix(compared, r.GetName()+": ")
+	st := l.GetGroupStatus()[d.g.GetName()].GetNodes()[active].GetResources()[r.GetName()]
+	why := st.GetUnready()
+	if compared := l.facts().CannotSend(d.g, active); why == "" && slices.Contains(compared.GetTargets(), d.node) {
+		why = compared.Why
 	}
-	if why != "" && !strings.HasPrefix(why, state.CannotMigrateAsItIs) {
-		d.found("sender", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, "on "+active+", "+why)
+	if why != "" && !state.MigrationObstacleOf(st).GetInherent() {
+		check := d.found("sender", r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_FAILED, "on "+active+", "+why)
+		check.HindersMigration = true
 	}
 }
 
@@ -149,18 +158,19 @@ func (d *drill) arrival(l *look, r *v1.Resource, active string) {
 	statusOn := func(node string) *v1.ResourceStatus {
 		return l.GetGroupStatus()[d.g.GetName()].GetNodes()[node].GetResources()[r.GetName()]
 	}
-	var message string
+	message, hinders := "", true
 	switch verdict := statusOn(d.node).GetDisks()[state.ArrivalKey]; {
-	case strings.HasPrefix(statusOn(active).GetUnready(), state.CannotMigrateAsItIs):
+	case state.MigrationObstacleOf(statusOn(active)).GetInherent():
 		message = statusOn(active).GetUnready()
 	case verdict == "":
 		return
 	case verdict == state.CanArrive:
-		message = "this node has the hardware that it runs with"
+		message, hinders = "this node has the hardware that it runs with", false
 	default:
 		message = state.CannotMigrateTo(d.node) + ": " + verdict
 	}
-	d.found(MigrationCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_PASSED, message)
+	check := d.found(terms.MigrationCheck, r.GetName(), r.GetType(), v1.DrillResult_DRILL_RESULT_PASSED, message)
+	check.HindersMigration = hinders
 }
 
 type drill struct {
@@ -171,13 +181,15 @@ type drill struct {
 	checks []*v1.DrillCheck
 }
 
-func (d *drill) found(check, resource, kind string, result v1.DrillResult, message string) {
-	d.checks = append(d.checks, &v1.DrillCheck{Resource: resource, Type: kind, Check: check, Result: result, Message: message})
+func (d *drill) found(check, resource, kind string, result v1.DrillResult, message string) *v1.DrillCheck {
+	c := &v1.DrillCheck{Resource: resource, Type: kind, Check: check, Result: result, Message: message}
+	d.checks = append(d.checks, c)
+	return c
 }
 
 // placement asks the planner.
-func (d *drill) placement(env planner.Env) {
-	for _, n := range planner.Forecast(d.State, env, d.g.GetName()).GetNodes() {
+func (d *drill) placement(s *statepb.State, env planner.Env, group string) {
+	for _, n := range planner.Forecast(s, env, group).GetNodes() {
 		switch {
 		case n.GetNode() != d.node:
 		case n.GetRejected() != "":

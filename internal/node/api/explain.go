@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 type explainServer struct{ *server }
@@ -40,7 +41,7 @@ func (s *explainServer) Group(ctx context.Context, req *connect.Request[v1.Expla
 	}
 	resp := planner.Explain(l.State, s.env(l), g.GetName())
 	resp.Source = l.source()
-	if _, why := l.whyNoQuorum(); why != "" {
+	if why := l.facts().WhyNoQuorum(); why != "" {
 		resp.Source.Note += "; " + why
 	}
 	resp.Holds = l.groupInfo(g).GetHolds()
@@ -74,7 +75,7 @@ func (s *explainServer) Resource(ctx context.Context, req *connect.Request[v1.Ex
 	resp.Summary = fmt.Sprintf("%s (%s, group %s) is %s", r.GetName(), r.GetType(), g.GetName(), strings.Join(said, ", "))
 	volumes := l.explainFSOfResource(resp)
 	resp.Events = l.latest(func(e *v1.Event) bool {
-		own := e.GetResource() == r.GetName() || aboutFS(e, volumes)
+		own := e.GetResource() == r.GetName() || slices.Contains(volumes, state.FileSystemOf(e))
 		return own && (m.GetNode() == "" || e.GetNode() == m.GetNode())
 	})
 	for _, d := range slices.Backward(l.GetDecisions()) {
@@ -182,7 +183,8 @@ func (x *explanation) reasons(r *v1.Resource, node string, st *v1.ResourceStatus
 		said("its agent %s", busy)
 	}
 	if w := st.GetAdminWait(); w != 0 {
-		said("it %s, and faults of it are not managed (manageFaults): it waits for an administrator", adminWait(w))
+		said("it %s, and faults of it are not managed (manageFaults): it waits for an administrator",
+			health.AdminWait(w))
 	}
 	if st.GetUnableToOffline() {
 		said("it could not be taken offline: something of it may still run, so its group starts nowhere else")

@@ -11,9 +11,11 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // limits of a resource, with all defaults.
@@ -99,7 +101,7 @@ func (l *look) whyNode(n *v1.NodeInfo) (summary string, reasons []string) {
 	for _, h := range n.GetHolds() {
 		switch h.GetKind() {
 		case v1.HoldKind_HOLD_KIND_FROZEN:
-			reasons = append(reasons, "no group comes to it: it is "+holdText(h)+" ("+h.GetLift()+")")
+			reasons = append(reasons, "no group comes to it: it is "+health.HoldText(h)+" ("+h.GetLift()+")")
 		default:
 			reasons = append(reasons, h.GetLift())
 		}
@@ -133,7 +135,7 @@ func (l *look) ifLost(env planner.Env, node string) (out []string) {
 		}
 	}
 	for _, g := range sim.GetGroups() {
-		switch before := strings.Split(g.GetBefore(), ", "); {
+		switch before := g.GetNodesBefore(); {
 		case !slices.Contains(before, node) && g.GetBefore() == g.GetAfter(): // a group elsewhere may require one here
 		case g.GetAfter() == "":
 			out = append(out, fmt.Sprintf("%s would be online nowhere: %s", g.GetGroup(), g.GetReason()))
@@ -143,7 +145,8 @@ func (l *look) ifLost(env planner.Env, node string) (out []string) {
 			out = append(out, fmt.Sprintf("%s would go to %s", g.GetGroup(), g.GetAfter()))
 		}
 	}
-	return append(out, sim.GetVerdict()+l.fsForecast(sim.GetGroups(), l.soleCopiesOn(node)))
+	l.fsForecast(sim, l.soleCopiesOn(node))
+	return append(out, sim.GetVerdict())
 }
 
 // How far from an event its causes and consequences are looked for.
@@ -194,8 +197,8 @@ func (s *server) nextOf(ctx context.Context, l *look, e *v1.Event, d *v1.Decisio
 func (l *look) around(e *v1.Event, d *v1.Decision, near []*v1.Event, until int64) (before, after []*v1.Event) {
 	parallel := l.GetGroups()[e.GetGroup()].GetParallel() // its instances have nothing to do with each other
 	asked := func(o *v1.Event) bool {
-		_, what, _ := strings.Cut(o.GetMessage(), ": ")
-		return o.GetCode() == "audit.done" && slices.ContainsFunc([]string{cmp.Or(e.GetGroup(), e.GetNode()), e.GetResource(), d.GetGroup()},
+		_, _, what := audit.Parts(o)
+		return slices.ContainsFunc([]string{cmp.Or(e.GetGroup(), e.GetNode()), e.GetResource(), d.GetGroup()},
 			func(name string) bool { return name != "" && hasWord(what, name) })
 	}
 	for _, o := range near {

@@ -3,7 +3,6 @@ package api
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -29,20 +28,11 @@ func (s *fenceServer) List(ctx context.Context, _ *connect.Request[v1.ListFenceR
 	resp := &v1.ListFenceResponse{Source: l.source(), Devices: l.GetCluster().GetFenceDevices(), Faults: l.local.FenceFaults}
 	for _, n := range sortedValues(l.GetNodes()) {
 		resp.Nodes = append(resp.Nodes, &v1.FenceNodeInfo{
-			Node: n.GetName(), Levels: n.GetFenceLevels(), RequiredBy: l.requirePower(n.GetName()), Waiting: state.Unproven(l.State, n.GetName()),
+			Node: n.GetName(), Levels: n.GetFenceLevels(), RequiredBy: l.facts().RequirePower(n.GetName()),
+			Waiting: state.Unproven(l.State, n.GetName()),
 		})
 	}
 	return connect.NewResponse(resp), nil
-}
-
-// requirePower are the groups that may run on a node and that time does not suffice.
-func (l *look) requirePower(node string) (groups []string) {
-	for _, g := range sortedValues(l.GetGroups()) {
-		if slices.Contains(g.GetSystemList(), node) && !state.Suffices(state.Requirement(l.GetTypes(), g), statepb.Proof_PROOF_TIME) {
-			groups = append(groups, g.GetName())
-		}
-	}
-	return groups
 }
 
 func (s *fenceServer) History(ctx context.Context, req *connect.Request[v1.FenceHistoryRequest]) (*connect.Response[v1.FenceHistoryResponse], error) {
@@ -84,40 +74,17 @@ func (s *fenceServer) ConfirmDown(ctx context.Context, req *connect.Request[v1.C
 	if _, err := l.node(name); err != nil {
 		return nil, err
 	}
-	switch l.peer(name).GetState() {
+	switch l.facts().Peer(name).GetState() {
 	case guardpb.LinkState_LINK_STATE_UP, guardpb.LinkState_LINK_STATE_JEOPARDY, guardpb.LinkState_LINK_STATE_TROUBLE:
 		return nil, fail(CodeConflict, "switch it off, or cut it off from everything that its groups write, and repeat", "%s is not down: %s hears it", name, l.local.Node)
 	}
 	by := "root"
-	if audit, _ := ctx.Value(auditKey{}).(*statepb.Audit); audit.GetWho() != "" {
-		by = audit.GetWho()
+	if call := callOf(ctx); call != nil && call.Who != "" {
+		by = call.Who
 	}
 	c := &statepb.ConfirmDown{Node: name, RaftId: l.GetNodeStatus()[name].GetFence().GetRaftId(), By: by}
 	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_ConfirmDown{ConfirmDown: c}}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&v1.ConfirmDownResponse{}), nil
-}
-
-// fenceConditions are about nodes that may have to be switched off.
-func (l *look) fenceConditions() (out []*v1.Condition) {
-	warn := func(code, node, message string) {
-		out = append(out, &v1.Condition{Code: code, Severity: v1.Severity_SEVERITY_WARNING, Node: node, Message: message})
-	}
-	for _, n := range sortedValues(l.GetNodes()) {
-		name := n.GetName()
-		if groups := l.requirePower(name); len(groups) > 0 && len(n.GetFenceLevels()) == 0 {
-			warn("no-fence-levels", name, strings.Join(groups, ", ")+" may run on "+name+" and must know that a lost node is off, but nothing can switch "+name+" off: if it is lost they wait for holdfast node confirm-down "+name)
-		}
-		if len(state.Unproven(l.State, name)) == 0 {
-			continue
-		}
-		if op, _ := state.FenceOf(l.State, name, l.GetNodeStatus()[name].GetFence().GetRaftId()); op.GetResult() == v1.FenceResult_FENCE_RESULT_LIED {
-			warn("fence-lied", name, "fence agents say that "+name+" is off, but it is alive: look at the plugs of its devices")
-		}
-	}
-	for _, fault := range l.local.FenceFaults {
-		warn("fence-device", l.local.Node, fault)
-	}
-	return out
 }

@@ -3,7 +3,6 @@ package api
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
@@ -34,7 +33,7 @@ func (l *look) explainFSOfGroup(resp *v1.ExplainGroupResponse) {
 			continue
 		}
 		resp.Reasons = append(resp.Reasons, whoServes(fs))
-		if l.tolerance().atOnce == 0 {
+		if l.facts().SpareVotes() == 0 {
 			continue // any failure stops all groups
 		}
 		for _, member := range l.GetView().GetMembers() {
@@ -80,18 +79,11 @@ func (l *look) servedBy(node string) (reasons []string) {
 	return reasons
 }
 
-// aboutFS says whether an event is about one of some file systems. Only its message names the volume.
-func aboutFS(e *v1.Event, volumes []string) bool {
-	words := strings.Fields(strings.ReplaceAll(e.GetMessage(), ":", " "))
-	named := func(volume string) bool { return slices.Contains(words, volume) }
-	return strings.HasPrefix(e.GetCode(), "fs.") && slices.ContainsFunc(volumes, named)
-}
-
 // changesServer says whether an earlier event may be why a node has begun to serve a file system.
 func changesServer(earlier, later *v1.Event) bool {
 	if later.GetCode() != "fs.served" || earlier.GetNumber() > later.GetNumber() {
 		return false
 	}
 	return slices.Contains([]string{"node.evicted", "node.left"}, earlier.GetCode()) ||
-		aboutFS(earlier, []string{later.GetMessage()[strings.LastIndexByte(later.GetMessage(), ' ')+1:]})
+		state.FileSystemOf(earlier) == state.FileSystemOf(later)
 }

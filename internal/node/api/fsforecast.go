@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
+	"github.com/holdfast-ha/holdfast/internal/group/planner"
 	"github.com/holdfast-ha/holdfast/internal/node/servicemap"
 )
 
@@ -63,9 +63,8 @@ func mountingNodes(fs *v1.ClusterFS, wanted func(*v1.ClusterFSMount) bool) (node
 // soleCopiesOn returns the volumes whose only complete copy is on one of some nodes.
 func (l *look) soleCopiesOn(nodes ...string) (volumes []string) {
 	for _, node := range nodes {
-		if names, _ := state.SoleCopies(l.State, node); names != "" {
-			volumes = append(volumes, strings.Split(names, ", ")...)
-		}
+		names, _ := state.SoleCopies(l.State, node)
+		volumes = append(volumes, names...)
 	}
 	return volumes
 }
@@ -105,12 +104,10 @@ func (l *look) goneAfter(steps []*v1.SimulateStep) (nodes []string) {
 }
 
 // fsForecast continues a simulation's verdict with what it does to cluster file systems.
-func (l *look) fsForecast(groups []*v1.SimulatedGroup, lostVolumes []string) (text string) {
+func (l *look) fsForecast(resp *v1.SimulateResponse, lostVolumes []string) {
 	after := map[string][]string{}
-	for _, g := range groups {
-		if g.GetAfter() != "" {
-			after[g.GetGroup()] = strings.Split(g.GetAfter(), ", ")
-		}
+	for _, g := range resp.GetGroups() {
+		after[g.GetGroup()] = g.GetNodesAfter()
 	}
 	stays := func(m *v1.ClusterFSMount) bool { return slices.Contains(after[m.GetGroup()], m.GetNode()) }
 	volumes, users := map[fsEffect][]string{}, map[fsEffect][]string{}
@@ -127,12 +124,12 @@ func (l *look) fsForecast(groups []*v1.SimulatedGroup, lostVolumes []string) (te
 		if len(volumes[effect]) == 0 {
 			continue
 		}
-		text += "; " + effect.words(volumes[effect])
+		text := effect.words(volumes[effect])
 		if len(users[effect]) > 0 {
 			text += ", which holds up " + human.ShortList(users[effect], mostNamed)
 		}
+		planner.Remark(resp, "; ", text)
 	}
-	return text
 }
 
 func (e fsEffect) words(volumes []string) string {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -28,7 +27,8 @@ func (s *globalServer) List(
 	if !l.quorum() {
 		return nil, noQuorum(l.local) // what it has heard of other sites may be days old
 	}
-	resp := &v1.ListGlobalResponse{Sites: sites.Sites(l.State, l.local.Version), Groups: sites.Groups(l.State)}
+	resp := &v1.ListGlobalResponse{Sites: sites.Sites(l.State, l.local.Version),
+		Groups: sites.Groups(l.State, l.facts().CannotCommit())}
 	if arrivals := req.Msg.GetArrivals(); len(arrivals) > 0 {
 		resp.Crowded = planner.Crowded(l.State, planner.Env{Seeded: true}, arrivals)
 	}
@@ -103,6 +103,7 @@ func (s *globalServer) Takeover(
 			state.HolderOf(state.TicketValue(l.State, group)), group)
 	}
 	if why := sites.WhyOldData(l.State, group); why != "" && resp.Risk != "" {
+		resp.OldData = true
 		resp.Risk += " It would start with OLD DATA, because " + why + "."
 	}
 	if req.Msg.GetDryRun() {
@@ -154,65 +155,4 @@ func (l *look) checkGlobalGroups(cfg *v1.Configuration) (faults []config.Fault) 
 		}
 	}
 	return faults
-}
-
-func (l *look) judgeSites(st *v1.StatusResponse) (found []finding) {
-	for _, site := range st.GetSites() {
-		if !site.GetConnected() {
-			found = append(found, finding{text: "site " + site.GetName() + " does not answer"})
-		}
-	}
-	for _, g := range st.GetGlobalGroups() {
-		found = append(found, l.judgeGlobal(g)...)
-	}
-	return append(found, l.judgePlans()...)
-}
-
-func (l *look) judgeGlobal(g *v1.GlobalGroup) (found []finding) {
-	name := g.GetName()
-	var active []string
-	for _, at := range g.GetSites() {
-		if at.GetActive() && at.GetCurrent() {
-			active = append(active, at.GetSite())
-		}
-	}
-	provisional := state.ProvisionalSite(l.State, name)
-	if state.IsProvisional(l.State, name) {
-		provisional = l.GetCluster().GetName()
-	}
-	switch permit := state.PermitOf(l.State, l.GetGroups()[name]); {
-	case provisional != "" && permit.Lacks != "" && !permit.Gone && len(active) < 2:
-		return []finding{{text: fmt.Sprintf("%s can't start or fail over at this site: %s", name, permit.Lacks)}}
-	case provisional != "":
-		return []finding{{failed: len(active) > 1, text: fmt.Sprintf("site %s has taken %s over provisionally, "+
-			"and site %s may serve it too%s", provisional, name, g.GetHolder(), state.ElectHint(name))}}
-	case len(active) > 1:
-		return []finding{{failed: true, text: name + " runs at the sites " + strings.Join(active, " and ")}}
-	case state.MoveOf(l.State, name) != nil:
-		return []finding{{text: name + " is moving to site " + state.MoveOf(l.State, name).GetSite()}}
-	case state.WhyNoRole(l.State, name) != "":
-		return []finding{{failed: true, text: name + " can't start at this site: " + state.WhyNoRole(l.State, name)}}
-	case permit.Awaited && g.GetHolder() == "":
-		return []finding{{text: fmt.Sprintf("%s is at no site: holdfast group online %[1]s starts it here", name)}}
-	case permit.Lacks != "" && !permit.Gone:
-		return []finding{{text: fmt.Sprintf("%s can't start or fail over at this site: %s", name, permit.Lacks)}}
-	case len(active) == 0 && state.AwaitsStart(l.State, name):
-		found = append(found, finding{text: fmt.Sprintf("%s runs at no site, and this one has its ticket: "+
-			"holdfast site takeover %[1]s --dry-run says how to start it", name)})
-	}
-	for _, at := range g.GetSites() {
-		silent := !at.GetCurrent() && !l.GetSites().GetPeers()[at.GetSite()].GetConnected() // which is told once
-		if at.GetUnready() != "" && !silent {
-			found = append(found, finding{text: fmt.Sprintf("%s can't move to site %s: %s", name, at.GetSite(),
-				at.GetUnready())})
-		} else if at.GetNoTakeover() != "" && len(active) > 0 && !silent {
-			found = append(found, finding{text: fmt.Sprintf("site %s would not take %s over by itself: %s",
-				at.GetSite(), name, at.GetNoTakeover())})
-		}
-		if at.GetFailedDrill() != "" && at.GetSite() != g.GetHolder() {
-			found = append(found, finding{text: fmt.Sprintf("the last drill of %s at site %s has failed: %s", name,
-				at.GetSite(), at.GetFailedDrill())})
-		}
-	}
-	return found
 }

@@ -97,7 +97,8 @@ func (s *groupServer) Switch(ctx context.Context, req *connect.Request[v1.Switch
 			return nil, err
 		}
 	}
-	op, err := s.begin(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_SWITCH, Group: m.GetGroup(), Node: m.GetNode(), Propagate: m.GetPropagate()})
+	op, err := s.begin(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_GROUP_SWITCH, Group: m.GetGroup(),
+		Node: m.GetNode(), Propagate: m.GetPropagate() || s.takesCarrierAlong(ctx, m.GetGroup())})
 	if err != nil {
 		return nil, err
 	}

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"strings"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/config"
@@ -49,27 +47,4 @@ func guestsWithState(cfg *v1.Configuration) map[string]bool {
 		}
 	}
 	return paths
-}
-
-// leftBehindWarnings name the standbys that would start a guest without its UEFI variables or its TPM. They leave the
-// health alone: upgrades and monitors go by that, and such a guest has always been healthy.
-func (l *look) leftBehindWarnings() (out []*v1.Condition) {
-	for _, g := range sortedValues(l.GetGroups()) {
-		active := l.orderedOn(g.GetName())
-		if active == "" {
-			continue
-		}
-		for _, r := range g.GetResources() {
-			monitor := l.GetGroupStatus()[g.GetName()].GetNodes()[active].GetResources()[r.GetName()]
-			if strings.HasPrefix(monitor.GetWarning(), state.WouldLose) {
-				continue // once is enough
-			}
-			for _, node := range g.GetSystemList() {
-				if why := l.standby(g, node).LeftBehind(r); why != "" && state.MemberOf(l.State, node) != nil {
-					out = append(out, resourceWarning(r, node, why))
-				}
-			}
-		}
-	}
-	return out
 }

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+	"strings"
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
@@ -50,7 +52,10 @@ func TestWhatAGuestLeavesBehindIsOnlyAWarning(t *testing.T) {
 			"n2": {Resources: map[string]*v1.ResourceStatus{"vm": standby}},
 		}}}
 		l := &look{State: s, local: &Local{}}
-		if found, warnings := l.judgeStandbys(), l.leftBehindWarnings(); len(found) > 0 || len(warnings) != c.warnings {
+		found := l.found("standby-unready")
+		ofMonitor := func(text string) bool { return strings.HasPrefix(text, "vm on n1") }
+		warnings := slices.DeleteFunc(l.found("resource-warning"), ofMonitor)
+		if len(found) > 0 || len(warnings) != c.warnings {
 			t.Errorf("%s: findings %v, warnings %v", name, found, warnings)
 		}
 	}

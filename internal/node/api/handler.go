@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/linux/footprint"
+	"github.com/holdfast-ha/holdfast/internal/node/operation/runhost"
 	"github.com/holdfast-ha/holdfast/internal/node/service"
 )
 
@@ -68,8 +70,10 @@ func (s *server) services(limit int) http.Handler {
 	mux.Handle(apiserver.NewRecipeServiceHandler(&recipeServer{s}, opts...))
 	mux.Handle(apiserver.NewRecipeWorkServiceHandler(&recipeWorkServer{s}, opts...))
 	mux.Handle(apiserver.NewFootprintServiceHandler(footprint.Service{}, opts...))
-	s.volumeQuestions(mux, opts)
+	s.volumeCalls(mux, opts)
+	runServer{s}.handle(nodeMux{s, mux, opts})
 	s.machineCalls(mux, opts)
+	s.contentCalls(mux, opts)
 	return mux
 }
 
@@ -87,6 +91,9 @@ type server struct {
 	turn    chan struct{}
 	watched *statusServer
 	runs    service.Runs
+	// ownHost serves a backend that is no RunBackend.
+	ownHost  *runhost.Host
+	hostOnce sync.Once
 }
 
 // look is one consistent view for the answer to a read.
@@ -143,13 +150,16 @@ func (s *server) propose(ctx context.Context, c *statepb.Command) (operation uin
 	ctx, cancel := context.WithTimeout(ctx, submitFor)
 	defer cancel()
 	c.TimeMs = s.now().UnixMilli()
-	c.Audit, _ = ctx.Value(auditKey{}).(*statepb.Audit)
+	c.Audit = Recorded(callOf(ctx))
 	operation, err = s.b.Submit(ctx, c)
 	return operation, Answered(err)
 }
 
 // operate starts an operation and returns it with its number.
 func (s *server) operate(ctx context.Context, op *v1.Operation) (*v1.Operation, error) {
+	if err := s.requireUnpaused(ctx, op.GetGroup()); err != nil {
+		return nil, err
+	}
 	c := &statepb.Command{Change: &statepb.Command_Operate{Operate: &statepb.Operate{Operation: op}}}
 	id, err := s.propose(ctx, c)
 	if err != nil {

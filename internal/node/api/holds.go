@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // This file gathers what holds groups, resources and nodes: each with why,
@@ -29,16 +30,9 @@ func (l *look) until(clockMs int64) int64 {
 // done finds the newest call of a procedure about an object in the log of
 // events: who made it, and when.
 func (l *look) done(procedure, object string) (by string, ms int64) {
-	want := ": " + procedure + " " + object
 	for _, e := range slices.Backward(l.GetEvents()) {
-		who, called, ok := strings.Cut(e.GetMessage(), " from ")
-		if e.GetCode() != "audit.done" || !ok {
-			continue
-		}
-		if i := strings.Index(called, want); i >= 0 {
-			if rest := called[i+len(want):]; rest == "" || strings.HasPrefix(rest, ",") {
-				return who, e.GetTimeMs()
-			}
+		if who, called, about := audit.Parts(e); called == procedure && about == object {
+			return who, e.GetTimeMs()
 		}
 	}
 	return "", 0
@@ -123,7 +117,8 @@ func (l *look) holdsOn(g *v1.Group, node string) (out []*v1.Hold) {
 		h := hold(v1.HoldKind_HOLD_KIND_FAULTED, "", "holdfast group clear "+name+at)
 		for _, r := range g.GetResources() {
 			if st := on.GetResources()[r.GetName()]; st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED {
-				h.Resource, h.Reason, h.SinceMs = r.GetName(), strings.TrimSpace(r.GetName()+" "+problemOf(st)), st.GetChangedMs()
+				h.Resource, h.SinceMs = r.GetName(), st.GetChangedMs()
+				h.Reason = strings.TrimSpace(r.GetName() + " " + health.ProblemOf(st))
 				break
 			}
 		}
@@ -150,11 +145,11 @@ func (l *look) resourceHolds(r *v1.Resource, on *statepb.GroupOnNode, node strin
 	st := on.GetResources()[name]
 	if w := st.GetAdminWait(); w != 0 {
 		h := hold(v1.HoldKind_HOLD_KIND_ADMIN_WAIT, name, "holdfast resource clear-admin-wait "+name+at)
-		h.Reason, h.SinceMs = name+" "+adminWait(w), st.GetChangedMs()
+		h.Reason, h.SinceMs = name+" "+health.AdminWait(w), st.GetChangedMs()
 	}
 	if st.GetUnableToOffline() {
 		h := hold(v1.HoldKind_HOLD_KIND_UNABLE_TO_OFFLINE, name, "make sure that nothing of it runs on "+node+", then: holdfast resource clear "+name+at)
-		h.Reason, h.SinceMs = strings.TrimSpace(name+" "+problemOf(st)), st.GetChangedMs()
+		h.Reason, h.SinceMs = strings.TrimSpace(name+" "+health.ProblemOf(st)), st.GetChangedMs()
 	}
 	if on.GetWant() == v1.Want_WANT_ONLINE && slices.Contains(on.GetHeldResources(), name) {
 		h := hold(v1.HoldKind_HOLD_KIND_RESOURCE_OFFLINE, name, "holdfast resource online "+name+at)
@@ -165,45 +160,28 @@ func (l *look) resourceHolds(r *v1.Resource, on *statepb.GroupOnNode, node strin
 	}
 }
 
-// adminWait says in words what a resource waits for a person with.
-func adminWait(w v1.AdminWait) string {
-	return map[v1.AdminWait]string{
-		v1.AdminWait_ADMIN_WAIT_OFFLINE_HUNG:        "did not go offline in time",
-		v1.AdminWait_ADMIN_WAIT_OFFLINE_INEFFECTIVE: "is still online after it was taken offline",
-		v1.AdminWait_ADMIN_WAIT_ONLINE_HUNG:         "did not come online in time",
-		v1.AdminWait_ADMIN_WAIT_ONLINE_INEFFECTIVE:  "is not online after it was brought online",
-		v1.AdminWait_ADMIN_WAIT_UNEXPECTED_OFFLINE:  "went offline by itself",
-		v1.AdminWait_ADMIN_WAIT_MONITOR_HUNG:        "does not answer its monitor",
-	}[w]
-}
-
-// neverJoined: the node is configured, and no machine has been it yet.
-func (l *look) neverJoined(node string) bool {
-	return l.GetNodeStatus()[node].GetPhase() == statepb.NodePhase_NODE_PHASE_DOWN && l.GetStandings()[node] == nil
-}
-
 // nodeHolds are what holds a node.
 func (l *look) nodeHolds(n *v1.Node) (out []*v1.Hold) {
 	name := n.GetName()
 	switch l.GetNodeStatus()[name].GetPhase() {
 	case statepb.NodePhase_NODE_PHASE_DOWN:
 		h := &v1.Hold{Kind: v1.HoldKind_HOLD_KIND_STOPPED, Node: name, Lift: "start it again: systemctl start holdfast on " + name}
-		if e := l.lastOf(name, "node.left", "node.removed"); e != nil {
+		if e := l.facts().LastOf(name, "node.left", "node.removed"); e != nil {
 			h.Reason, h.SinceMs = e.GetMessage(), e.GetTimeMs()
 			if by, ms := l.done("NodeService/Stop", "node "+name); ms <= h.SinceMs {
 				h.By = by
 			}
-		} else if l.neverJoined(name) {
+		} else if l.facts().NeverJoined(name) {
 			h.Reason, h.Lift = "it has not joined yet", "holdfast node token "+name
 		}
 		out = append(out, h)
 	case statepb.NodePhase_NODE_PHASE_FAULTED:
 		h := &v1.Hold{Kind: v1.HoldKind_HOLD_KIND_EVICTED, Node: name,
 			Lift: "repair it and start it again: systemctl start holdfast on " + name}
-		if e := l.lastOf(name, "node.evicted"); e != nil {
+		if e := l.facts().LastOf(name, "node.evicted"); e != nil {
 			h.Reason, h.SinceMs = e.GetMessage(), e.GetTimeMs()
 		}
-		if wait := l.probation(name); wait > 0 {
+		if wait := l.facts().Probation(name); wait > 0 {
 			h.Lift = fmt.Sprintf("it may join again in %v: it was evicted %d times lately", wait, l.GetNodeStatus()[name].GetEvictions())
 		}
 		out = append(out, h)
@@ -216,49 +194,4 @@ func (l *look) nodeHolds(n *v1.Node) (out []*v1.Hold) {
 		out = append(out, temporary(&v1.Hold{Kind: v1.HoldKind_HOLD_KIND_FROZEN, Node: name, Lift: lift}, f, l.until(f.GetUntilClockMs())))
 	}
 	return out
-}
-
-// probation is how long an evicted node has to wait before it may join again, by the time of day: for people.
-func (l *look) probation(node string) time.Duration {
-	wait, e := state.Probation(l.State, node), l.lastOf(node, "node.evicted")
-	if wait == 0 || e == nil || l.GetNodeStatus()[node].GetPhase() != statepb.NodePhase_NODE_PHASE_FAULTED {
-		return 0
-	}
-	return max(0, time.UnixMilli(e.GetTimeMs()).Add(wait).Sub(l.now).Round(time.Second))
-}
-
-// lastOf is the newest event about a node with one of these codes; nil: none is kept.
-func (l *look) lastOf(node string, codes ...string) *v1.Event {
-	for _, e := range slices.Backward(l.GetEvents()) {
-		if e.GetNode() == node && slices.Contains(codes, e.GetCode()) {
-			return e
-		}
-	}
-	return nil
-}
-
-// holdText says a hold in words: "frozen since … by root: kernel patch".
-func holdText(h *v1.Hold) string {
-	text := map[v1.HoldKind]string{
-		v1.HoldKind_HOLD_KIND_FROZEN: "frozen", v1.HoldKind_HOLD_KIND_HELD_OFFLINE: "taken offline by an administrator",
-		v1.HoldKind_HOLD_KIND_DISABLED: "disabled", v1.HoldKind_HOLD_KIND_AUTO_DISABLED: "disabled by the cluster",
-		v1.HoldKind_HOLD_KIND_SWITCHING_OFF: "switching off", v1.HoldKind_HOLD_KIND_MAINTENANCE: "in maintenance",
-		v1.HoldKind_HOLD_KIND_ADMIN_WAIT: "waiting for an administrator", v1.HoldKind_HOLD_KIND_DETACHED: "detached",
-		v1.HoldKind_HOLD_KIND_FAULTED: "faulted", v1.HoldKind_HOLD_KIND_UNABLE_TO_OFFLINE: "unable to offline",
-		v1.HoldKind_HOLD_KIND_WAITS_FOR_NODE: "waiting for its node", v1.HoldKind_HOLD_KIND_RESOURCE_OFFLINE: "left offline",
-		v1.HoldKind_HOLD_KIND_FLUSHED: "flushed",
-	}[h.GetKind()]
-	if h.GetNode() != "" && h.GetGroup() != "" {
-		text += " on " + h.GetNode()
-	}
-	if h.GetSinceMs() != 0 {
-		text += " since " + time.UnixMilli(h.GetSinceMs()).UTC().Format("2006-01-02 15:04:05 UTC")
-	}
-	if h.GetBy() != "" {
-		text += " by " + h.GetBy()
-	}
-	if h.GetReason() != "" {
-		text += ": " + h.GetReason()
-	}
-	return text
 }

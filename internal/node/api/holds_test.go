@@ -217,11 +217,12 @@ func TestFlushIsHistory(t *testing.T) {
 // Who looks at a node that is kept out for a while learns that nothing has to be mended, and for how long.
 func TestProbationIsTold(t *testing.T) {
 	l := &look{local: &Local{}, now: time.UnixMilli(11_000), State: &statepb.State{
+		Nodes:      map[string]*v1.Node{"n1": {Name: "n1"}},
 		NodeStatus: map[string]*statepb.NodeStatus{"n1": {Phase: statepb.NodePhase_NODE_PHASE_FAULTED, Evictions: 6}},
 		Events:     []*v1.Event{{Code: "node.evicted", Node: "n1", TimeMs: 10_000, Message: "n1 was silent"}},
 	}}
 	told := func() string {
-		return l.judgeNodes([]*v1.NodeInfo{{Name: "n1", Phase: v1.NodePhase_NODE_PHASE_FAULTED}})[0].text + "; " + l.nodeHolds(&v1.Node{Name: "n1"})[0].GetLift()
+		return l.found("node-")[0] + "; " + l.nodeHolds(&v1.Node{Name: "n1"})[0].GetLift()
 	}
 	if got := told(); got != "node n1 has failed again and again, and may join again in 3s; it may join again in 3s: it was evicted 6 times lately" {
 		t.Error(got)

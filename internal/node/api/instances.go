@@ -7,6 +7,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
+	"github.com/holdfast-ha/holdfast/internal/node/service"
 )
 
 // This file sums up groups by their instances: a failover group has one, a
@@ -68,27 +70,17 @@ func (l *look) instanceFlag(g *v1.Group, key string) string {
 	return ""
 }
 
-// label names a group, or an instance of several.
-func label(g *v1.GroupInfo, i *v1.InstanceInfo) string {
-	switch g.GetKind() {
-	case v1.GroupKind_GROUP_KIND_HYBRID:
-		return "zone " + i.GetInstance() + " of group " + g.GetName()
-	case v1.GroupKind_GROUP_KIND_PARALLEL:
-		return "instance " + i.GetInstance() + " of group " + g.GetName()
-	}
-	return "group " + g.GetName()
-}
-
 func (l *look) groupInfo(g *v1.Group) *v1.GroupInfo {
 	gs := l.GetGroupStatus()[g.GetName()]
 	info := &v1.GroupInfo{
-		Name: g.GetName(), Frozen: g.GetFrozen() || gs.GetFreeze() != nil, HeldOffline: state.HeldOffline(gs), Kind: kindOf(g), Holds: l.groupHolds(g),
+		Name: g.GetName(), Frozen: g.GetFrozen() || gs.GetFreeze() != nil, HeldOffline: state.HeldOffline(gs),
+		Kind: kindOf(g), Holds: l.groupHolds(g), Service: l.serviceOf(g), RunsVolumes: service.RunsVolumes(g),
 	}
 	for _, n := range l.placesOf(g) {
 		on := l.groupOnNode(g, n)
 		info.Nodes = append(info.Nodes, on)
 		info.Holds = append(info.Holds, on.GetHolds()...)
-		if active(on.GetState()) || on.GetDetached() {
+		if health.Active(on.GetState()) || on.GetDetached() {
 			info.ActiveOn = append(info.ActiveOn, n)
 		}
 	}
@@ -113,14 +105,14 @@ func (l *look) overall(g *v1.Group, info *v1.GroupInfo) {
 	could := 0
 	for _, i := range info.GetInstances() {
 		count[i.GetState()]++
-		if active(i.GetState()) || l.anyMember(i.GetNodes()) && !i.GetHeldOffline() {
+		if health.Active(i.GetState()) || l.anyMember(i.GetNodes()) && !i.GetHeldOffline() {
 			could++
 		}
 		if info.Operation == 0 {
 			info.Operation = i.GetOperation()
 		}
-		if info.Message == "" && i.GetMessage() != "" && (active(i.GetState()) || l.anyMember(i.GetNodes())) {
-			info.Message, info.Brief = label(info, i)+": "+i.GetMessage(), i.GetBrief()
+		if info.Message == "" && i.GetMessage() != "" && (health.Active(i.GetState()) || l.anyMember(i.GetNodes())) {
+			info.Message, info.Brief = health.Label(info, i)+": "+i.GetMessage(), i.GetBrief()
 		}
 	}
 	online, partial := count[v1.GroupState_GROUP_STATE_ONLINE], count[v1.GroupState_GROUP_STATE_PARTIAL]
@@ -155,6 +147,7 @@ func (l *look) instanceInfo(g *v1.Group, key string, nodes []*v1.GroupOnNodeInfo
 		Instance: key, State: v1.GroupState_GROUP_STATE_OFFLINE, HeldOffline: b.GetHeldOffline(), LastOnline: b.GetLastOnline(),
 		Operation: b.GetOperation(), Message: b.GetWaiting(), Cause: b.GetCause(), FailedOver: b.GetFailedOver(),
 	}
+	where := ""
 	for _, on := range nodes {
 		n := on.GetNode()
 		if state.InstanceAt(g, n) != key {
@@ -164,29 +157,31 @@ func (l *look) instanceInfo(g *v1.Group, key string, nodes []*v1.GroupOnNodeInfo
 		// The node that matters most: where it runs, else where it failed, else where it is not known.
 		if rank(on.GetState()) > rank(i.State) || rank(on.GetState()) == rank(i.State) && n == b.GetActive() {
 			i.State, i.Node = on.GetState(), n
-			if !active(on.GetState()) && !on.GetDetached() {
+			if !health.Active(on.GetState()) && !on.GetDetached() {
 				i.Node = ""
 			}
 		}
 		if i.Message == "" && on.GetMessage() != "" {
 			i.Message = on.GetMessage()
 			if nodeOf(g, key) == "" {
-				i.Message += " (on " + n + ")"
+				where = " (on " + n + ")"
 			}
 		}
 	}
-	if held := l.held(g.GetName(), i.GetNode()); i.Message == "" && i.State == v1.GroupState_GROUP_STATE_PARTIAL && held != "" {
+	held := l.facts().Held(g.GetName(), i.GetNode())
+	if i.Message == "" && i.State == v1.GroupState_GROUP_STATE_PARTIAL && held != "" {
 		i.Message = "an administrator took " + held + " offline"
 	}
 	switch {
-	case i.Message != "" || active(i.State):
+	case i.Message != "" || health.Active(i.State):
 	case nodeOf(g, key) != "" && !l.anyMember(i.Nodes):
 		i.Message = key + " is not in the cluster"
 	case b.GetIntentOnline() && l.anyMember(i.Nodes):
 		i.Message = "it should be online"
 	}
 	i.PackageState = l.packageOfInstance(g, b, i, nodes)
-	i.Brief = l.brief(g, i)
+	i.Brief = l.brief(g, i, where)
+	i.Message += where
 	return i
 }
 
@@ -194,7 +189,7 @@ func (l *look) instanceInfo(g *v1.Group, key string, nodes []*v1.GroupOnNodeInfo
 func (l *look) activeDependents(name string) (out []string) {
 	for _, up := range neighbours(l.GetGroups(), name, false, true) {
 		for _, n := range l.placesOf(l.GetGroups()[up]) {
-			if active(l.stateOn(l.GetGroups()[up], n)) && !slices.Contains(out, up) {
+			if health.Active(l.stateOn(l.GetGroups()[up], n)) && !slices.Contains(out, up) {
 				out = append(out, up)
 			}
 		}

@@ -5,10 +5,12 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
@@ -123,11 +125,17 @@ func CheckNode(s *statepb.State, n *v1.Node) error {
 	return nil
 }
 
-// memberAddresses, first links first.
+// memberAddresses, first links first. This node comes first: another one may not know a new token yet.
 func (l *look) memberAddresses() (all []string) {
+	members := []string{l.local.Node}
+	for _, m := range l.GetView().GetMembers() {
+		if m.GetNode() != l.local.Node {
+			members = append(members, m.GetNode())
+		}
+	}
 	for i := range 8 {
-		for _, m := range l.GetView().GetMembers() {
-			links := l.GetNodes()[m.GetNode()].GetLinks()
+		for _, member := range members {
+			links := l.GetNodes()[member].GetLinks()
 			if i >= len(links) {
 				continue
 			}
@@ -168,6 +176,11 @@ func (s *nodeServer) Remove(ctx context.Context, req *connect.Request[v1.RemoveN
 	}
 	c := &statepb.Command{Change: &statepb.Command_RemoveNode{RemoveNode: &statepb.RemoveNode{Node: req.Msg.GetNode(), FromGroups: req.Msg.GetFromGroups()}}}
 	trial := state.Clone(l.State)
+	if req.Msg.GetDryRun() && trial.View != nil { // as if it had left
+		isIt := func(m *statepb.Member) bool { return m.GetNode() == req.Msg.GetNode() }
+		trial.View = proto.CloneOf(trial.View)
+		trial.View.Members = slices.DeleteFunc(trial.View.Members, isIt)
+	}
 	if r := state.Apply(trial, c).Refused; r != nil {
 		return nil, Answered(&Refusal{Code: r.Code, Message: r.Message})
 	}
@@ -175,8 +188,10 @@ func (s *nodeServer) Remove(ctx context.Context, req *connect.Request[v1.RemoveN
 	if faults := config.Check(config.Complete(state.Configuration(trial), types), types, catalog.Check); len(faults) > 0 {
 		return nil, badConfig(faults)
 	}
-	if err := s.submit(ctx, c); err != nil {
-		return nil, err
+	if !req.Msg.GetDryRun() {
+		if err := s.submit(ctx, c); err != nil {
+			return nil, err
+		}
 	}
 	return connect.NewResponse(&v1.RemoveNodeResponse{}), nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 )
 
 const (
@@ -39,6 +40,9 @@ type door struct {
 
 func (d *door) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	caller := d.who(r)
+	if behalf := audit.BehalfOf(r.Header); caller.Node && behalf.Who != "" {
+		caller.Who, caller.From = behalf.Who, behalf.From
+	}
 	caller.known, caller.administrator = caller.Trusted, caller.Trusted
 	if !caller.Trusted {
 		st, _ := d.b.State(r.Context()) // admit reports the error

@@ -88,7 +88,7 @@ func (l *look) anyLinkWorks(a, b string, indexes []int) bool {
 	if a != l.local.Node {
 		return len(indexes) > 0
 	}
-	states := l.peer(b).GetLinks()
+	states := l.facts().Peer(b).GetLinks()
 	return slices.ContainsFunc(indexes, func(i int) bool {
 		return i < len(states) && states[i] == guardpb.LinkState_LINK_STATE_UP
 	})

@@ -36,7 +36,7 @@ func (s *lockspaceServer) Change(ctx context.Context, req *connect.Request[v1.Ch
 	if caller := callerOf(ctx); !caller.Trusted || caller.Session {
 		return nil, fail(CodeRole, "", "only the daemons of a node change a lockspace")
 	}
-	ctx = context.WithValue(ctx, auditKey{}, (*statepb.Audit)(nil)) // the state makes its own events
+	ctx = context.WithValue(ctx, auditKey{}, nil) // the state makes its own events
 	command := &statepb.Command{Change: &statepb.Command_ChangeLockspace{ChangeLockspace: req.Msg}}
 	if err := s.submit(ctx, command); err != nil {
 		return nil, err

@@ -10,7 +10,7 @@ const asWord = " as "
 // UsedBy names the person who has logged in, and acts as this caller. An empty name changes nothing.
 func (c Caller) UsedBy(login string) Caller {
 	if login != "" {
-		c.Who = printable(login) + asWord + c.Who
+		c.Who = echoed(login) + asWord + c.Who
 	}
 	return c
 }

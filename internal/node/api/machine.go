@@ -23,7 +23,7 @@ import (
 // Calls that only one machine can answer. The node that is asked judges the caller's role, and then asks that machine
 // with its own certificate.
 
-// NodeHeader names the node that is to answer a call of MachineService, or a question about volumes.
+// NodeHeader names the node that is to answer a call of MachineService, or one of the volume manager.
 const NodeHeader = "Holdfast-Node"
 
 // nodePatience is how long another node may take. Its own limits are shorter.
@@ -94,12 +94,39 @@ func answerer[Q, R any](
 	ctx context.Context, s *server, req *connect.Request[Q], here unary[Q, R],
 ) (unary[Q, R], error) {
 	node := req.Header().Get(NodeHeader)
+	client, err := s.clientOf(ctx, node)
+	if client == nil {
+		return here, err
+	}
+	// The other node trusts this one, so it would not judge the role for the kind of a run.
+	if strings.HasPrefix(procedureName(req.Spec()), "RunService/") && !callerOf(ctx).administrator {
+		return nil, fail(CodeRole, "ask that node itself", "only an administrator reaches another node's operations")
+	}
+	there := apiclient.NewConn(client, nodeURL)
+	return func(ctx context.Context, req *connect.Request[Q]) (*connect.Response[R], error) {
+		ctx, cancel := context.WithTimeout(ctx, nodePatience)
+		defer cancel()
+		resp := new(R)
+		ctx = onBehalf(ctx, req)
+		err := there.Call(ctx, req.Spec().Procedure, req.Any().(proto.Message), any(resp).(proto.Message))
+		if err != nil {
+			return nil, failureOfNode(node, audit.Changes(req), err)
+		}
+		return connect.NewResponse(resp), nil
+	}, nil
+}
+
+// nodeURL is never looked up.
+const nodeURL = "https://node.invalid"
+
+// clientOf another node. It is nil for this one, and for no name.
+func (s *server) clientOf(ctx context.Context, node string) (*http.Client, error) {
 	if node == "" {
-		return here, nil
+		return nil, nil
 	}
 	l, err := s.look(ctx)
 	if err != nil || node == l.local.Node {
-		return here, err
+		return nil, err
 	}
 	if _, err := l.node(node); err != nil {
 		return nil, err
@@ -109,20 +136,7 @@ func answerer[Q, R any](
 		return nil, fail(CodeConflict, "", "this node can't ask others")
 	}
 	client, err := b.ClientOf(l.State, node)
-	if err != nil {
-		return nil, Answered(err)
-	}
-	there := apiclient.NewConn(client, "https://node.invalid")
-	return func(ctx context.Context, req *connect.Request[Q]) (*connect.Response[R], error) {
-		ctx, cancel := context.WithTimeout(ctx, nodePatience)
-		defer cancel()
-		resp := new(R)
-		err := there.Call(ctx, req.Spec().Procedure, req.Any().(proto.Message), any(resp).(proto.Message))
-		if err != nil {
-			return nil, failureOfNode(node, audit.Changes(req), err)
-		}
-		return connect.NewResponse(resp), nil
-	}, nil
+	return client, Answered(err)
 }
 
 func failureOfNode(node string, changes bool, err error) error {
@@ -146,12 +160,12 @@ func (s *server) noteMachineCall(ctx context.Context, req connect.AnyRequest) {
 	default:
 		return
 	}
-	by, _ := ctx.Value(auditKey{}).(*statepb.Audit)
+	by := callOf(ctx)
 	if by == nil || callerOf(ctx).Node {
 		return
 	}
 	if node := req.Header().Get(NodeHeader); node != "" {
-		by.Object = "node " + node + ", " + by.Object
+		by = by.With("on " + node)
 	}
 	e := outcome(by, "")
 	e.TimeMs = s.now().UnixMilli()

@@ -86,7 +86,7 @@ func TestCallsOfAnotherMachine(t *testing.T) {
 			done = append(done, e.Message)
 		}
 	}
-	const want = "user ann from afar: MachineService/StartCommand node n2, arguments volume scrub data/db"
+	const want = "from afar: user ann started the command volume scrub data/db (on n2)"
 	if len(done) != 2 || done[0] != want {
 		t.Errorf("the events are %q", done)
 	}

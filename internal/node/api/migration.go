@@ -50,26 +50,3 @@ func (s *groupServer) CancelMigration(
 
 // orderedOn is a member that has the order to run a group; empty: none has.
 func (l *look) orderedOn(group string) string { return state.OrderedOn(l.State, group) }
-
-// movesLive: the group migrates between members, or is just being taken over. That is no trouble.
-func (l *look) movesLive(group string) bool {
-	gs := l.GetGroupStatus()[group]
-	moves := false
-	for node, on := range gs.GetNodes() {
-		step := on.GetMigration().GetStep()
-		if step == 0 || step == statepb.MigrationStep_MIGRATION_STEP_SEEK {
-			continue
-		}
-		if state.MemberOf(l.State, node) == nil && step != statepb.MigrationStep_MIGRATION_STEP_SENT {
-			return false
-		}
-		for _, st := range on.GetResources() {
-			if st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED {
-				return false
-			}
-			moves = moves || st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_MIGRATING
-		}
-		moves = moves || on.GetReportedIntent() != on.GetIntent()
-	}
-	return moves || state.Book(gs, "").GetMigratesTo() != "" && state.Book(gs, "").GetOnline()
-}

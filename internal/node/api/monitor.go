@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -55,12 +56,22 @@ func (s *monitorServer) expect(ctx context.Context, v *v1.ClusterView, within ti
 		case <-ctx.Done():
 			return
 		case <-limit.C:
-			who := &statepb.Audit{Who: fmt.Sprintf("the volume manager of %s, which has not carried out view %d within %v", v.Node, v.Epoch, within), From: v.Node, Procedure: "NodeService/Stop", Object: "node " + v.Node}
+			if s.hasAnswer(v) { // both were ready after this process was held up
+				return
+			}
+			who := audit.Describe("the volume manager", v.Node, "NodeService/Stop", &v1.StopNodeRequest{Node: v.Node}).
+				With(fmt.Sprintf("it has not carried out view %d within %v", v.Epoch, within))
 			ctx := context.WithValue(context.WithoutCancel(ctx), auditKey{}, who)
 			_, _ = s.operate(ctx, &v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_NODE_STOP, Node: v.Node, Evacuate: true})
 			limit.Reset(within) // there may be no leader now, or a frozen group that keeps the node
 		}
 	}
+}
+
+func (s *monitorServer) hasAnswer(v *v1.ClusterView) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.answered >= v.Epoch
 }
 
 func (l *look) clusterView() *v1.ClusterView {
@@ -112,7 +123,7 @@ func (s *monitorServer) Records(ctx context.Context, _ *connect.Request[v1.ListR
 func (s *monitorServer) WriteRecord(ctx context.Context, req *connect.Request[v1.WriteRecordRequest]) (*connect.Response[v1.WriteRecordResponse], error) {
 	m := req.Msg
 	// No event: the group's own history says who has changed what.
-	ctx = context.WithValue(ctx, auditKey{}, (*statepb.Audit)(nil))
+	ctx = context.WithValue(ctx, auditKey{}, nil)
 	err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_WriteDiskGroup{WriteDiskGroup: &statepb.WriteDiskGroup{
 		Group: m.GetGroup(), Version: m.GetVersion(), Pages: m.GetPages(), Delete: m.GetDelete(),
 	}}})
@@ -130,7 +141,13 @@ func (s *monitorServer) Audit(ctx context.Context, req *connect.Request[v1.Audit
 	if !caller.Trusted {
 		return nil, fail(CodeRole, "", "only the daemons of a node report what others have done")
 	}
-	by := &statepb.Audit{Who: m.GetWho(), From: caller.From, Procedure: m.GetProcedure(), Object: m.GetObject()}
+	by := &audit.Call{
+		Who: m.GetWho(), From: cmp.Or(m.GetFrom(), caller.From), Procedure: m.GetProcedure(),
+		Action: m.GetAction(), Object: m.GetTarget(), Details: m.GetDetails(),
+	}
+	if by.Action == "" { // an older volume manager
+		by.Action, by.Details = "call "+by.Procedure, []string{m.GetObject()}
+	}
 	e := outcome(by, m.GetFailure())
 	if row, ok := eventcode.Find(m.GetEvent()); ok {
 		e = &v1.Event{Severity: row.Severities[0], Code: row.Code, Message: audit.Line(m.GetObject())}

@@ -14,6 +14,17 @@ import (
 
 // A node whose volume manager does not carry out a view in time leaves the cluster, and says why.
 func TestViewsAreAnswered(t *testing.T) {
+	for range 20 {
+		if missSecondView(t) {
+			return
+		}
+	}
+	t.Fatal("the first view was never answered in time")
+}
+
+// missSecondView returns false if the test was too slow for the first view, which rightly stops the node.
+func missSecondView(t *testing.T) bool {
+	const withinMs = 200
 	n, client, url := serve(t)
 	stops := make(chan string, 1)
 	ticks, err := n.Watch(t.Context())
@@ -34,7 +45,8 @@ func TestViewsAreAnswered(t *testing.T) {
 		}
 	}()
 	monitor := v1.NewMonitorServiceClient(client, url)
-	stream, err := monitor.Watch(t.Context(), connect.NewRequest(&v1.WatchViewsRequest{AnswersWithin: 200}))
+	began := time.Now()
+	stream, err := monitor.Watch(t.Context(), connect.NewRequest(&v1.WatchViewsRequest{AnswersWithin: withinMs}))
 	if err != nil || !stream.Receive() {
 		t.Fatal(err, stream.Err())
 	}
@@ -43,6 +55,9 @@ func TestViewsAreAnswered(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Change(func(s *statepb.State, l *api.Local) { s.View.Epoch++; l.Lease.Held = false })
+	if time.Since(began) >= withinMs*time.Millisecond {
+		return false
+	}
 	if !stream.Receive() {
 		t.Fatal(stream.Err())
 	}
@@ -62,4 +77,5 @@ func TestViewsAreAnswered(t *testing.T) {
 	if !strings.Contains(st.String(), "has not carried out view") {
 		t.Errorf("nobody is told why: %v", st)
 	}
+	return true
 }

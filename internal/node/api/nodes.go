@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // Bounds of an announced silence.
@@ -309,4 +311,22 @@ func (s *linkServer) List(ctx context.Context, _ *connect.Request[v1.ListLinksRe
 		}
 	}
 	return connect.NewResponse(resp), nil
+}
+
+func nextFailure(n *v1.NodeInfo) string {
+	up, all := health.UpLinks(n)
+	switch {
+	case n.GetPhase() != v1.NodePhase_NODE_PHASE_RUNNING && up == 0:
+		return "it is not in the cluster, and not heard"
+	case up == 0:
+		return "it is not heard over any link"
+	case up == 1 && all == 1:
+		return "it has one link only: when that fails, the node is lost"
+	case up == 1:
+		return "jeopardy: when its last link fails, the node is lost"
+	case up == 2:
+		return "when one link fails it stays, in jeopardy"
+	default:
+		return fmt.Sprintf("when one link fails it stays, over %d others", up-1)
+	}
 }

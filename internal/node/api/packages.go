@@ -6,6 +6,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // This file says how groups are in the words of Serviceguard (the table stands
@@ -21,7 +22,7 @@ func (l *look) packageOn(g *v1.Group, node string, info *v1.GroupOnNodeInfo) v1.
 	switch s := info.GetState(); {
 	case on.GetDetached():
 		return v1.PackageState_PACKAGE_STATE_DETACHED
-	case gs.GetMaintenance() == node && active(s):
+	case gs.GetMaintenance() == node && health.Active(s):
 		return v1.PackageState_PACKAGE_STATE_MAINTENANCE
 	case haltAborted(on):
 		return v1.PackageState_PACKAGE_STATE_HALT_ABORTED
@@ -33,11 +34,11 @@ func (l *look) packageOn(g *v1.Group, node string, info *v1.GroupOnNodeInfo) v1.
 		return v1.PackageState_PACKAGE_STATE_FAILING
 	case s == v1.GroupState_GROUP_STATE_STOPPING:
 		return v1.PackageState_PACKAGE_STATE_HALTING
-	case active(s) && l.waitsToHalt(g) && failing:
+	case health.Active(s) && l.waitsToHalt(g) && failing:
 		return v1.PackageState_PACKAGE_STATE_FAIL_WAIT
-	case active(s) && l.waitsToHalt(g):
+	case health.Active(s) && l.waitsToHalt(g):
 		return v1.PackageState_PACKAGE_STATE_HALT_WAIT
-	case active(s):
+	case health.Active(s):
 		return v1.PackageState_PACKAGE_STATE_RUNNING
 	case s == v1.GroupState_GROUP_STATE_FAULTED:
 		return v1.PackageState_PACKAGE_STATE_FAILED
@@ -97,7 +98,7 @@ func (l *look) packageOfInstance(g *v1.Group, b *statepb.Instance, i *v1.Instanc
 	switch {
 	case b.GetHeldOffline(), several(g) && !l.anyMember(i.GetNodes()):
 		return v1.PackageState_PACKAGE_STATE_HALTED
-	case b.GetNoTarget(), l.switchedOff(g) && (failed || b.GetCause() != ""):
+	case b.GetNoTarget(), l.facts().SwitchedOff(g) && (failed || b.GetCause() != ""):
 		return v1.PackageState_PACKAGE_STATE_FAILED
 	case b.GetIntentOnline() && (failed || b.GetCause() != ""):
 		return v1.PackageState_PACKAGE_STATE_RELOCATE_WAIT
@@ -109,12 +110,6 @@ func (l *look) packageOfInstance(g *v1.Group, b *statepb.Instance, i *v1.Instanc
 		return v1.PackageState_PACKAGE_STATE_BLOCKED
 	}
 	return v1.PackageState_PACKAGE_STATE_HALTED
-}
-
-// switchedOff: it does not look for a place by itself.
-func (l *look) switchedOff(g *v1.Group) bool {
-	_, on := state.Switches(l.GetGroupStatus()[g.GetName()])
-	return !on
 }
 
 // packageOf is a package over all of its instances: their state, or changing

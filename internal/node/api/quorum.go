@@ -21,6 +21,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 const (
@@ -43,23 +44,24 @@ func (s *quorumServer) Show(ctx context.Context, _ *connect.Request[v1.ShowQuoru
 	resp := &v1.ShowQuorumResponse{
 		Source: l.source(), Votes: state.WitnessID(l.State) != 0, Register: w.GetRaftId(), Changing: w.GetWanted() != nil, Wanted: w.GetWanted().GetPoints(),
 		Voters: uint32(state.Voters(l.State)), Majority: uint32(state.Majority(state.Voters(l.State))), Survives: l.survives(),
-		PreferredFencing: rule(l.GetCluster()), PreferredFencingMeans: preferredWords(l.State), Conditions: l.quorumConditions(),
+		PreferredFencing: rule(l.GetCluster()), PreferredFencingMeans: preferredWords(l.State),
+		Conditions: health.OfQuorum(l.facts()),
 	}
-	if l.outvoted() {
+	if l.facts().Outvoted() {
 		resp.Survives = []string{"None: the coordination points do not vote for " + l.local.Node + "."}
 	}
 	for _, m := range l.GetView().GetMembers() {
 		resp.Members = append(resp.Members, m.GetNode())
 	}
 	for _, p := range w.GetPoints() {
-		info := &v1.PointInfo{Point: p, Where: where(p, l.local.Node)}
-		if st := l.pointStatus(p.GetName()); st != nil && st.Known {
+		info := &v1.PointInfo{Point: p, Where: health.Where(p, l.local.Node)}
+		if st := l.facts().PointStatus(p.GetName()); st != nil && st.Known {
 			info.Reachable, info.Since, info.Error, info.Abstains, info.NotSeen = st.Reachable, durationpb.New(st.For), st.Error, st.Abstains, st.NotSeen
 			if st.RoundTrip > 0 {
 				info.RoundTrip = durationpb.New(st.RoundTrip)
 			}
 		}
-		for _, m := range l.others() {
+		for _, m := range l.facts().Others() {
 			for _, t := range state.PointTroubles(l.State, m) {
 				if t.GetPoint() == p.GetName() {
 					if info.Elsewhere == nil {
@@ -72,7 +74,8 @@ func (s *quorumServer) Show(ctx context.Context, _ *connect.Request[v1.ShowQuoru
 		resp.Points = append(resp.Points, info)
 	}
 	for _, n := range l.nodeInfos() {
-		if up, all := upLinks(n); !n.GetSelf() && n.GetPhase() == v1.NodePhase_NODE_PHASE_RUNNING && up == 1 && all > 1 {
+		up, all := health.UpLinks(n)
+		if !n.GetSelf() && n.GetPhase() == v1.NodePhase_NODE_PHASE_RUNNING && up == 1 && all > 1 {
 			resp.Jeopardy = append(resp.Jeopardy, fmt.Sprintf("%s is reachable over its last link only: when that fails, the node is lost", n.GetName()))
 		}
 	}
@@ -263,7 +266,7 @@ func (c *pointChange) done(points []*v1.CoordinationPoint) bool {
 // forgotten the cluster, or there is another disk by that path: so it has to be added anew.
 func (c *pointChange) useless() bool {
 	return slices.ContainsFunc(c.req.GetAdd(), func(spec *v1.PointSpec) bool {
-		st := c.pointStatus(spec.GetName())
+		st := c.facts().PointStatus(spec.GetName())
 		return st != nil && (st.Abstains || st.Known && !st.Reachable) && slices.Contains(c.req.GetRemove(), spec.GetName())
 	})
 }
@@ -487,7 +490,7 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 	c := &pointChange{look: l, req: &v1.ChangeQuorumRequest{Force: q.GetForce()}}
 	var faults []*v1.Fault
 	resp.NotAsked, faults = s.tryFrom(ctx, c, []*v1.CoordinationPoint{p}, w.GetRaftId(), func(node string) bool {
-		return diskPath(d, node) != diskPath(w.Points[i].GetLockDisk(), node)
+		return health.DiskPath(d, node) != health.DiskPath(w.Points[i].GetLockDisk(), node)
 	})
 	if len(faults) > 0 {
 		return nil, failWith(&v1.ErrorDetail{Code: CodePoint, Faults: faults,
@@ -506,14 +509,6 @@ func (s *quorumServer) SetPaths(ctx context.Context, req *connect.Request[v1.Set
 		return nil, err
 	}
 	return connect.NewResponse(resp), nil
-}
-
-// diskPath of a lock disk on a node.
-func diskPath(d *v1.LockDiskPoint, node string) string {
-	if own := d.GetPaths()[node]; own != "" {
-		return own
-	}
-	return d.GetPath()
 }
 
 func (s *quorumServer) Watch(ctx context.Context, req *connect.Request[v1.WatchQuorumRequest], out *connect.ServerStream[v1.WatchQuorumResponse]) error {

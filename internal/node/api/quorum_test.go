@@ -383,19 +383,27 @@ func TestQuorumConditions(t *testing.T) {
 		"no points, three nodes": {members: 3, verdict: "healthy: all 3 nodes up, 1 of 1 group online; quorum survives the loss of any one node"},
 		"no points, two nodes": {members: 2, codes: "no-coordination-points",
 			verdict: "healthy: all 2 nodes up, 1 of 1 group online; but at risk: " +
-				"the next node failure stops all groups: the other one can't tell who is left"},
+				"the next node failure stops all groups: no arbiter or lock disk can break the tie"},
 		"two nodes and an arbiter": {members: 2, points: three[:1], verdict: "healthy: all 2 nodes up, 1 of 1 group online; quorum survives the loss of either node"},
 		"just gone": {members: 2, points: three[:1], change: []func(*api.Local){away("a", 9*time.Second)},
 			verdict: "healthy: all 2 nodes up, 1 of 1 group online; but at risk: " +
-				"the next node failure stops all groups: the other one can't tell who is left"},
+				"the next node failure stops all groups: no arbiter or lock disk can break the tie"},
 		"gone": {members: 2, points: three[:1], change: []func(*api.Local){away("a", 10*time.Second)}, codes: "point-unreachable no-arbitration",
-			verdict: "degraded: the coordination point a can't be used; the next node failure stops all groups: the other one can't tell who is left"},
+			verdict: "degraded: all groups are online, but " +
+				"the coordination point a can't be used; " +
+				"the next node failure stops all groups: no arbiter or lock disk can break the tie"},
 		"one of three gone": {members: 2, points: three, change: []func(*api.Local){away("b", time.Minute)}, codes: "point-unreachable",
-			verdict: "degraded: the coordination point b can't be used; quorum survives the loss of either node"},
+			verdict: "degraded: all groups are online, but " +
+				"the coordination point b can't be used; " +
+				"quorum survives the loss of either node"},
 		"two of three gone": {members: 3, points: three, change: []func(*api.Local){away("b", time.Minute), away("d", time.Hour)}, codes: "point-unreachable point-unreachable no-arbitration",
-			verdict: "degraded: the coordination points b and d can't be used; quorum survives the loss of any one node"},
+			verdict: "degraded: all groups are online, but " +
+				"the coordination points b and d can't be used; " +
+				"quorum survives the loss of any one node"},
 		"abstains": {members: 2, points: three[:1], change: []func(*api.Local){func(l *api.Local) { l.Points[0].Abstains = true }}, codes: "point-abstains no-arbitration",
-			verdict: "degraded: the coordination point a can't be used; the next node failure stops all groups: the other one can't tell who is left"},
+			verdict: "degraded: all groups are online, but " +
+				"coordination point a has lost its state; " +
+				"the next node failure stops all groups: no arbiter or lock disk can break the tie"},
 		"not shared": {members: 2, points: three, change: []func(*api.Local){func(l *api.Local) { l.Points[2].NotSeen = []string{"n2"} }}, codes: "lockdisk-not-shared",
 			verdict: "healthy: all 2 nodes up, 1 of 1 group online; quorum survives the loss of either node"},
 	} {

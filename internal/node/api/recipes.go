@@ -12,7 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/operation"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 	"github.com/holdfast-ha/holdfast/internal/node/service"
 )
@@ -32,37 +32,11 @@ func (s *recipeServer) List(context.Context, *connect.Request[v1.ListRecipesRequ
 	return connect.NewResponse(resp), nil
 }
 
-func (s *recipeServer) ListServices(ctx context.Context, _ *connect.Request[v1.ListServicesRequest]) (
-	*connect.Response[v1.ListServicesResponse], error,
-) {
-	l, err := s.look(ctx)
-	if err != nil {
-		return nil, err
-	}
-	resp := &v1.ListServicesResponse{Source: l.source()}
-	for _, groups := range sortedValues(l.services()) {
-		main := groups[len(groups)-1]
-		info := l.groupInfo(main)
-		one := &v1.ServiceInfo{Name: main.GetName(), Recipe: main.GetService().GetRecipe(), State: info.GetState(),
-			Node: info.GetNode(), Nodes: main.GetSystemList()}
-		for _, g := range groups {
-			one.Groups = append(one.Groups, g.GetName())
-		}
-		for _, r := range main.GetResources() {
-			if r.GetType() == "IP" && one.Address == "" {
-				one.Address = r.GetAttributes()["Address"]
-			}
-		}
-		resp.Services = append(resp.Services, one)
-	}
-	return connect.NewResponse(resp), nil
-}
-
 // services has the groups of each one, the main group last.
 func (l *look) services() map[string][]*v1.Group {
 	all, cfg := map[string][]*v1.Group{}, state.Configuration(l.State)
 	for _, g := range cfg.GetGroups() {
-		if g.GetService().GetRecipe() != "" && g.GetService().GetName() == g.GetName() {
+		if recipe.IsService(g) {
 			all[g.GetName()] = service.GroupsOf(cfg, g.GetName())
 		}
 	}
@@ -175,20 +149,23 @@ func (s *recipeServer) carryOut(ctx context.Context, plan *service.Plan, err err
 	if err := s.noteCall(ctx, ""); err != nil {
 		return nil, err
 	}
-	run, err = s.runs.Begin(ctx, plan, callerOf(ctx).Who, func(end *v1.ServiceRun) {
+	record := func(run *v1.Run, do func(context.Context, *operation.Journal)) error {
+		return s.host().StartJournal(Unrecorded(ctx), RunCallerOf(ctx), run, do)
+	}
+	run, err = s.runs.Begin(ctx, plan, callerOf(ctx).Who, record, func(end *v1.ServiceRun) {
 		if end.GetState() != v1.ServiceRun_STATE_DONE {
 			_ = s.noteCall(ctx, end.GetMessage()) // the run itself says it too
 		}
 	})
 	if err != nil {
-		return nil, fail(CodeConflict, "wait for its end", "%v", err)
+		return nil, RunError(err)
 	}
 	return connect.NewResponse(&v1.ServiceRunResponse{Run: run}), nil
 }
 
 // noteCall records a call whose first changes are no commands of the log.
 func (s *server) noteCall(ctx context.Context, failure string) error {
-	by, _ := ctx.Value(auditKey{}).(*statepb.Audit)
+	by := callOf(ctx)
 	return s.note(ctx, outcome(by, failure))
 }
 
@@ -197,7 +174,7 @@ func (s *recipeServer) run(id string) (*v1.ServiceRun, error) {
 		return run, nil
 	}
 	return nil, fail(CodeNotFound, "repeat the command: it goes on",
-		"this node has no run %q; clusterd may have restarted", printable(id))
+		"this node has no run %q; clusterd may have restarted", echoed(id))
 }
 
 // censor takes out of a run what only an administrator may read: scripts, values and messages may have secrets.

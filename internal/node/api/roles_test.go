@@ -203,6 +203,7 @@ func BenchmarkDiff(b *testing.B) {
 
 func TestEveryChangeIsOneEvent(t *testing.T) {
 	s := newShop(t)
+	s.Change(func(s *statepb.State, _ *api.Local) { s.Protocol = 4 })
 	cluster, groups := v1.NewClusterServiceClient(s.as("root")), v1.NewGroupServiceClient(s.as("root"))
 	s.configure("kind: Cluster\nseedNodes: 3\n---\n{kind: Group, name: db, systemList: [n1]}")
 	answer(t, groups.SetSwitching, &v1.SetGroupSwitchingRequest{Group: "web", Reason: "repair"})
@@ -210,17 +211,17 @@ func TestEveryChangeIsOneEvent(t *testing.T) {
 		&v1.SetUserRequest{User: &v1.User{Name: "ops", Role: v1.Role_ROLE_OPERATOR}})
 	answer(t, cluster.Backup, &v1.BackupRequest{Authority: &v1.Sealing{}})
 	answer(t, v1.NewMonitorServiceClient(s.as("root")).Audit,
-		&v1.AuditRequest{Who: "ops", Procedure: "VolumeService/Delete", Object: "volume dg/v"})
+		&v1.AuditRequest{Who: "ops", Procedure: "VolumeService/Delete", Action: "delete the volume dg/v"})
 	_ = refusal(t, groups.Offline, &v1.OfflineGroupRequest{Group: "mail", Force: true})
 	_ = refusal(t, groups.Show, &v1.ShowGroupRequest{Group: "mail"}) // no change
 	_ = refusal(t, v1.NewClusterServiceClient(s.as("nobody")).Backup, &v1.BackupRequest{})
-	const want = `audit.done root from n1: ConfigService/Apply (2 changes: cluster, seedNodes: 3; added group db)
-audit.done root from n1: GroupService/SetSwitching group web, on false, reason repair
-audit.done root from n1: UserService/Set user ops, role operator
-audit.secret root from n1: ClusterService/Backup handed out configuration and users, and the authority's key, encrypted
-audit.done ops from n1: VolumeService/Delete volume dg/v
-audit.failed root from n1: GroupService/Offline group mail, force failed: there is no group "mail"
-audit.refused nobody from n1 was refused ClusterService/Backup: nobody is not a user of this cluster`
+	const want = `audit.done from n1: root applied a configuration (2 changes: cluster, seedNodes: 3; added group db)
+audit.done from n1: root turned switching off for the group web (reason repair)
+audit.done from n1: root set the roles of the user ops (role operator)
+audit.secret from n1: root received secrets: configuration and users, and the authority's key, encrypted
+audit.done from n1: ops deleted the volume dg/v
+audit.failed from n1: root could not take the group mail offline (force): there is no group "mail"
+audit.refused from n1: nobody may not fetch a backup: nobody is not a user of this cluster`
 	if got := strings.Join(s.audits(), "\n"); got != want {
 		t.Errorf("%s\nwant\n%s", got, want)
 	}

@@ -7,9 +7,7 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"strings"
-	"time"
 
 	"connectrpc.com/connect"
 
@@ -17,12 +15,10 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // Keys and certificates: showing them, and replacing them.
-
-// rotationPatience is how long a rotation may wait, such as for a node that reboots, until the cluster is degraded.
-const rotationPatience = time.Hour
 
 func (s *clusterServer) Rotate(
 	ctx context.Context, req *connect.Request[v1.RotateRequest],
@@ -64,7 +60,7 @@ func (s *clusterServer) Rotate(
 }
 
 func (s *server) nextSecret(ctx context.Context, l *look, what statepb.Rotate_What) (*statepb.Secret, error) {
-	r := rotationOf(l.State, what)
+	r := health.RotationOf(l.State, what)
 	if r.GetPhase() != statepb.RotationPhase_ROTATION_PHASE_UNSPECIFIED {
 		return nil, fail(CodeConflict, "holdfast cluster security shows its progress",
 			"a rotation is under way already")
@@ -153,19 +149,12 @@ func (s *clusterServer) Certify(
 	to := identity.Principal{Kind: identity.KindNode, Name: node, ClusterUUID: l.GetCluster().GetUuid(),
 		Generation: l.GetCertificates()[state.CertificateOf(node)]}
 	if _, _, err := identity.CheckAnswer(c.Certificates, to, c.Request, l.signingAuthority()); err != nil {
-		return nil, fail(CodeStale, "", "the certificate for %s: %v", printable(node), err)
+		return nil, fail(CodeStale, "", "the certificate for %s: %v", echoed(node), err)
 	}
 	if err := s.submit(ctx, &statepb.Command{Change: &statepb.Command_Certify{Certify: c}}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&v1.CertifyResponse{}), nil
-}
-
-func rotationOf(s *statepb.State, what statepb.Rotate_What) *statepb.Rotation {
-	if what == statepb.Rotate_WHAT_AUTHORITY {
-		return s.GetAuthority()
-	}
-	return s.GetHeartbeatKey()
 }
 
 func (s *clusterServer) Security(
@@ -177,8 +166,8 @@ func (s *clusterServer) Security(
 	}
 	resp := &v1.SecurityResponse{
 		Source: l.source(), Protocol: max(l.GetProtocol(), 1), Lineage: l.GetLineage(),
-		HeartbeatKey:         l.rotation(statepb.Rotate_WHAT_HEARTBEAT_KEY),
-		Authority:            l.rotation(statepb.Rotate_WHAT_AUTHORITY),
+		HeartbeatKey:         l.facts().Rotation(statepb.Rotate_WHAT_HEARTBEAT_KEY),
+		Authority:            l.facts().Rotation(statepb.Rotate_WHAT_AUTHORITY),
 		AuthorityFingerprint: hex.EncodeToString(l.local.Authority),
 		Credentials:          state.Credentials(l.State), SiteKey: l.siteKey(),
 	}
@@ -198,24 +187,6 @@ func (s *clusterServer) Security(
 	return connect.NewResponse(resp), nil
 }
 
-func (l *look) rotation(what statepb.Rotate_What) *v1.RotationInfo {
-	r := rotationOf(l.State, what)
-	info := &v1.RotationInfo{Generation: state.Generation(r)}
-	waits := strings.Join(state.RotationWaitsFor(l.State, what), ", ")
-	switch r.GetPhase() {
-	case statepb.RotationPhase_ROTATION_PHASE_SPREADING:
-		info.Progress = fmt.Sprintf("generation %d is being handed out; waiting for %s",
-			r.GetNext().GetGeneration(), waits)
-	case statepb.RotationPhase_ROTATION_PHASE_SWITCHING:
-		info.Progress = fmt.Sprintf("generation %d takes the place of generation %d; waiting for %s",
-			r.GetCurrent().GetGeneration(), r.GetPrevious().GetGeneration(), waits)
-		if r.GetCurrent().GetOffline() {
-			info.Progress += ", for which holdfast cluster rotate-authority --authority DIR signs"
-		}
-	}
-	return info
-}
-
 func (l *look) siteKey() *v1.RotationInfo {
 	if l.GetSites() == nil {
 		return nil
@@ -225,46 +196,4 @@ func (l *look) siteKey() *v1.RotationInfo {
 		info.Progress = "waiting for site " + strings.Join(sites, ", ") + ", which may still accept the old key"
 	}
 	return info
-}
-
-// securityConditions name what a person must replace, and machines that share a name. grave ones degrade the health.
-func (l *look) securityConditions() (all []*v1.Condition, grave []finding) {
-	add := func(code, node, message string) {
-		all = append(all,
-			&v1.Condition{Code: code, Severity: v1.Severity_SEVERITY_WARNING, Node: node, Message: message})
-	}
-	for _, p := range l.local.Peers.GetPeers() {
-		if p.GetDuplicate() != 0 {
-			text := "two machines have run as node " + p.GetNode()
-			add("duplicate", p.GetNode(), text+": the later one is refused; switch the copy off, "+
-				"and reboot the original if it was refused")
-			grave = append(grave, finding{text: text})
-		}
-	}
-	for _, e := range state.Endings(l.State, l.now.Add(identity.ClockAhead())) {
-		code := "certificate-ends"
-		if e.GetKind() == "authority" {
-			code = "authority-ends"
-		}
-		add(code, "", e.Message())
-		if e.Degrades() {
-			grave = append(grave, finding{text: e.What})
-		}
-	}
-	unfinished := func(what statepb.Rotate_What, text string) {
-		progress := l.rotation(what).GetProgress()
-		if progress == "" {
-			return
-		}
-		add("rotation-open", "", text+": "+progress)
-		if l.now.Sub(time.UnixMilli(rotationOf(l.State, what).GetStartedMs())).Abs() > rotationPatience {
-			grave = append(grave, finding{text: text})
-		}
-	}
-	unfinished(statepb.Rotate_WHAT_AUTHORITY, "the old authority still counts")
-	unfinished(statepb.Rotate_WHAT_HEARTBEAT_KEY, "the old heartbeat key still counts")
-	if progress := l.siteKey().GetProgress(); progress != "" {
-		add("site-key", "", "this site's new key is "+progress)
-	}
-	return all, grave
 }

@@ -91,7 +91,7 @@ func (s *server) setSignal(ctx context.Context, name, node string, v *statepb.Si
 // checkSignal: a signal is simple everywhere, or extended everywhere.
 func (l *look) checkSignal(m *v1.SetSignalRequest, node string) error {
 	if !signalName.MatchString(m.GetName()) {
-		return fail(CodeBadRequest, "", "%q is not a valid signal name: use %s", printable(m.GetName()),
+		return fail(CodeBadRequest, "", "%q is not a valid signal name: use %s", echoed(m.GetName()),
 			signalNameWords)
 	}
 	if _, err := l.node(node); err != nil {

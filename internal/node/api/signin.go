@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -108,7 +109,7 @@ func (s *signInServer) SetPassword(ctx context.Context, req *connect.Request[v1.
 
 // noteReason puts the reason of a change into its event. A session must give one if the cluster wants that.
 func (s *server) noteReason(ctx context.Context, req connect.AnyRequest) error {
-	by, _ := ctx.Value(auditKey{}).(*statepb.Audit)
+	by := callOf(ctx)
 	if by == nil || !audit.Changes(req) {
 		return nil
 	}
@@ -116,9 +117,12 @@ func (s *server) noteReason(ctx context.Context, req connect.AnyRequest) error {
 	if err != nil {
 		return fail(CodeBadRequest, "", "the header %s is not percent-encoded", ReasonHeader)
 	}
+	if callerOf(ctx).Node {
+		reason = cmp.Or(reason, audit.BehalfOf(req.Header()).Reason)
+	}
 	if reason = strings.TrimSpace(reason); reason != "" {
 		if r, ok := req.Any().(interface{ GetReason() string }); !ok || r.GetReason() != reason {
-			by.Object = strings.TrimPrefix(by.Object+", reason "+audit.Line(reason), ", ")
+			by.Details = append(by.Details, "reason "+audit.Line(reason))
 		}
 		return nil
 	}

@@ -84,14 +84,14 @@ func simulate(ctx context.Context, l *look, env planner.Env, storage StorageBack
 		return nil, ctx.Err()
 	}
 	if len(together) > 0 {
-		resp.Verdict += "; but no complete copy of " + human.ShortList(together, mostNamed) +
-			" is left: whatever uses that fails"
+		lost := human.ShortList(together, mostNamed)
+		planner.Remark(resp, "; but ", "no complete copy of "+lost+" is left: whatever uses that fails")
 	}
-	resp.Verdict += l.fsForecast(resp.GetGroups(), append(l.soleCopiesOn(l.goneAfter(steps)...), together...))
+	l.fsForecast(resp, append(l.soleCopiesOn(l.goneAfter(steps)...), together...))
 	l.forecastSites(resp, steps)
 	sourcesLive := !slices.ContainsFunc(steps, func(st *v1.SimulateStep) bool { return st.GetFailNodes() != nil })
-	for _, why := range l.doubts(resp.GetGroups(), sourcesLive) {
-		resp.Verdict += "; but " + why
+	for _, why := range l.facts().Doubts(resp.GetGroups(), sourcesLive) {
+		planner.Remark(resp, "; but ", why)
 	}
 	return resp, ctx.Err()
 }

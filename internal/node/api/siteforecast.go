@@ -84,13 +84,13 @@ func (l *look) forecastSites(resp *v1.SimulateResponse, steps []*v1.SimulateStep
 		}
 	}
 	if len(stopped) > 0 {
-		resp.Verdict += "; no other site starts " + human.ShortList(stopped, mostNamed) + " by itself"
+		planner.Remark(resp, "; ", "no other site starts "+human.ShortList(stopped, mostNamed)+" by itself")
 	}
 }
 
 // noteTakeover corrects the planner, which knows no takeover between sites.
 func noteTakeover(resp *v1.SimulateResponse, group, heir string) {
-	resp.Verdict += fmt.Sprintf("; site %s takes %s over", heir, group)
+	planner.Remark(resp, "; ", fmt.Sprintf("site %s takes %s over", heir, group))
 	for _, g := range resp.GetGroups() {
 		if g.GetGroup() == group && g.GetAfter() == "" {
 			g.Reason = "site " + heir + " takes it over by itself"
@@ -101,7 +101,7 @@ func noteTakeover(resp *v1.SimulateResponse, group, heir string) {
 // noteDisplaced corrects it for the groups of this cluster that give way to one that it takes over.
 func noteDisplaced(resp *v1.SimulateResponse, group string, displaced []string) {
 	for _, name := range displaced {
-		resp.Verdict += ", and " + name + " must give way to it"
+		planner.Remark(resp, ", and ", name+" must give way to it")
 		for _, g := range resp.GetGroups() {
 			if g.GetGroup() == name {
 				g.Reason = "it must give way to " + group + ", and goes offline unless another node can take it"

@@ -28,7 +28,7 @@ func (s *globalServer) RunPlan(
 	here := l.GetCluster().GetName()
 	b, hasSites := s.b.(SiteBackend)
 	if !hasSites || l.GetSites() == nil || to != here && l.GetSites().GetPeers()[to] == nil {
-		return nil, fail(CodeNotFound, "holdfast site list shows all", "there is no site %q", printable(to))
+		return nil, fail(CodeNotFound, "holdfast site list shows all", "there is no site %q", echoed(to))
 	}
 	if err := siteplan.Check(plan, append(state.SortedKeys(l.Sites.GetPeers()), here)); err != nil {
 		return nil, fail(CodeBadRequest, "", "%s", inOneLine(err))
@@ -97,15 +97,4 @@ func (s *globalServer) ListPlans(
 		return nil, noQuorum(l.local) // the others may have gone on
 	}
 	return connect.NewResponse(&v1.ListPlansResponse{Runs: l.GetSites().GetPlans()}), nil
-}
-
-// judgePlans: a plan that waits may have stopped a whole service.
-func (l *look) judgePlans() (found []finding) {
-	for _, run := range l.GetSites().GetPlans() {
-		if run.GetState() == state.PlanWaiting || run.GetState() == state.PlanFailed {
-			found = append(found, finding{text: fmt.Sprintf("plan %s waits for a person: holdfast site plan show %d",
-				run.GetName(), run.GetNumber())})
-		}
-	}
-	return found
 }

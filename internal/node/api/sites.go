@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -15,8 +16,11 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/operation"
+	"github.com/holdfast-ha/holdfast/internal/node/operation/siteops"
 	"github.com/holdfast-ha/holdfast/internal/node/sitenet"
 	"github.com/holdfast-ha/holdfast/internal/node/siteplan"
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
@@ -26,7 +30,7 @@ import (
 // Joining other clusters, and passing calls on to them.
 
 // SiteHeader names the site that is to answer a call.
-const SiteHeader = "Holdfast-Site"
+const SiteHeader = terms.SiteHeader
 
 // siteTokenLife is how long a token works.
 const siteTokenLife = time.Hour
@@ -92,6 +96,10 @@ func (l *look) site(name string) *v1.GlobalSite {
 func (s *globalServer) Invite(
 	ctx context.Context, req *connect.Request[v1.InviteClusterRequest],
 ) (*connect.Response[v1.InviteClusterResponse], error) {
+	replicaTokens, err := s.inviteDiskGroups(ctx, req.Msg)
+	if err != nil {
+		return nil, err
+	}
 	l, err := s.becomeSite(ctx, req.Msg.GetAddresses())
 	if err != nil {
 		return nil, err
@@ -99,7 +107,7 @@ func (s *globalServer) Invite(
 	name, secret, expires := l.GetCluster().GetName(), randomBytes(32), s.now().Add(siteTokenLife).UnixMilli()
 	token, err := sitenet.FormatToken(&sitespb.Token{
 		Name: name, Key: state.SiteKey(l.GetSites().GetSeed()), Addresses: sites.Addresses(l.State), Secret: secret,
-		ReplicaTokens: req.Msg.GetReplicaTokens(),
+		ReplicaTokens: replicaTokens,
 	})
 	if err != nil {
 		return nil, Answered(err)
@@ -109,7 +117,32 @@ func (s *globalServer) Invite(
 	if err := s.submit(ctx, sitesCommand(&statepb.ChangeSites{What: invite})); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&v1.InviteClusterResponse{Token: token, ExpiresMs: expires, Site: l.site(name)}), nil
+	return connect.NewResponse(&v1.InviteClusterResponse{
+		Token: token, ExpiresMs: expires, Site: l.site(name), DiskGroups: req.Msg.GetDiskGroups(),
+	}), nil
+}
+
+// inviteDiskGroups returns the tokens that the cluster's own is to carry along.
+func (s *globalServer) inviteDiskGroups(ctx context.Context, q *v1.InviteClusterRequest) (map[string]string, error) {
+	if err := sitenet.CheckAddresses(q.GetAddresses()); err != nil {
+		return nil, fail(CodeBadRequest, "", "%v", err)
+	}
+	st, err := s.b.State(ctx)
+	if err != nil {
+		return nil, Answered(err)
+	}
+	site := siteops.ReplicaSite(st.GetCluster().GetName(), q.GetAddresses())
+	vold := s.host().Daemon(RunCallerOf(ctx), operation.Target{Volumes: true})
+	tokens := map[string]string{}
+	maps.Copy(tokens, q.GetReplicaTokens())
+	for _, group := range q.GetDiskGroups() {
+		m, err := operation.Ask[v1.InviteSiteResponse](ctx, vold, &v1.InviteSiteRequest{Group: group, Site: site})
+		if err != nil {
+			return nil, RunError(err)
+		}
+		tokens[group] = m.GetToken()
+	}
+	return tokens, nil
 }
 
 func (s *globalServer) Join(
@@ -170,11 +203,18 @@ func AdmitSite(ctx context.Context, b Backend, key []byte, j *sitespb.Join, now 
 func (s *globalServer) Remove(
 	ctx context.Context, req *connect.Request[v1.RemoveClusterRequest],
 ) (*connect.Response[v1.RemoveClusterResponse], error) {
+	l, err := s.look(ctx)
+	if err != nil {
+		return nil, err
+	}
+	site := l.site(req.Msg.GetName())
 	remove := &statepb.ChangeSites_Remove{Remove: req.Msg.GetName()}
 	if err := s.submit(ctx, sitesCommand(&statepb.ChangeSites{What: remove})); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&v1.RemoveClusterResponse{}), nil
+	resp := &v1.RemoveClusterResponse{}
+	resp.Pairings, resp.Incomplete = s.pairingsWith(ctx, site)
+	return connect.NewResponse(resp), nil
 }
 
 func (s *globalServer) SetAddresses(
@@ -232,7 +272,7 @@ func (d *door) passOn(w http.ResponseWriter, r *http.Request, caller Caller) {
 			})
 	}
 	if handler == nil {
-		refuse(fail(CodeNotFound, "holdfast site list shows all", "there is no other site %q", printable(site)))
+		refuse(fail(CodeNotFound, "holdfast site list shows all", "there is no other site %q", echoed(site)))
 		return
 	}
 	r = r.Clone(r.Context())

@@ -14,7 +14,7 @@ func stoppedText(node string) string { return node + " has stopped it: no quorum
 
 // hasStopped says whether this node has ended a resource that the state has online here.
 func (l *look) hasStopped(r *v1.Resource, node string, st *v1.ResourceStatus) bool {
-	return l.stoppedHere(node) && l.counts(r) && online(st)
+	return l.facts().StoppedHere(node) && l.counts(r) && online(st)
 }
 
 // seenOn is the status of a resource on a node, as far as this node can tell.

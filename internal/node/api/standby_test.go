@@ -6,6 +6,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // A user's uid must be the same on all nodes only if the group takes its files along.
@@ -29,8 +30,8 @@ func TestStandbyWithAnotherUID(t *testing.T) {
 			"n2": on(v1.Want_WANT_OFFLINE, c.standby),
 		}}}
 		got := ""
-		for _, f := range (&look{State: s, local: &Local{}}).judgeStandbys() {
-			got += f.text
+		for _, f := range (&look{State: s, local: &Local{}}).found("standby-unready") {
+			got += f
 		}
 		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%+v: %q", c, got)
@@ -46,12 +47,13 @@ func TestStandbyBeforeItsFirstDrill(t *testing.T) {
 	}{"unprobed": {false, false, 1}, "undrilled": {true, true, 1}, "ready": {true, false, 0}} {
 		s := clusterOf(2)
 		s.NodeStatus = map[string]*statepb.NodeStatus{"n2": {Phase: statepb.NodePhase_NODE_PHASE_RUNNING}}
-		s.Groups = map[string]*v1.Group{"shop": {Name: "shop", Resources: []*v1.Resource{{Name: "db"}}}}
+		s.Groups = map[string]*v1.Group{"shop": {Name: "shop", SystemList: []string{"n1", "n2"},
+			Resources: []*v1.Resource{{Name: "db"}}}}
 		s.GroupStatus = map[string]*statepb.GroupStatus{"shop": {Nodes: map[string]*statepb.GroupOnNode{
 			"n1": {Want: v1.Want_WANT_ONLINE},
 			"n2": {Probed: c.probed, Resources: map[string]*v1.ResourceStatus{"db": {Undrilled: c.undrilled}}},
 		}}}
-		if found := (&look{State: s, local: &Local{}}).judgeUndrilled(); len(found) != c.findings {
+		if found := (&look{State: s, local: &Local{}}).found("standby-unknown"); len(found) != c.findings {
 			t.Errorf("%s: %v", name, found)
 		}
 	}
@@ -65,13 +67,23 @@ func TestStandbyWithoutSpace(t *testing.T) {
 		"n1": {Want: v1.Want_WANT_ONLINE}, "n2": {Probed: true},
 	}}}
 	l := &look{State: s, local: &Local{}}
-	l.local.Conditions = []Condition{{Code: DiskFull, Node: "n2", Message: "n2: /run/holdfast is full"}}
+	l.local.Conditions = []Condition{{Code: health.DiskFull, Node: "n2", Message: "n2: /run/holdfast is full"}}
 	const want = "n2 is not ready for shop: /run/holdfast is full"
-	if found := l.judgeStandbys(); len(found) != 1 || found[0].text != want {
+	if found := l.found("standby-unready"); len(found) != 1 || found[0] != want {
 		t.Errorf("status: %v", found)
 	}
-	move := []*v1.SimulatedGroup{{Group: "shop", Before: "n1", After: "n2"}}
-	if doubts := l.doubts(move, true); len(doubts) != 1 || doubts[0] != want {
+	move := []*v1.SimulatedGroup{{Group: "shop", Before: "n1", NodesAfter: []string{"n2"}}}
+	if doubts := l.facts().Doubts(move, true); len(doubts) != 1 || doubts[0] != want {
 		t.Errorf("dry run: %v", doubts)
 	}
+}
+
+// found returns the conditions whose codes begin so.
+func (l *look) found(code string) (briefs []string) {
+	for _, c := range l.status().GetConditions() {
+		if strings.HasPrefix(c.GetCode(), code) {
+			briefs = append(briefs, c.GetBrief())
+		}
+	}
+	return briefs
 }

@@ -78,6 +78,9 @@ func (s *operationServer) List(ctx context.Context, req *connect.Request[v1.List
 		return nil, err
 	}
 	resp := &v1.ListOperationsResponse{Source: l.source()}
+	if req.Msg.GetEveryKind() {
+		resp.Runs, resp.Gaps = runServer{s.server}.list(ctx, l, req.Msg.GetAll())
+	}
 	for _, op := range l.GetOperations() {
 		if req.Msg.GetAll() || op.GetState() == v1.OperationState_OPERATION_STATE_RUNNING {
 			resp.Operations = append(resp.Operations, op)
@@ -109,7 +112,7 @@ func (s *operationServer) Watch(ctx context.Context, req *connect.Request[v1.Wat
 		done := op.GetState() != v1.OperationState_OPERATION_STATE_RUNNING
 		if done {
 			msg.Progress = op.GetMessage()
-		} else if why := l.notSeeded(); why != "" && l.quorum() {
+		} else if why := l.facts().NotSeeded(); why != "" && l.quorum() {
 			msg.Progress = why
 		}
 		if proto.Equal(msg, last) {

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // This file sums up the applied state: what is of each node, group and resource.
@@ -24,15 +25,6 @@ func sortedValues[V any](m map[string]V) []V {
 		out = append(out, m[k])
 	}
 	return out
-}
-
-func (l *look) peer(node string) *guardpb.PeerState {
-	for _, p := range l.local.Peers.GetPeers() {
-		if p.GetNode() == node {
-			return p
-		}
-	}
-	return nil
 }
 
 // linkState of guard and of the API have the same numbers; a test holds that.
@@ -51,7 +43,8 @@ func (l *look) nodeInfo(n *v1.Node) *v1.NodeInfo {
 	} else if m := l.GetLearners()[name]; m != nil {
 		info.RaftId, info.GuardIncarnation = m.GetRaftId(), m.GetGuardIncarnation()
 	}
-	if f := st.GetFence(); f != nil && !detachedNode(info) { // of a detached one nobody expects that it has stopped
+	// Nobody expects that a detached node has stopped.
+	if f := st.GetFence(); f != nil && !health.DetachedNode(info) {
 		info.WaitingForProof = "its groups are not started elsewhere before it is proven that it has stopped: its guard says so, or " +
 			protoyaml.Duration(f.GetWait().AsDuration()) + " have passed since its eviction"
 		if wait := state.Unproven(l.State, name); len(wait) > 0 {
@@ -61,7 +54,7 @@ func (l *look) nodeInfo(n *v1.Node) *v1.NodeInfo {
 	for range n.GetLinks() {
 		info.LinkStates = append(info.LinkStates, v1.LinkState_LINK_STATE_UNSPECIFIED)
 	}
-	if p := l.peer(name); p != nil {
+	if p := l.facts().Peer(name); p != nil {
 		info.LinkState, info.EngineDown, info.Suspected = linkState(p.GetState()), p.GetEngineDown(), p.GetSuspected()
 		for i, s := range p.GetLinks() {
 			if i < len(info.LinkStates) {
@@ -76,7 +69,8 @@ func (l *look) nodeInfo(n *v1.Node) *v1.NodeInfo {
 		}
 	}
 	for _, g := range sortedValues(l.GetGroups()) {
-		if on := l.GetGroupStatus()[g.GetName()].GetNodes()[name]; on != nil && (active(l.stateOn(g, name)) || on.GetDetached()) {
+		on := l.GetGroupStatus()[g.GetName()].GetNodes()[name]
+		if on != nil && (health.Active(l.stateOn(g, name)) || on.GetDetached()) {
 			info.Groups = append(info.Groups, g.GetName())
 		}
 	}
@@ -88,15 +82,6 @@ func (l *look) nodeInfos() (out []*v1.NodeInfo) {
 		out = append(out, l.nodeInfo(n))
 	}
 	return out
-}
-
-// active says that something of a group runs, or is about to.
-func active(s v1.GroupState) bool {
-	switch s {
-	case v1.GroupState_GROUP_STATE_ONLINE, v1.GroupState_GROUP_STATE_PARTIAL, v1.GroupState_GROUP_STATE_STARTING, v1.GroupState_GROUP_STATE_STOPPING:
-		return true
-	}
-	return false
 }
 
 func (l *look) operations(r *v1.Resource) v1.Operations {
@@ -159,7 +144,7 @@ func (l *look) countOn(g *v1.Group, node string) *v1.GroupOnNodeInfo {
 	underWay := false // a start has begun, so something may run that is not online yet
 	for _, r := range g.GetResources() {
 		st := on.GetResources()[r.GetName()]
-		if problem := problemOf(st); problem != "" && state.Enabled(r) {
+		if problem := health.ProblemOf(st); problem != "" && state.Enabled(r) {
 			problems = append(problems, r.GetName()+" "+problem)
 		}
 		if !l.counts(r) {
@@ -201,14 +186,14 @@ func (l *look) countOn(g *v1.Group, node string) *v1.GroupOnNodeInfo {
 		return info
 	}
 	info.State = groupState(on, info, starting, len(problems) > 0)
-	if underWay && info.State == v1.GroupState_GROUP_STATE_OFFLINE && !l.stoppedHere(node) {
+	if underWay && info.State == v1.GroupState_GROUP_STATE_OFFLINE && !l.facts().StoppedHere(node) {
 		info.State = v1.GroupState_GROUP_STATE_STARTING
 		if on.GetWant() == v1.Want_WANT_OFFLINE {
 			info.State = v1.GroupState_GROUP_STATE_STOPPING
 			info.Message = cmp.Or(info.Message, "a start that has begun must end first")
 		}
 	}
-	if info.Online > 0 && l.stoppedHere(node) {
+	if info.Online > 0 && l.facts().StoppedHere(node) {
 		info.State, info.Online, info.Message = v1.GroupState_GROUP_STATE_OFFLINE, 0, stoppedText(node)
 	}
 	return info
@@ -218,9 +203,6 @@ func beingStarted(st *v1.ResourceStatus) bool {
 	return st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_ONLINE ||
 		st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_RESTARTING
 }
-
-// stoppedHere: the node that is asked has stopped everything, which the state can't know without a quorum.
-func (l *look) stoppedHere(node string) bool { return l.local.Lease.Stopped && node == l.local.Node }
 
 // detachedText says what there is to say of a group where it is detached.
 func detachedText(node string) string {
@@ -247,37 +229,6 @@ func groupState(on *statepb.GroupOnNode, info *v1.GroupOnNodeInfo, starting, tro
 	return v1.GroupState_GROUP_STATE_OFFLINE
 }
 
-// problemOf a resource in words, "" if there is none.
-func problemOf(st *v1.ResourceStatus) string {
-	why := ""
-	if st.GetMessage() != "" {
-		why = ": " + st.GetMessage()
-	}
-	switch {
-	case st.GetAdminWait() != 0:
-		return adminWait(st.GetAdminWait()) + ", and waits for an administrator" + why
-	case st.GetUnableToOffline():
-		return "can't be taken offline" + why
-	case st.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED:
-		return "faulted" + why
-	case failing(st):
-		return "has failed, and is being cleaned" + why
-	case st.GetMonitorTimedOut():
-		return "does not answer its monitor" + why
-	case st.GetMonitorUnsure():
-		return "may be online or not" + why
-	case st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE && st.GetConfidence() > 0 && st.GetConfidence() < 100:
-		return cmp.Or(st.GetMessage(), fmt.Sprintf("online with a confidence of %d%%", st.GetConfidence()))
-	}
-	return ""
-}
-
-// failing: the resource counts as online until its clean has ended, so that it starts nowhere else. It serves nobody.
-func failing(st *v1.ResourceStatus) bool {
-	return st.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE &&
-		st.GetActivity() == v1.ResourceActivity_RESOURCE_ACTIVITY_CLEAN
-}
-
 // placesOf a group: its system list, then other nodes that know something of it.
 func (l *look) placesOf(g *v1.Group) []string {
 	places := slices.Clone(g.GetSystemList())
@@ -287,15 +238,6 @@ func (l *look) placesOf(g *v1.Group) []string {
 		}
 	}
 	return places
-}
-
-// held names the resources of a group that an administrator keeps offline on the node where the group runs; "": none.
-func (l *look) held(group, node string) string {
-	on := l.GetGroupStatus()[group].GetNodes()[node]
-	if on.GetWant() != v1.Want_WANT_ONLINE {
-		return ""
-	}
-	return strings.Join(on.GetHeldResources(), ", ")
 }
 
 func rank(s v1.GroupState) int {
@@ -330,7 +272,7 @@ func (l *look) failed() (out []*v1.FailedResource) {
 		for _, r := range g.GetResources() {
 			for _, n := range l.placesOf(g) {
 				st := l.GetGroupStatus()[g.GetName()].GetNodes()[n].GetResources()[r.GetName()]
-				if problemOf(st) != "" && state.Enabled(r) {
+				if health.ProblemOf(st) != "" && state.Enabled(r) {
 					out = append(out, &v1.FailedResource{Group: g.GetName(), Resource: r.GetName(), Type: r.GetType(),
 						Node: n, Status: seen(st)})
 				}
@@ -393,4 +335,12 @@ func (l *look) busy(g *v1.Group, node string) (out []string) {
 		}
 	}
 	return out
+}
+
+// atMost so many names, and how many there are beside them.
+func atMost(names []string, most int) string {
+	if len(names) > most {
+		return strings.Join(names[:most], ", ") + fmt.Sprintf(" and %d more", len(names)-most)
+	}
+	return strings.Join(names, ", ")
 }

@@ -22,12 +22,12 @@ func TestResourceInItsCleanIsNotHealthy(t *testing.T) {
 		},
 	}}
 	l := &look{State: s, local: &Local{Lease: Lease{Held: true}}}
-	if found := l.judgeGroups(l.groupInfos()); len(found) > 0 {
+	if found := l.found("group-"); len(found) > 0 {
 		t.Fatalf("all is well, but: %v", found)
 	}
 	status.Activity = v1.ResourceActivity_RESOURCE_ACTIVITY_CLEAN
-	found := l.judgeGroups(l.groupInfos())
-	if len(found) != 1 || !strings.Contains(found[0].text, "has failed, and is being cleaned") {
+	found := l.found("group-")
+	if len(found) != 1 || !strings.Contains(found[0], "has failed, and is being cleaned") {
 		t.Errorf("during the clean: %v", found)
 	}
 }

@@ -12,42 +12,10 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // This file says in words which failures a cluster survives.
-
-// tolerance of a view whose members are all there.
-type tolerance struct {
-	// atOnce is how many members may fail at the same moment.
-	atOnce int
-	// inTurn is how many may fail one after another, each after the others have gone on.
-	inTurn int
-	// votes: the coordination points have a vote now; usable: enough of them answer.
-	votes, usable bool
-}
-
-// tolerates says what a view of so many members survives, with so many
-// coordination points of which some can be reached.
-func tolerates(members, points, reachable int) tolerance {
-	t := tolerance{votes: points > 0 && members > 0 && members%2 == 0, usable: points > 0 && reachable >= state.Majority(points)}
-	if members == 0 {
-		return t
-	}
-	voters, here := members, members
-	if t.votes {
-		voters++
-		if t.usable {
-			here++
-		}
-	}
-	t.atOnce = min(here-state.Majority(voters), members-1)
-	// Healthy members alone are always a majority; only the last two need the points.
-	t.inTurn = max(members-2, 0)
-	if t.usable {
-		t.inTurn = members - 1
-	}
-	return t
-}
 
 // Survives says in words which failures the cluster survives at present:
 // reachable are the names of coordination points that answer, live the members
@@ -74,14 +42,15 @@ func Survives(s *statepb.State, reachable, live []string) []string {
 	}
 	var lines []string
 	if len(silent) > 0 {
-		all := tolerates(len(v.members)+len(silent), v.points(), len(v.here))
-		left := all.atOnce - len(silent)
+		all := health.Tolerates(len(v.members)+len(silent), v.points(), len(v.here))
+		left := all.AtOnce - len(silent)
 		if len(v.members) == 0 {
 			return []string{fmt.Sprintf("Nothing can be decided here: this node is not a member, and does not hear %s.",
 				human.List(silent))}
 		}
 		if left < 0 {
-			return []string{fmt.Sprintf("Nothing can be decided at present: of %s %s %s silent, and %s not enough. What runs here stops, or has stopped.",
+			return []string{fmt.Sprintf("Nothing can be decided at present: of %s %s %s silent, and %s not enough. "+
+				"What runs here stops, or has stopped.",
 				human.Count(len(v.members)+len(silent), "member"), human.List(silent), plural(silent, "is", "are"),
 				v.rest(all))}
 		}
@@ -90,7 +59,8 @@ func Survives(s *statepb.State, reachable, live []string) []string {
 			before = nodes(left) + " more may fail"
 		}
 		lines = append(lines, fmt.Sprintf("%s %s until %s evicted; before that %s, and after it:", human.List(silent),
-			plural(silent, "is silent and counts", "are silent and count"), plural(silent, "it is", "they are"), before))
+			plural(silent, "is silent and counts", "are silent and count"), plural(silent, "it is", "they are"),
+			before))
 	}
 	lines = append(lines, v.nodesLine())
 	for _, more := range []string{v.pointsLine(), v.splitLine()} {
@@ -110,15 +80,17 @@ type outlook struct {
 
 func (v *outlook) points() int { return len(v.here) + len(v.away) }
 
-func (v *outlook) tolerance() tolerance { return tolerates(len(v.members), v.points(), len(v.here)) }
+func (v *outlook) tolerance() health.Tolerance {
+	return health.Tolerates(len(v.members), v.points(), len(v.here))
+}
 
 // rest of a cluster without a quorum.
-func (v *outlook) rest(t tolerance) string {
+func (v *outlook) rest(t health.Tolerance) string {
 	what := human.List(v.members)
 	switch {
-	case t.votes && t.usable:
+	case t.Votes && t.Usable:
 		return what + " with the coordination points " + plural(v.members, "is", "are")
-	case t.votes:
+	case t.Votes:
 		return what + " without the coordination points " + plural(v.members, "is", "are")
 	}
 	return what + " " + plural(v.members, "is", "are")
@@ -133,19 +105,22 @@ func (v *outlook) nodesLine() string {
 	case n == 1:
 		return fmt.Sprintf("No failure: %s is the only node that is in the cluster.", v.members[0])
 	case n == 2 && v.points() == 0:
-		return "No node: the survivor can't tell a dead node from a cut network, and stops its groups. Add a coordination point (holdfast quorum add)."
-	case n == 2 && !t.usable:
-		return fmt.Sprintf("No failure of a node at present: %s can't be reached. Repair %s, or put another in place (holdfast quorum replace).", v.awayPoints(), plural(v.away, "it", "them"))
+		return "No node: the survivor can't tell a dead node from a cut network, and stops its groups. Add a " +
+			"coordination point (holdfast quorum add)."
+	case n == 2 && !t.Usable:
+		return fmt.Sprintf("No failure of a node at present: %s can't be reached. Repair %s, or put another in "+
+			"place (holdfast quorum replace).", v.awayPoints(), plural(v.away, "it", "them"))
 	case n == 2 && v.points() == 1:
 		return fmt.Sprintf("Either node, or the %s, but not both at once.", v.kindOf(v.here[0]))
 	case n == 2:
 		return "Either node."
-	case t.inTurn > t.atOnce:
-		return fmt.Sprintf("%s, and any %d one after another, each once the others have gone on without the one before.", anyNodes(t.atOnce), t.inTurn)
+	case t.InTurn > t.AtOnce:
+		return fmt.Sprintf("%s, and any %d one after another, each once the others have gone on without the one "+
+			"before.", anyNodes(t.AtOnce), t.InTurn)
 	case v.points() == 0 && n == 3:
 		return "Any one node; the two that are left then survive no other without a coordination point."
 	default:
-		return anyNodes(t.atOnce) + "."
+		return anyNodes(t.AtOnce) + "."
 	}
 }
 
@@ -167,22 +142,23 @@ func nodes(n int) string {
 func (v *outlook) pointsLine() string {
 	t := v.tolerance()
 	n := len(v.members)
-	without := tolerates(n, v.points(), 0)
+	without := health.Tolerates(n, v.points(), 0)
 	less := "splits into equal halves stop both sides"
 	switch {
 	case n == 2:
 		less = "the next failure of a node stops everything"
 	case n%2 == 1:
 		less = "the last two nodes that are left then survive no other failure"
-	case without.atOnce < t.atOnce:
-		less = fmt.Sprintf("only %s may fail at once, and splits into equal halves stop both sides", nodes(without.atOnce))
+	case without.AtOnce < t.AtOnce:
+		less = fmt.Sprintf("only %s may fail at once, and splits into equal halves stop both sides",
+			nodes(without.AtOnce))
 	}
 	switch {
 	case v.points() == 0 || n < 2:
 		return ""
-	case !t.usable && n == 2:
+	case !t.Usable && n == 2:
 		return "Nothing stops as long as both nodes see each other."
-	case !t.usable:
+	case !t.Usable:
 		return fmt.Sprintf("Nothing stops because of %s, but without a majority of the points %s. Repair %s, or put "+
 			"another in place (holdfast quorum replace).",
 			v.awayPoints(), less, plural(v.away, "it", "them"))
@@ -191,7 +167,8 @@ func (v *outlook) pointsLine() string {
 	case v.points() == 1:
 		return fmt.Sprintf("The %s may fail too: nothing stops then, but %s.", v.kindOf(v.here[0]), less)
 	case len(v.away) > 0:
-		return fmt.Sprintf("No other coordination point: %s can't be reached. Without another one nothing stops, but %s.", v.awayPoints(), less)
+		return fmt.Sprintf("No other coordination point: %s can't be reached. Without another one nothing stops, "+
+			"but %s.", v.awayPoints(), less)
 	case n == 2:
 		return fmt.Sprintf("Any one of the points %s, at the same time as a node too. Without two of them nothing "+
 			"stops, but %s.", human.List(v.here), less)
@@ -214,11 +191,11 @@ func (v *outlook) splitLine() string {
 		return ""
 	case n%2 == 1:
 		return fmt.Sprintf("A split, as long as %d nodes see each other.", state.Majority(n))
-	case n == 2 && t.usable:
+	case n == 2 && t.Usable:
 		return "A split between the two: " + half + "."
 	case n == 2:
 		return "A split stops both nodes."
-	case t.usable:
+	case t.Usable:
 		return fmt.Sprintf("A split, as long as %d nodes see each other; in an even split %s.", n/2+1, half)
 	default:
 		return fmt.Sprintf("A split, as long as %d nodes see each other; an even split stops both sides.", n/2+1)
@@ -256,7 +233,9 @@ func preferredWords(s *statepb.State) string {
 	var text string
 	switch rule(c) {
 	case v1.PreferredFencing_PREFERRED_FENCING_NODE_WEIGHT:
-		text = "the side with the greater sum of weights (" + nodeWords(s, func(n *v1.Node) string { return fmt.Sprint(weight(n)) }) + ")"
+		text = "the side with the greater sum of weights (" + nodeWords(s, func(n *v1.Node) string {
+			return fmt.Sprint(weight(n))
+		}) + ")"
 	case v1.PreferredFencing_PREFERRED_FENCING_GROUP_PRIORITY:
 		text = "the side on which the groups with the greater sum of priorities run"
 	case v1.PreferredFencing_PREFERRED_FENCING_SITE:
@@ -268,10 +247,12 @@ func preferredWords(s *statepb.State) string {
 		}
 		text = fmt.Sprintf("the side with more nodes of site %s (%s)", c.GetPreferredSite(), human.List(at))
 	default:
-		text = "none: in an even split the side goes on that reaches the coordination points first, which is mostly the leader's"
+		text = "none: in an even split the side goes on that reaches the coordination points first, which is mostly " +
+			"the leader's"
 	}
 	if rule(c) != v1.PreferredFencing_PREFERRED_FENCING_NONE {
-		text = fmt.Sprintf("in an even split %s goes on; the other waits %s before it asks the coordination points, and goes on if they are still free then",
+		text = fmt.Sprintf("in an even split %s goes on; the other waits %s before it asks the coordination points, "+
+			"and goes on if they are still free then",
 			text, protoyaml.Duration(preferredDelay(c)))
 	}
 	if len(s.GetWitness().GetPoints()) == 0 {

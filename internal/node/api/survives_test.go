@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/human"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // cluster of so many members with points: "arb1" is an arbiter, "disk1" a lock disk.
@@ -97,7 +98,7 @@ func TestToleratesAsCounted(t *testing.T) {
 	for members := 1; members <= 9; members++ {
 		for _, points := range []int{0, 1, 3} {
 			for reachable := range points + 1 {
-				got := tolerates(members, points, reachable)
+				got := health.Tolerates(members, points, reachable)
 				atOnce := 0
 				for lost := 1; lost < members; lost++ {
 					if quorum(members, members-lost, points, reachable) {
@@ -109,8 +110,9 @@ func TestToleratesAsCounted(t *testing.T) {
 				for left > 1 && quorum(left, left-1, points, reachable) && quorum(left-1, left-1, points, reachable) {
 					inTurn, left = inTurn+1, left-1
 				}
-				if got.atOnce != atOnce || got.inTurn != inTurn {
-					t.Errorf("%d members, %d of %d points: %d at once and %d in turn; counted: %d and %d", members, reachable, points, got.atOnce, got.inTurn, atOnce, inTurn)
+				if got.AtOnce != atOnce || got.InTurn != inTurn {
+					t.Errorf("%d members, %d of %d points: %d at once and %d in turn; counted: %d and %d",
+						members, reachable, points, got.AtOnce, got.InTurn, atOnce, inTurn)
 				}
 			}
 		}

@@ -104,9 +104,8 @@ func (s *userServer) Certificate(ctx context.Context, req *connect.Request[v1.Us
 	if err != nil {
 		return nil, fail(CodeBadRequest, "", "the public key can't be read: %v", err)
 	}
-	audit, _ := ctx.Value(auditKey{}).(*statepb.Audit)
 	note := &v1.Event{Severity: v1.Severity_SEVERITY_INFORMATION, Code: "user.certificate", Message: "a certificate is issued for user " + name}
-	if audit == nil {
+	if callOf(ctx) == nil {
 		return nil, fail(CodeInternal, "", "nobody has asked for this certificate")
 	}
 	cert, authorities, err := s.b.Sign(ctx, name, l.GetCertificates()[state.ClientCertificateOf(name)], public)

@@ -72,7 +72,8 @@ func (s *statusServer) film(ctx context.Context, last *frame) {
 		if l, err = s.look(ctx); err != nil {
 			break
 		}
-		f := &frame{state: l.State, status: secret.Hide(l.status()), atRisk: l.atRisk(), passed: make(chan struct{})}
+		f := &frame{state: l.State, status: secret.Hide(l.status()), atRisk: l.facts().AtRisk(),
+			passed: make(chan struct{})}
 		before := groupsByName(last.status)
 		for i, g := range f.status.Groups {
 			if old := before[g.Name]; proto.Equal(old, g) {
@@ -120,7 +121,8 @@ func (f *frame) since(older *v1.StatusResponse) *v1.WatchStatusResponse {
 		AtRisk:        f.atRisk,
 		Status: &v1.StatusResponse{Source: st.Source, Cluster: st.Cluster, Epoch: st.Epoch, Health: st.Health,
 			ConfigRevision: st.ConfigRevision, Verdict: st.Verdict, Nodes: st.Nodes, Failed: st.Failed,
-			Conditions: st.Conditions, Operations: st.Operations, Sites: st.Sites, GlobalGroups: st.GlobalGroups},
+			Conditions: st.Conditions, Operations: st.Operations, Sites: st.Sites, GlobalGroups: st.GlobalGroups,
+			Notes: st.Notes},
 	}
 	for _, g := range st.Groups {
 		if before[g.Name] != g {

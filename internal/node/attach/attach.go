@@ -290,6 +290,17 @@ func Attached(i keeper.Item) *keeperpb.BlockDevice {
 // caller has locked all disks of the volume, so that no write of the former iod is
 // on its way any more.
 func (m *Manager) Resume(ctx context.Context, i keeper.Item, device block.Device) (*Device, error) {
+	d, err := m.resume(ctx, i, device)
+	if d == nil || err != nil {
+		return d, err
+	}
+	if size, err := blockdev.Size(blockdev.Number(d.kept.Device)); err == nil && size < device.Info().Size {
+		return d, d.Resize(ctx, device) // the former iod has ended while the volume grew
+	}
+	return d, nil
+}
+
+func (m *Manager) resume(ctx context.Context, i keeper.Item, device block.Device) (*Device, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	d := &Device{manager: m, Why: "it was before", kept: Attached(i)}
@@ -362,7 +373,7 @@ func (d *Device) Resize(ctx context.Context, device block.Device) error {
 		return errors.Join(cerr, err)
 	}
 	if d.session != nil {
-		_, err = d.manager.help(ctx, d.mounted.Root, "resize", d.kept.Device, d.kept.File)
+		_, err = d.manager.help(ctx, -1, "resize", d.kept.Device, d.kept.File)
 	} else {
 		_, err = d.manager.help(ctx, -1, "resize-nbd", d.kept.Device, d.kept.File, fmt.Sprint(device.Info().Size))
 	}

@@ -425,13 +425,7 @@ func TestDatabase(t *testing.T) {
 	run(t, "umount", dir)
 	run(t, "fsck.ext4", "-fp", n.device)
 
-	if err := os.Truncate(filepath.Join(n.dir, "disk"), 96<<20); err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.Kill(n.iod, unix.SIGHUP); err != nil {
-		t.Fatal(err)
-	}
-	n.hear()
+	n.grow(96 << 20)
 	run(t, "resize2fs", n.device)
 	run(t, "mount", n.device, dir)
 	if got := strings.TrimSpace(run(t, "sqlite3", database, "PRAGMA integrity_check; SELECT count(*) FROM t")); got != fmt.Sprintf("ok\n%d", commits) {
@@ -456,8 +450,17 @@ func TestDatabase(t *testing.T) {
 		}
 	}
 	run(t, "umount", dir)
-	if n.loop().Exists() {
-		t.Errorf("%s is left after its last user", n.device)
+	awaitGone(t, n.loop())
+}
+
+// awaitGone waits for a device that goes with its last user. That may be any daemon or test of this machine: they open
+// it for a moment when they look for leftovers.
+func awaitGone(t *testing.T, l blockdev.Loop) {
+	t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); l.Exists(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			testkit.TimedOut(t, "%s is left after its last user", l.Device)
+		}
 	}
 }
 
@@ -480,12 +483,7 @@ func TestBothDie(t *testing.T) {
 		t.Errorf("the new device is %s, after %s that is still mounted", n.device, old.Device)
 	}
 	run(t, "umount", dir)
-	// The new daemon looks for leftovers in the background. If it has the device open now, it is the last user.
-	for deadline := time.Now().Add(30 * time.Second); old.Exists(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			testkit.TimedOut(t, "%s is left after its last user", old.Device)
-		}
-	}
+	awaitGone(t, old)
 	run(t, "fsck.ext4", "-fp", n.device)
 	run(t, "mount", n.device, dir)
 	run(t, "umount", dir)

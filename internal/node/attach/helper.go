@@ -104,11 +104,6 @@ func help(args []string, out io.Writer) (string, error) {
 		}
 		return "", f.Close()
 	case "resize":
-		// Older kernels take the size that they last heard of.
-		if f, err := fuse.OpenFile(rootFD, state(l.Backing), unix.O_RDONLY); err == nil {
-			_, _ = f.Stat()
-			f.Close()
-		}
 		return l.Device, l.Resize()
 	case "remove":
 		lock, err := lockFile(l.Backing)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
 	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
@@ -103,8 +104,9 @@ func (d *Device) serveNBD(socket int) error {
 // reconnect a device whose socket the kernel has given up: A6. Some kernels do that when a signal interrupts a send,
 // or when SELinux refuses one. Requests wait meanwhile.
 func (d *Device) reconnect() {
-	for pause := reconnectFirst; ; pause = min(2*pause, reconnectMost) {
-		time.Sleep(pause)
+	pauses := backoff.Doubling(reconnectFirst, reconnectMost)
+	for {
+		time.Sleep(pauses.Next())
 		d.released()
 		err := d.reconnectOnce()
 		if err == nil {

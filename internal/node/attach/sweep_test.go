@@ -50,7 +50,5 @@ func TestSweepFromElsewhere(t *testing.T) {
 		}
 	}
 	sweep()
-	if n.loop().Exists() {
-		t.Error("the device of a dead iod is still there")
-	}
+	awaitGone(t, n.loop())
 }

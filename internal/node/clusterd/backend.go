@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -115,6 +116,8 @@ func (n *node) localView() *api.Local {
 	l.Points = n.pointStatus()
 	l.FenceFaults = n.fencing.faults
 	l.Conditions = n.conditions()
+	l.Stranded = n.inspection.stranded
+	l.Storage = maps.Clone(n.inspection.storage)
 	return l
 }
 
@@ -126,9 +129,6 @@ func (n *node) conditions() []api.Condition {
 	}
 	for _, c := range told {
 		cs = append(cs, api.Condition{Code: c.GetCode(), Warning: c.GetWarning(), Message: c.GetMessage()})
-	}
-	if n.guard.link == nil {
-		cs = append(cs, api.Condition{Code: "no-guard", Warning: true, Message: "guard is not connected: this node has no lease"})
 	}
 	cs = append(cs, n.takingConditions()...)
 	if n.listenFault != "" {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/timers"
@@ -122,7 +123,7 @@ func (n *node) connectGuard() {
 			case <-n.done:
 				return
 			}
-			retry = min(2*retry, guardRetryMax)
+			retry = backoff.Longer(retry, guardRetryMin, guardRetryMax)
 			continue
 		}
 		retry = guardRetryMin
@@ -294,12 +295,18 @@ func (n *node) protect(group string, asked bool) {
 	// A copy, as the state goes on changing.
 	cfg = state.WithStarted(cfg, n.engine.State().GetGroupStatus()[group].GetNodes()[n.id.Node].GetResources())
 	n.groups[group] = cfg
-	types := n.takesDown(cfg)
+	types, revision := n.takesDown(cfg), n.engine.State().GetConfigRevision()
 	// It looks through processes: not in the loop.
 	n.background(func() {
 		p, err := n.host.Protect(cfg, types)
 		idle := err == nil && n.host.Idle(p)
-		n.post(func() { n.protectFound(group, p, idle, err, asked) })
+		n.post(func() {
+			if n.engine != nil && n.ending == "" && n.engine.State().GetConfigRevision() != revision {
+				n.protect(group, asked) // this answer might overtake a newer one
+				return
+			}
+			n.protectFound(group, p, idle, err, asked)
+		})
 	})
 }
 

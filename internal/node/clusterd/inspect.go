@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
@@ -21,6 +22,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // A node inspects its disk and its ports, so that status can name why a node is silent.
@@ -42,6 +44,8 @@ const (
 type inspection struct {
 	// troubles by node and code. Those of a peer outlast its connection: they say why it has gone.
 	troubles  map[string]map[string]string
+	storage   map[string][]*v1.RawCondition
+	stranded  health.Stranded
 	connected map[string]bool
 	blocked   []api.Condition
 	syncs     []time.Duration
@@ -82,7 +86,7 @@ func (n *node) inspect() {
 			n.copies.otherMachine.Store(otherMachine && n.copies.newcomer.Load())
 			n.commitMoves()
 			n.inspection.blocked = blocked
-			n.setTrouble(api.DiskFull, space)
+			n.setTrouble(health.DiskFull, space)
 			n.setTrouble("secret-readable", readable)
 		})
 	}
@@ -124,14 +128,20 @@ func (n *node) setTrouble(code, message string) {
 		delete(own, code)
 	}
 	in.troubles[n.id.Node] = own
-	for peer, up := range in.connected {
+	n.tellTroubles()
+}
+
+func (n *node) tellTroubles() {
+	for peer, up := range n.inspection.connected {
 		n.peerConnected(peer, up)
 	}
 }
 
 func (n *node) peerConnected(peer string, up bool) {
 	if n.inspection.connected[peer] = up; up {
-		troubles := &peerpb.Troubles{Messages: n.inspection.troubles[n.id.Node]}
+		troubles := &peerpb.Troubles{
+			Messages: n.inspection.troubles[n.id.Node], Storage: n.inspection.storage[n.id.Node],
+		}
 		n.peers.Send(peer, &peerpb.Message{Body: &peerpb.Message_Troubles{Troubles: troubles}})
 	}
 }

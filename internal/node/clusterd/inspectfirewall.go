@@ -9,7 +9,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
-	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
 
@@ -40,7 +40,7 @@ func (n *node) inspectFirewall() {
 			nodes = append(nodes, node)
 		}
 		trouble := closedPorts(ctx, recipe.OpeningsOn(n.id.Node, groups, nodes))
-		n.post(func() { n.setTrouble(api.PortClosed, trouble) })
+		n.post(func() { n.setTrouble(health.PortClosed, trouble) })
 	}
 }
 

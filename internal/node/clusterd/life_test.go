@@ -16,8 +16,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1"
+	"github.com/holdfast-ha/holdfast/internal/admin/statedir"
 	"github.com/holdfast-ha/holdfast/internal/cli"
-	"github.com/holdfast-ha/holdfast/internal/cli/clustercmd"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/peer"
@@ -113,11 +113,11 @@ func TestJoinRemoveAndJoinAgain(t *testing.T) {
 		t.Error("a node with one link of two is invited")
 	}
 	token := ask(t, n1.nodes().Invite, &v1.InviteNodeRequest{Node: node}).GetToken()
-	if n, c, err := clustercmd.JoinCluster(t.Context(), token, third.state); err != nil || n != node.Name ||
+	if n, c, err := statedir.Join(t.Context(), token, third.state); err != nil || n != node.Name ||
 		c != "test" {
 		t.Fatal(n, c, err)
 	}
-	if _, _, err := clustercmd.JoinCluster(t.Context(), token, filepath.Join(t.TempDir(), "s")); err == nil ||
+	if _, _, err := statedir.Join(t.Context(), token, filepath.Join(t.TempDir(), "s")); err == nil ||
 		!strings.Contains(err.Error(), "another machine has used this token") {
 		t.Errorf("the token is good twice: %v", err)
 	}
@@ -157,19 +157,34 @@ func TestJoinRemoveAndJoinAgain(t *testing.T) {
 	old := ask(t, n1.nodes().Invite, &v1.InviteNodeRequest{Node: node})
 	ask(t, n1.nodes().Withdraw, &v1.WithdrawInvitationRequest{Id: old.GetId()})
 	again, _ := another(t, n1, "n3")
-	if _, _, err := clustercmd.JoinCluster(t.Context(), old.GetToken(), again.state); err == nil ||
+	if _, _, err := statedir.Join(t.Context(), old.GetToken(), again.state); err == nil ||
 		!strings.Contains(err.Error(), "withdrawn") {
 		t.Errorf("a withdrawn token: %v", err)
 	}
 	token = ask(t, ms["n2"].nodes().Invite, &v1.InviteNodeRequest{Node: node, Valid: durationpb.New(time.Minute)}).GetToken()
-	if _, _, err := clustercmd.JoinCluster(t.Context(), token, again.state); err != nil {
+	ms["n2"].isAskedFirst(token)
+	if _, _, err := statedir.Join(t.Context(), token, again.state); err != nil {
 		t.Fatal(err)
 	}
 	again.start()
 	n1.until("three members again", healthy(3, ""))
 	// What was done can be seen.
-	if got := events(t, n1, "audit.done"); len(got) < 4 || !strings.Contains(strings.Join(got, "\n"), "NodeService/Remove node "+node.Name) {
+	got := events(t, n1, "audit.done")
+	if len(got) < 4 || !strings.Contains(strings.Join(got, "\n"), "removed the node "+node.Name) {
 		t.Errorf("audit: %q", got)
+	}
+}
+
+// isAskedFirst by a machine with a token that it has made. The other members may not know that token yet.
+func (m *machine) isAskedFirst(token string) {
+	m.t.Helper()
+	invitation, err := peer.ParseToken(token)
+	id, failed := identity.Load(m.state)
+	if err != nil || failed != nil {
+		m.t.Fatal(err, failed)
+	}
+	if first, own := invitation.GetAddresses()[0], id.Self().GetLinks()[0].GetAddress(); first != own {
+		m.t.Errorf("a token of %s names %s first", own, first)
 	}
 }
 
@@ -197,12 +212,12 @@ func TestTokenOfAnotherClusterAndDamagedTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(t.TempDir(), "state")
-	if _, _, err := clustercmd.JoinCluster(t.Context(), token, dir); err == nil ||
+	if _, _, err := statedir.Join(t.Context(), token, dir); err == nil ||
 		!strings.Contains(err.Error(), "another authority") {
 		t.Errorf("an impostor gets the secret: %v", err)
 	}
 	for _, text := range []string{"", "x", token[:len(token)-3], token + "x", "holdfast-join-1.", "holdfast-join-1.AAAA"} {
-		if _, _, err := clustercmd.JoinCluster(t.Context(), text, dir); err == nil {
+		if _, _, err := statedir.Join(t.Context(), text, dir); err == nil {
 			t.Errorf("%q is a token", text)
 		}
 	}
@@ -385,7 +400,8 @@ func TestUsersOnSocketAndByCertificate(t *testing.T) {
 		t.Errorf("nobody is somebody: %s", out)
 	}
 	m.until("the refusals to be noted", func(*v1.StatusResponse) bool { return len(events(t, m, "audit.refused")) > 0 })
-	if got := strings.Join(events(t, m, "audit.done"), "\n"); !strings.Contains(got, "user daemon from "+m.name+": GroupService/Freeze group web") {
+	frozen := "from " + m.name + ": user daemon froze the group web"
+	if got := strings.Join(events(t, m, "audit.done"), "\n"); !strings.Contains(got, frozen) {
 		t.Errorf("audit: %s", got)
 	}
 
@@ -445,6 +461,10 @@ func TestDestroy(t *testing.T) {
 	if status := cli.Main(t.Context(), streams, append(args, "tset")); status != 2 {
 		t.Errorf("another name: status %d: %s", status, out.String())
 	}
+	n1.command("group freeze web", "frozen")
+	n1.command("cluster destroy --yes-destroy test", "no group was stopped")
+	n1.command("group unfreeze web", "web")
+	n1.abandon(&v1.StopAllGroupsRequest{})
 	if status := cli.Main(t.Context(), streams, append(args, "test")); status != 0 {
 		t.Fatalf("status %d: %s", status, out.String())
 	}
@@ -477,6 +497,9 @@ func TestNewLineage(t *testing.T) {
 		m.until("a healthy cluster", healthy(3, "web"))
 	}
 	ask(t, ms["n2"].users().Set, &v1.SetUserRequest{User: &v1.User{Name: "alice", Role: v1.Role_ROLE_GUEST}})
+	ms["n1"].until("the user, whom n2 and n3 may have committed alone", func(*v1.StatusResponse) bool {
+		return len(ask(t, ms["n1"].users().List, &v1.ListUsersRequest{}).GetUsers()) == 1
+	})
 	for _, m := range ms {
 		_ = m.guard.Process.Kill()
 		for _, pid := range append(m.clusterd(), m.services()...) {
@@ -587,7 +610,7 @@ func (m *machine) rejoin(member *machine) {
 		m.t.Fatal(err)
 	}
 	token := ask(m.t, member.nodes().Invite, &v1.InviteNodeRequest{Node: &v1.Node{Name: m.name}}).GetToken()
-	if _, _, err := clustercmd.JoinCluster(m.t.Context(), token, m.state); err != nil {
+	if _, _, err := statedir.Join(m.t.Context(), token, m.state); err != nil {
 		m.t.Fatal(err)
 	}
 	if err := os.RemoveAll(m.run); err != nil { // as after a reboot

@@ -5,7 +5,6 @@ package clusterd
 import (
 	"net/http"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -29,9 +28,8 @@ type machines struct {
 }
 
 func (n *node) newMachine(agents *host.Host) *machines {
-	// By this name the program is the running one, also after an upgrade.
 	return &machines{own: nodemachine.New(nodemachine.Options{State: (&backend{n}).State, Host: agents,
-		Program: "/proc/self/exe", Socket: filepath.Join(n.o.RunDir, APISocket), Log: os.Stderr})}
+		Runs: (&backend{n}).Runs, Log: os.Stderr})}
 }
 
 func (b *backend) Machine() apiserver.MachineServiceHandler { return b.n.machine.own }
@@ -51,3 +49,6 @@ func (b *backend) ClientOf(st *statepb.State, name string) (*http.Client, error)
 	time.AfterFunc(keepNodeClient, func() { others.CompareAndDelete(name, client) })
 	return client, nil
 }
+
+// RunDir implements [api.ContentBackend].
+func (b *backend) RunDir() string { return b.n.o.RunDir }

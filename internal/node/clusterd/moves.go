@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/link"
@@ -92,6 +93,6 @@ func (n *node) commitMoves() {
 		cfg.Nodes[i] = n.moves.Apply(one)
 	}
 	change := &statepb.Configure{BaseRevision: s.GetConfigRevision(), Configuration: cfg}
-	by := &statepb.Audit{Who: "an administrator", From: n.id.Node, Procedure: "ClusterService/Readdress"}
+	by := api.Recorded(audit.Describe("an administrator", n.id.Node, "ClusterService/Readdress", nil))
 	n.propose(&statepb.Command{Change: &statepb.Command_Configure{Configure: change}, Audit: by})
 }

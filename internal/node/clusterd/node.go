@@ -24,6 +24,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/console"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
+	"github.com/holdfast-ha/holdfast/internal/node/operation/runhost"
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
 )
 
@@ -74,6 +75,7 @@ type (
 type node struct {
 	console *console.Console
 	machine *machines
+	runs    *runhost.Host
 	// browsers may connect to the API's port.
 	browsers atomic.Bool
 	// keyGeneration changes with the heartbeat key.
@@ -153,7 +155,8 @@ func newNode(o Options, id *identity.Identity) *node {
 	n.dial = func() (guardConn, error) { return guardclient.Dial(o.RunDir) }
 	n.leaseOf = (&guardclient.Lease{RunDir: o.RunDir}).Until
 	n.stopAll = stopAll(o.Log)
-	n.inspection = inspection{troubles: map[string]map[string]string{}, connected: map[string]bool{}}
+	n.inspection = inspection{troubles: map[string]map[string]string{}, connected: map[string]bool{},
+		storage: map[string][]*v1.RawCondition{}}
 	n.sweep.wake = make(chan struct{}, 1)
 	n.life.answered = map[string]bool{}
 	n.guard.init()
@@ -192,6 +195,7 @@ func (n *node) run(ctx context.Context) error {
 		n.lifeOn()
 		n.fencingOn()
 		n.sitesOn(sites.Input{Changed: true})
+		n.runsOn()
 		n.eventsOn(true, nil)
 		n.carryOut()
 	}
@@ -324,6 +328,7 @@ func (n *node) carryOut() {
 		n.lifeOn()
 		n.fencingOn()
 		n.sitesOn(sites.Input{Changed: true})
+		n.runsOn()
 		n.decisions()
 		n.notify()
 	}

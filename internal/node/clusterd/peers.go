@@ -38,7 +38,10 @@ func (f fromPeers) Message(node string, m *peerpb.Message) {
 		})
 		return
 	case *peerpb.Message_Troubles:
-		f.n.post(func() { f.n.inspection.troubles[node] = b.Troubles.GetMessages() })
+		f.n.post(func() {
+			f.n.inspection.troubles[node] = b.Troubles.GetMessages()
+			f.n.inspection.storage[node] = b.Troubles.GetStorage()
+		})
 		return
 	case *peerpb.Message_SecretReply:
 		f.n.post(func() { f.n.secret(b.SecretReply) })

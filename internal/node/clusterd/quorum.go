@@ -31,6 +31,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 	"github.com/holdfast-ha/holdfast/internal/node/points"
 )
 
@@ -421,10 +422,10 @@ func (n *node) pointsStand() {
 		switch {
 		case p.Abstains:
 			t.Kind = statepb.PointTrouble_KIND_ABSTAINS
-		case p.Known && !p.Reachable && p.For >= api.PointGrace:
+		case p.Known && !p.Reachable && p.For >= health.PointGrace:
 			t.Kind = statepb.PointTrouble_KIND_UNREACHABLE
 		case p.Known && !p.Reachable:
-			n.lifeAgain(api.PointGrace - p.For)
+			n.lifeAgain(health.PointGrace - p.For)
 			continue
 		case len(p.NotSeen) > 0:
 			t.Kind, t.Why = statepb.PointTrouble_KIND_NOT_SHARED, "what is written to it by "+strings.Join(p.NotSeen, ", ")+" does not arrive there"

@@ -27,7 +27,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
-	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 	"github.com/holdfast-ha/holdfast/internal/node/points"
 )
 
@@ -160,6 +160,7 @@ func TestArbiterIsAddedAndReplaced(t *testing.T) {
 	begun = ask(t, n2.quorum().Change, &v1.ChangeQuorumRequest{Remove: []string{"arb1"}, Add: []*v1.PointSpec{byToken("arb2", second.token())}})
 	n2.follow(begun)
 	n1.sees("arb2 reachable")
+	n1.follow(begun) // until it has heard of the end of the change, n1 needs n2 or the dead arbiter
 	n2.sees("arb2 reachable")
 
 	// A node dies: the other one goes on, with the arbiter's help.
@@ -484,10 +485,10 @@ func TestPointsThatCantBeUsedAreTold(t *testing.T) {
 		return strings.Join(out, ", ")
 	}
 	away := witness.PointStatus{Name: "arb1", Kind: witness.Arbiter, Known: true, Since: now, Error: "no route"}
-	if got := look(away); got != "" || n.life.wake != now+api.PointGrace {
+	if got := look(away); got != "" || n.life.wake != now+health.PointGrace {
 		t.Errorf("at once: %q, looked at again at %v", got, n.life.wake)
 	}
-	now += api.PointGrace
+	now += health.PointGrace
 	if got := look(away); got != "arb1 no route" {
 		t.Errorf("after the grace: %q", got)
 	}

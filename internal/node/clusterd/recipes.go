@@ -13,6 +13,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/servicehost"
+	"github.com/holdfast-ha/holdfast/internal/volume/pool"
 )
 
 var _ api.RecipeBackend = (*backend)(nil)
@@ -24,7 +25,7 @@ func (b *backend) serviceHost() servicehost.Host {
 	}
 	return servicehost.Host{RunDir: b.n.o.RunDir, Vold: b.Vold(), HasGroup: hasGroup,
 		LogDir: filepath.Join(b.n.o.StateDir, identity.DirServiceLogs), Firewall: firewall.Ledger{StateDir: b.n.id.Dir},
-		Labels: selinux.Ledger{StateDir: b.n.id.Dir}}
+		Labels: selinux.Ledger{StateDir: b.n.id.Dir}, Pool: pool.Pool{StateDir: b.n.o.StateDir, Node: b.n.id.Node}}
 }
 
 func (b *backend) Survey(ctx context.Context, q *v1.SurveyRequest) *v1.SurveyResponse {

@@ -199,6 +199,7 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	n.notifying.decisions = eventlog.Open(eventlog.Options{Dir: filepath.Join(n.id.Dir, identity.DirDecisions), ClusterUUID: n.id.ClusterUUID, Log: n.log})
 	stops = append(stops, n.notifying.log.Close, n.notifying.decisions.Close)
 	stops = append(stops, n.openSites().Close)
+	stops = append(stops, n.openRuns(ctx))
 	handler, port := n.handlers()
 	transport = peer.New(peer.Options{
 		Identity: n.id, Handler: fromPeers{n}, API: port, Browsers: n.browsers.Load, Enroll: (&backend{n}).enroll,
@@ -215,6 +216,12 @@ func (n *node) open(ctx context.Context) (stop func(), err error) {
 	go n.keepHistory(ctx) // nobody waits for it: it may hang in a file system, or at vold
 	go n.sweepLogs(ctx, agents.Host)
 	go n.inspectFirewall()
+	go n.announceConditions(ctx)
+	go n.proveWrites(ctx)
+	go n.watchStorage(ctx)
+	go n.watchPromises(ctx)
+	go n.growServices(ctx)
+	go n.refillSnapshots(ctx)
 	go n.inspect() // nobody waits for it: it may hang in a file system
 	stops = append(stops, func() {
 		if n.givenUp {

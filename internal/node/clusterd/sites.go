@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/node/engine"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 	"github.com/holdfast-ha/holdfast/internal/node/sitenet"
 	"github.com/holdfast-ha/holdfast/internal/node/sites"
 	"github.com/holdfast-ha/holdfast/internal/node/sites/sitespb"
@@ -91,6 +92,10 @@ func (n *node) stepSites(in sites.Input) (_ sites.Output, leads bool) {
 	}
 	if side.connector == nil {
 		side.connector = sites.NewConnector(n.o.Version, newProposer())
+	}
+	if in.Tick {
+		local := &health.Local{Node: n.id.Node, Conditions: n.inspectionConditions(), Points: n.pointStatus()}
+		side.connector.Unfit = (&health.Facts{State: s, Local: local}).CannotCommit()
 	}
 	out := side.connector.Step(n.now(), s, in)
 	for site, heartbeat := range out.Heartbeats {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
@@ -67,7 +68,7 @@ func (n *node) tryTakeDown(group string, retry time.Duration) {
 		})
 		select {
 		case <-time.After(retry):
-			n.post(func() { n.tryTakeDown(group, min(2*retry, takeDownRetryMax)) })
+			n.post(func() { n.tryTakeDown(group, backoff.Longer(retry, 0, takeDownRetryMax)) })
 		case <-ctx.Done():
 		}
 	})

@@ -12,6 +12,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag/calltag"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterpb"
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
@@ -130,6 +132,8 @@ func (n *node) callReplica(call sites.ReplicaCall) {
 			answer.Response = response
 		case connect.IsWireError(err):
 			answer.Fault = refusal.Message()
+			answer.Down = calltag.Of(err).Has(errtag.ReplicaDown)
+			answer.Ambiguous = refusal.Code() == connect.CodeInvalidArgument && call.Request.GetReplica() == ""
 		default:
 			answer.Fault = "the volume manager of " + n.id.Node + " does not answer"
 		}

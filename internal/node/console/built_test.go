@@ -28,7 +28,9 @@ func TestClientFitsTheAPI(t *testing.T) {
 		raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(descriptors(v1.File_api_holdfast_v1_console_proto,
 			v1.File_api_holdfast_v1_map_proto, v1.File_api_holdfast_v1_fencing_proto,
 			v1.File_api_holdfast_v1_replicas_proto, v1.File_api_holdfast_v1_machine_proto,
-			v1.File_api_holdfast_v1_clusterfs_proto, v1.File_api_holdfast_v1_recipes_proto))
+			v1.File_api_holdfast_v1_clusterfs_proto, v1.File_api_holdfast_v1_recipes_proto,
+			v1.File_api_holdfast_v1_siteruns_proto, v1.File_api_holdfast_v1_fsruns_proto,
+			v1.File_api_holdfast_v1_moves_proto, v1.File_api_holdfast_v1_filesystems_proto))
 		must(t, err)
 		must(t, os.WriteFile(path, raw, 0o644))
 	}

@@ -214,6 +214,7 @@ func TestPasswords(t *testing.T) {
 func TestRolesAndReasons(t *testing.T) {
 	r := newRig(t, 2, "web")
 	r.configure(&v1.Console{RequireReason: true})
+	r.change(func(s *statepb.State) { s.Protocol = 4 })
 	v := r.signedIn(alice)
 	nodes := v1.NewNodeServiceClient(v, r.n1.url)
 	_, err := nodes.Evacuate(t.Context(), connect.NewRequest(&v1.EvacuateNodeRequest{Node: "n1"}))
@@ -224,7 +225,7 @@ func TestRolesAndReasons(t *testing.T) {
 	_, err = nodes.Evacuate(t.Context(), connect.NewRequest(&v1.EvacuateNodeRequest{Node: "n1"}))
 	must(t, err)
 	st, _ := r.State(t.Context())
-	const want = "user alice from 127.0.0.1: NodeService/Evacuate node n1, reason neues Gerät"
+	const want = "from 127.0.0.1: user alice began to evacuate the node n1 (reason neues Gerät)"
 	if !slices.ContainsFunc(st.Events, func(e *v1.Event) bool { return e.Message == want }) {
 		t.Errorf("no event has the reason: %v", st.Events)
 	}

@@ -20,7 +20,6 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -140,8 +139,8 @@ func (c *Console) fromProvider(w http.ResponseWriter, r *http.Request) {
 	}
 	if st.GetUsers()[user] == nil {
 		if c.guesses.worthAnEvent(c.Now()) {
-			c.record(&statepb.Audit{Who: audit.Line(fmt.Sprintf("%q of the provider", name)), From: from(r),
-				Procedure: "Console/SignIn"}, "that is not a user of this cluster")
+			who := audit.Line(fmt.Sprintf("%q of the provider", name))
+			c.record(audit.Describe(who, from(r), audit.SignIn, nil).Refused("that is not a user of this cluster"))
 		}
 		backToPage(w, r, "problem="+badUser)
 		return

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
@@ -96,7 +96,7 @@ func (c *Console) signIn(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "This node can't sign sessions. Its log says why.", http.StatusServiceUnavailable)
 		return
 	}
-	c.record(&statepb.Audit{Who: s.Who, From: from(r), Procedure: "Console/SignIn", Object: "by " + way}, "")
+	c.record(audit.Describe(s.Who, from(r), audit.SignIn, nil).With("by " + way).Done())
 	setCookie(w, pageCookie, page, length)
 	reply(w, http.StatusOK, map[string]any{"token": token, "seconds": length.Seconds()})
 }
@@ -129,14 +129,13 @@ func (c *Console) identify(r *http.Request, given credentials) (s session, way, 
 	}
 	// An unknown name may be a password in the wrong field, so it is not recorded.
 	if st.GetUsers()[given.User] != nil && c.guesses.worthAnEvent(c.Now()) {
-		c.record(&statepb.Audit{Who: caller.Who, From: from(r), Procedure: "Console/SignIn"}, "the password is wrong")
+		c.record(audit.Describe(caller.Who, from(r), audit.SignIn, nil).Refused("the password is wrong"))
 	}
 	return s, "", badPassword
 }
 
 // record a sign-in as an event, or without a quorum in the log. Nobody waits for that.
-func (c *Console) record(by *statepb.Audit, refused string) {
-	e := state.AuditEvent(by, refused)
+func (c *Console) record(e *v1.Event) {
 	go func() {
 		note := &statepb.Command_Note{Note: &statepb.Note{Events: []*v1.Event{e}}}
 		if c.submit(&statepb.Command{Change: note}) != nil {
@@ -146,7 +145,7 @@ func (c *Console) record(by *statepb.Audit, refused string) {
 }
 
 func (c *Console) signOut(w http.ResponseWriter, r *http.Request, s session) {
-	everywhere := c.end(r.Context(), s, &statepb.Audit{Who: s.Who, From: from(r), Procedure: "Console/SignOut"})
+	everywhere := c.end(r.Context(), s, api.Recorded(audit.Describe(s.Who, from(r), audit.SignOut, nil)))
 	setCookie(w, pageCookie, "", -time.Second)
 	reply(w, http.StatusOK, map[string]any{"everywhere": everywhere})
 }

@@ -244,7 +244,8 @@ func (e *Engine) desire() {
 			if on == nil {
 				continue
 			}
-			before, config := g.configs[name], g.configOf(e.s, name)
+			before := g.configs[name] // in a statement of its own, or Go would read it after the call
+			config := g.configOf(e.s, name)
 			if _, asked := g.protected[name]; asked && (before.group != config.group || !maps.Equal(before.types, config.types)) {
 				e.protect(name) // what guard has to stop follows from the configuration
 			}

@@ -229,6 +229,17 @@ func TestNoRestartAfterAPauseBeforeGuardHasAnswered(t *testing.T) {
 }
 
 // When guard could not be told what to stop, the start fails, and the next one asks anew.
+// Else an address that is added to a running group would outlast the lease.
+func TestGuardHearsOfAChangedGroup(t *testing.T) {
+	w := newSolo(t)
+	w.until("protect web")
+	w.protected()
+	w.until("online r")
+	change := &statepb.Command_SetFrozen{SetFrozen: &statepb.SetFrozen{Group: "web", Frozen: true}}
+	w.step(Propose{Token: 1, Command: &statepb.Command{Change: change}})
+	w.until("protect web")
+}
+
 func TestProtectionFails(t *testing.T) {
 	w := newSolo(t)
 	w.until("protect web")

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs"
@@ -122,7 +123,8 @@ func (s *serverDaemon) start(ctx context.Context) (*v1.MountedFS, *xfs.Disk) {
 
 // whyHopeless explains a failed start that no other server would do better; empty: waiting may help.
 func (s *serverDaemon) whyHopeless(ctx context.Context, err error) string {
-	if snapshot := s.volume.snapshot(ctx); snapshot.GetState() == "broken" || errors.Is(err, xfs.ErrUnreplayed) {
+	snapshot := s.volume.snapshot(ctx)
+	if snapshot.GetState() == states.SnapshotBroken || errors.Is(err, xfs.ErrUnreplayed) {
 		source := snapshot.GetGroup() + "/" + snapshot.GetSource()
 		name := strings.TrimPrefix(snapshot.GetName(), snapshot.GetSource()+".")
 		return fmt.Sprintf("the checkpoint can't be read: %s; run holdfast fs checkpoint unmount %s %s",

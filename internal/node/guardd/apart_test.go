@@ -112,8 +112,7 @@ func TestFailFast(t *testing.T) {
 		}
 		d, e, dead := underLease(t, p)
 		e.send(&guardpb.ToGuard{Body: &guardpb.ToGuard_Reset_{Reset_: &guardpb.Reset{Reason: "web failed", Restart: true}}})
-		e.awaitLease(false, false)
-		e.send(&guardpb.ToGuard{Body: &guardpb.ToGuard_Quiet{Quiet: &guardpb.Quiet{}}})
+		e.awaitLease(false, false) // this answers Quiet, after which guard may be gone at any moment
 		if code := d.ended(); code != 0 {
 			t.Fatalf("exit status %d: %s", code, d.out)
 		}

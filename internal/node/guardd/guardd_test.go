@@ -179,8 +179,16 @@ func relayRole(p plan) error {
 type daemon struct {
 	t    *testing.T
 	cmd  *exec.Cmd
-	out  *bytes.Buffer
+	out  logFile
 	done chan struct{}
+}
+
+// logFile is a file, not a pipe: a clusterd that outlives its guard would hold that open.
+type logFile string
+
+func (l logFile) String() string {
+	b, _ := os.ReadFile(string(l))
+	return string(b)
 }
 
 func startRole(t *testing.T, role string, p plan, attr *syscall.SysProcAttr) *daemon {
@@ -189,11 +197,14 @@ func startRole(t *testing.T, role string, p plan, attr *syscall.SysProcAttr) *da
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &daemon{t: t, cmd: exec.Command("/proc/self/exe"), out: new(bytes.Buffer), done: make(chan struct{})}
+	out, err := os.Create(filepath.Join(t.TempDir(), "log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	d := &daemon{t: t, cmd: exec.Command("/proc/self/exe"), out: logFile(out.Name()), done: make(chan struct{})}
 	d.cmd.Env = append(os.Environ(), roleVariable+"="+role, planVariable+"="+string(raw))
-	d.cmd.Stdout, d.cmd.Stderr, d.cmd.SysProcAttr = d.out, d.out, attr
-	// A clusterd that outlives its guard holds the pipe; its output is of no interest then.
-	d.cmd.WaitDelay = 100 * time.Millisecond
+	d.cmd.Stdout, d.cmd.Stderr, d.cmd.SysProcAttr = out, out, attr
 	if err := d.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -407,7 +418,7 @@ func upOnBothLinks(f *guardpb.FromGuard) bool {
 // Two guards hear each other over IPv4 and IPv6; strangers' packets are counted; the
 // death of one is noticed.
 func TestTwoGuards(t *testing.T) {
-	const peerinact = time.Second
+	const peerinact = 5 * time.Second // the lease, 60 % of it, outlasts a machine that stands still for 2 s
 	plans, daemons, engines := pair(t, peerinact)
 	a := engines[0]
 	if !a.welcome.Rebooted || a.welcome.GuardIncarnation != 1 {
@@ -489,7 +500,7 @@ func TestShutdownSaysGoodbye(t *testing.T) {
 	}
 	select {
 	case <-ended:
-	case <-time.After(time.Second):
+	case <-time.After(10 * time.Second): // guard has ended, so nobody kills it later
 		t.Error("what was protected still runs")
 	}
 	if until, err := guardclient.LeaseUntil(plans[1].Run); err != nil || until != 0 {

@@ -194,6 +194,23 @@ func TestStopKillsProcessGroups(t *testing.T) {
 
 // What can't be stopped is named, after the time that there is, and costs the others nothing.
 func TestStopNamesWhatIsLeft(t *testing.T) {
+	within := 50 * time.Millisecond
+	err := stopFourGroups(t, within)
+	// A killed process needs a processor to end. Until it gets one, it is rightly named.
+	for err != nil && strings.Contains(err.Error(), "group b: processes") && within < 3*time.Second {
+		within *= 4
+		err = stopFourGroups(t, within)
+	}
+	if err == nil || !strings.Contains(err.Error(), "group a: processes [0]") ||
+		!strings.Contains(err.Error(), "group c: address nonsense") ||
+		!strings.Contains(err.Error(), "group d") || strings.Contains(err.Error(), "group b") {
+		t.Errorf("error %v", err)
+	}
+}
+
+// stopFourGroups, of which only b can be stopped, and check how long that takes.
+func stopFourGroups(t *testing.T, within time.Duration) error {
+	t.Helper()
 	s := testStopper(t)
 	// A control group whose list holds a process that can't be killed: 0 stands for one
 	// of another PID namespace.
@@ -208,19 +225,16 @@ func TestStopNamesWhatIsLeft(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
 	begin := time.Now()
-	_, err := s.stop(&guard.Stop{Within: 50 * time.Millisecond, Protected: []*guardpb.Protect{
+	_, err := s.stop(&guard.Stop{Within: within, Protected: []*guardpb.Protect{
 		{Group: "a", Cgroup: dir},
 		{Group: "b", ProcessGroups: []int32{int32(cmd.Process.Pid)}},
 		{Group: "c", Addresses: []string{"nonsense"}},
 		{Group: "d", Cgroup: "relative/path"},
 	}})
-	if took := time.Since(begin); took < 50*time.Millisecond || took > 2*time.Second {
-		t.Errorf("it took %v", took)
+	if took := time.Since(begin); took < within || took > within+1950*time.Millisecond {
+		t.Errorf("it took %v of %v", took, within)
 	}
-	if err == nil || !strings.Contains(err.Error(), "group a: processes [0]") || !strings.Contains(err.Error(), "group c: address nonsense") ||
-		!strings.Contains(err.Error(), "group d") || strings.Contains(err.Error(), "group b") {
-		t.Errorf("error %v", err)
-	}
+	return err
 }
 
 // inNamespace starts a guard in a network namespace of its own whose loopback has

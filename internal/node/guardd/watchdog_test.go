@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/holdfast-ha/holdfast/internal/cluster/guard/guardpb"
@@ -210,11 +212,13 @@ func (d *dialledDog) Disarm() error          { return errors.Join(d.say("V"), d.
 func (d *dialledDog) Abandon() error         { return d.c.Close() }
 func (d *dialledDog) String() string         { return "fake" }
 
-// kennel is the test's end of such devices.
+// kennel is the test's end of such a device. The test itself reads it: a goroutine could still hold an old line when
+// the test looks for new ones.
 type kennel struct {
 	t        *testing.T
 	listener *net.UnixListener
-	lines    chan string // "end" after the connection
+	conn     *net.UnixConn // nil until the first await
+	lines    *bufio.Reader
 }
 
 func newKennel(t *testing.T, p *plan) *kennel {
@@ -225,49 +229,66 @@ func newKennel(t *testing.T, p *plan) *kennel {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	k := &kennel{t: t, listener: l, lines: make(chan string, 1<<16)}
-	go func() {
-		for {
-			c, err := l.Accept()
-			if err != nil {
-				return
-			}
-			for sc := bufio.NewScanner(c); sc.Scan(); {
-				k.lines <- sc.Text()
-			}
-			k.lines <- "end"
-		}
-	}()
-	return k
+	return &kennel{t: t, listener: l}
 }
 
-// await a line, and say which came before it.
+// await a line, and say which came before it. The end of the connection counts as the line "end".
 func (k *kennel) await(want string) (before []string) {
 	k.t.Helper()
-	limit := time.After(10 * time.Second)
-	for {
-		select {
-		case line := <-k.lines:
-			if line == want {
-				return before
-			}
-			before = append(before, line)
-		case <-limit:
-			testkit.TimedOut(k.t, "the watchdog was not told %q, but %q", want, before)
+	limit := time.Now().Add(10 * time.Second)
+	if k.conn == nil {
+		_ = k.listener.SetDeadline(limit)
+		conn, err := k.listener.AcceptUnix()
+		if err != nil {
+			testkit.TimedOut(k.t, "the watchdog was not opened: %v", err)
 		}
+		k.t.Cleanup(func() { conn.Close() })
+		k.conn, k.lines = conn, bufio.NewReader(conn)
+	}
+	_ = k.conn.SetReadDeadline(limit)
+	defer func() { _ = k.conn.SetReadDeadline(time.Time{}) }()
+	for {
+		line, err := k.next()
+		if line == want || want == "end" && errors.Is(err, io.EOF) {
+			return before
+		}
+		if err != nil {
+			testkit.TimedOut(k.t, "the watchdog was not told %q, but %q: %v", want, before, err)
+		}
+		before = append(before, line)
 	}
 }
 
-// drained: what has come so far.
+func (k *kennel) next() (string, error) {
+	line, err := k.lines.ReadString('\n')
+	return strings.TrimSuffix(line, "\n"), err
+}
+
+// drained: all that guard has written so far.
 func (k *kennel) drained() (lines []string) {
-	for {
-		select {
-		case line := <-k.lines:
-			lines = append(lines, line)
-		default:
-			return lines
+	k.t.Helper()
+	for k.lines.Buffered() > 0 || k.unread() > 0 {
+		line, err := k.next()
+		if err != nil {
+			k.t.Fatal(err)
 		}
+		lines = append(lines, line)
 	}
+	return lines
+}
+
+// unread bytes in the socket.
+func (k *kennel) unread() (n int) {
+	k.t.Helper()
+	raw, err := k.conn.SyscallConn()
+	if err != nil {
+		k.t.Fatal(err)
+	}
+	failed := raw.Control(func(fd uintptr) { n, err = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+	if err := errors.Join(failed, err); err != nil {
+		k.t.Fatal(err)
+	}
+	return n
 }
 
 func withDog(t *testing.T, change func(*guardpb.Configure)) (*kennel, *daemon, *engine, *guardpb.Configure) {

@@ -15,6 +15,8 @@ import (
 
 	"connectrpc.com/connect"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag/calltag"
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
 	"github.com/holdfast-ha/holdfast/internal/node/guardclient"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
@@ -140,6 +142,14 @@ func coded(err error) error {
 		return err
 	}
 	return connect.NewError(codes[r.Kind], err)
+}
+
+// sendTags adds the tags of a handler's error to its answer.
+func sendTags(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, q connect.AnyRequest) (connect.AnyResponse, error) {
+		answer, err := next(ctx, q)
+		return answer, calltag.With(err, errtag.Of(err))
+	}
 }
 
 func refuse(code connect.Code, format string, args ...any) error {

@@ -148,14 +148,12 @@ func TestPrepareWaitsForNobody(t *testing.T) {
 	b.until(func() bool { return do(b, b.State, &iodpb.StateRequest{}).Volumes[0].Counters.InFlight > 0 })
 	other := b.table(1, 1, 16<<20)
 	other.Volume, other.Name = []byte("other 0123456789"), "dg/other"
-	begun := time.Now()
 	b.load(other)
 	b.load(b.table(3, 0, 16<<20))
-	if took := time.Since(begun); took > 2*time.Second {
-		t.Errorf("tables have waited %v for a detach", took)
-	}
-	if err := <-ended; connect.CodeOf(err) != connect.CodeFailedPrecondition { // we use it
-		t.Error(err)
+	// Had the tables waited for the detach, it would have given up on its write before it found that we use the device.
+	err = <-ended
+	if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "is in use") {
+		t.Errorf("the detach did not outlast the tables: %v", err)
 	}
 	if err := f.Close(); err != nil {
 		t.Error(err)

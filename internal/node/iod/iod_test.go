@@ -185,7 +185,7 @@ func (b *bench) table(generation uint64, disk int, length int64) *tablepb.Table 
 
 func (b *bench) load(t *tablepb.Table) {
 	b.t.Helper()
-	do(b, b.Prepare, &iodpb.PrepareRequest{Tables: []*tablepb.Table{t}})
+	do(b, b.Prepare, &iodpb.PrepareRequest{Tables: []*tablepb.Table{t}, HoldLimit: 60_000}) // we may be held up
 	do(b, b.Resume, &iodpb.ResumeRequest{Volumes: [][]byte{t.Volume}})
 }
 
@@ -383,6 +383,29 @@ func TestKilled(t *testing.T) {
 	}
 }
 
+// writeAndVerify starts fio on a device, for about four seconds. Each seed gives other data.
+func (b *bench) writeAndVerify(device string, seed int) <-chan error {
+	b.t.Helper()
+	fio := exec.CommandContext(b.ctx, "fio", "--name=verify", "--filename="+device, "--ioengine=libaio", "--direct=1",
+		"--rw=randwrite", "--bs=4k", "--iodepth=16", "--size=32M", "--rate_iops=2000", "--verify=crc32c",
+		"--verify_fatal=1", "--verify_state_save=0", fmt.Sprintf("--randseed=%d", seed))
+	fio.Dir = b.dir
+	var out bytes.Buffer
+	fio.Stdout, fio.Stderr = &out, &out
+	if err := fio.Start(); err != nil {
+		b.t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() {
+		err := fio.Wait()
+		if err != nil {
+			err = fmt.Errorf("fio: %w\n%s", err, out.String())
+		}
+		ended <- err
+	}()
+	return ended
+}
+
 // TestBlockDevice: writers of a block device do not notice that iod is killed, aside from a pause.
 func TestBlockDevice(t *testing.T) {
 	if os.Geteuid() != 0 {
@@ -414,18 +437,18 @@ func TestBlockDevice(t *testing.T) {
 		t.Errorf("after growing: %s, %v", size, err)
 	}
 
-	writer := exec.CommandContext(b.ctx, "fio", "--name=verify", "--filename="+link, "--ioengine=libaio", "--direct=1", "--rw=randwrite", "--bs=4k", "--iodepth=16",
-		"--size=32M", "--rate_iops=2000", "--verify=crc32c", "--verify_fatal=1", "--verify_state_save=0")
-	writer.Dir = b.dir
-	var out bytes.Buffer
-	writer.Stdout, writer.Stderr = &out, &out
-	if err := writer.Start(); err != nil {
-		t.Fatal(err)
-	}
+	written := b.writeAndVerify(link, 1)
 	for round := range 4 {
 		before := do(b, b.State, &iodpb.StateRequest{}).Volumes[0].Counters.Writes
 		for do(b, b.State, &iodpb.StateRequest{}).Volumes[0].Counters.Writes < before+200 {
-			time.Sleep(time.Millisecond)
+			select {
+			case err := <-written: // fio catches up after each pause, and long ones use up its writes
+				if err != nil {
+					t.Fatal(err)
+				}
+				written = b.writeAndVerify(link, round+2)
+			case <-time.After(time.Millisecond):
+			}
 		}
 		pid, err := os.ReadFile(filepath.Join(b.dir, keeper.IodLockName))
 		if err != nil {
@@ -453,8 +476,8 @@ func TestBlockDevice(t *testing.T) {
 			fails(b, b.Unexport, q, connect.CodeFailedPrecondition, "fio")
 		}
 	}
-	if err := writer.Wait(); err != nil {
-		t.Fatalf("fio: %v\n%s", err, out.String())
+	if err := <-written; err != nil {
+		t.Fatal(err)
 	}
 	do(b, b.Remove, &iodpb.RemoveRequest{Volumes: [][]byte{volumeID}})
 	if _, err := os.Lstat(link); !os.IsNotExist(err) {

@@ -85,7 +85,7 @@ func TestLinks(t *testing.T) {
 					Config: c, Member: m.Name, Key: seed(i), Listen: m.Addresses[0], Founding: i == 0,
 				}
 				data.Binding = &replicapb.Binding{Log: log.Volume, Number: 1}
-				do(b, b.Prepare, &iodpb.PrepareRequest{Tables: []*tablepb.Table{data, log}})
+				do(b, b.Prepare, &iodpb.PrepareRequest{Tables: []*tablepb.Table{data, log}, HoldLimit: 60_000})
 				do(b, b.Resume, &iodpb.ResumeRequest{Volumes: [][]byte{data.Volume, log.Volume}})
 				sites = append(sites, b)
 			}

@@ -19,6 +19,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"connectrpc.com/connect"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
@@ -213,7 +214,7 @@ func listen(ctx context.Context, path string, d *daemon) (*http.Server, error) {
 		return nil, err
 	}
 	mux := http.NewServeMux()
-	mux.Handle(iodpb.NewIodServiceHandler(d))
+	mux.Handle(iodpb.NewIodServiceHandler(d, connect.WithInterceptors(connect.UnaryInterceptorFunc(sendTags))))
 	mux.Handle(apiserver.NewFootprintServiceHandler(footprint.Service{}))
 	s := &http.Server{
 		Handler: mux, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10,

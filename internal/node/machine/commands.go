@@ -1,83 +1,171 @@
 package machine
 
 import (
+	"cmp"
+	"path"
 	"slices"
 	"strings"
 
-	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/anypb"
+
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/node/operation"
 )
 
-// A Command may run through the API. Several of these judge and combine the calls of two daemons, so the API runs the
-// command itself, and can't come to another result than a shell.
-type Command struct {
-	Words string
-	// Flags that it may have. Each command also has --dry-run, which is its preview.
-	Flags []string
+// A command is a line of words that clients of earlier releases send, and the request of RunService that it means.
+type command struct {
+	words, flags string
+	request      func(*line) proto.Message
 }
 
-const dryRun = "dry-run"
-
-// Commands are all that may run: M1.
-var Commands = []Command{
-	{"dg create", []string{"init", "shared"}},
-	{"dg add-disk", []string{"init"}},
-	{"dg replace-disk", []string{"init"}},
-	{"disk evacuate", []string{"remove"}},
-	{"volume create", []string{"size", "mirrors"}},
-	{"volume resize", []string{"fs"}},
-	{"volume scrub", nil},
-	{"plex add", nil},
-	{"snapshot create", []string{"name", "read-only"}},
-	{"snapshot restore", nil},
-	{"snapshot delete", nil},
-	{"fs create", []string{"size", "mirrors", "mount"}},
-	{"fs grow", nil},
-	{"fs mount", nil},
-	{"fs unmount", nil},
-	{"fs checkpoint create", []string{"name"}},
-	{"task pause", nil},
-	{"task resume", nil},
-	{"task abort", nil},
-	{"replica create", []string{"to", "synchronous"}},
-	{"replica pause", nil},
-	{"replica resume", nil},
-	{"replica migrate", []string{"to"}},
-	{"replica takeover", nil},
-	{"site takeover", []string{"force"}},
+// commands never grow: new clients send the requests.
+var commands = []command{
+	{"dg create", "init shared", func(l *line) proto.Message {
+		return &v1.CreateDiskGroupRequest{Name: l.next(), Disks: l.rest(), Init: l.has("init"), Shared: l.has("shared")}
+	}},
+	{"dg add-disk", "init", func(l *line) proto.Message {
+		return &v1.AddDiskRequest{Group: l.next(), Disks: l.rest(), Init: l.has("init")}
+	}},
+	{"dg replace-disk", "init", func(l *line) proto.Message {
+		return &v1.ReplaceDiskRequest{Group: l.next(), Disk: l.next(), Path: l.next(), Init: l.has("init")}
+	}},
+	{"disk evacuate", "remove", func(l *line) proto.Message {
+		group, disks := l.inGroup(l.rest()...)
+		return &v1.EvacuateRequest{Group: group, From: disks, Remove: l.has("remove")}
+	}},
+	{"volume create", "size mirrors", createVolume},
+	{"volume resize", "fs", resizeVolume},
+	{"volume scrub", "", func(l *line) proto.Message { return &v1.ScrubVolumeRequest{Volume: l.next()} }},
+	{"plex add", "", func(l *line) proto.Message { return &v1.AddMirrorRequest{Volume: l.next()} }},
+	{"snapshot create", "name read-only", func(l *line) proto.Message {
+		return createSnapshots(l, l.has("read-only"), l.rest()...)
+	}},
+	{"snapshot restore", "output", func(l *line) proto.Message {
+		group, names := l.inGroup(l.rest()...)
+		return &v1.RestoreSnapshotsRequest{Group: group, Snapshots: names}
+	}},
+	{"snapshot delete", "", func(l *line) proto.Message {
+		group, names := l.inGroup(l.rest()...)
+		return &v1.DeleteSnapshotsRequest{Group: group, Snapshots: names}
+	}},
+	{"fs create", "size mirrors mount", func(l *line) proto.Message {
+		return &v1.CreateFSRequest{
+			Volume: l.next(), Size: l.size(l.text("size")), Mirrors: l.count("mirrors"), MountPoint: l.text("mount"),
+		}
+	}},
+	{"fs grow", "", func(l *line) proto.Message {
+		name := l.next()
+		size, relative := strings.CutPrefix(l.next(), "+")
+		return &v1.GrowFSRequest{Fs: name, Size: l.size(size), Relative: relative}
+	}},
+	{"fs mount", "", func(l *line) proto.Message { return &v1.MountFSRequest{Fs: l.next()} }},
+	{"fs unmount", "", func(l *line) proto.Message { return &v1.UnmountFSRequest{Fs: l.next()} }},
+	{"fs checkpoint create", "name", createCheckpoint},
+	{"task pause", "", func(l *line) proto.Message { return &v1.SetTaskRequest{Id: l.next(), Paused: new(true)} }},
+	{"task resume", "", func(l *line) proto.Message { return &v1.SetTaskRequest{Id: l.next(), Paused: new(false)} }},
+	{"task abort", "", func(l *line) proto.Message { return &v1.SetTaskRequest{Id: l.next(), Abort: true} }},
+	{"replica create", "to synchronous", createReplica},
+	{"replica pause", "", func(l *line) proto.Message {
+		group, name := l.replica()
+		return &v1.PauseReplicaRequest{Group: group, Replica: name}
+	}},
+	{"replica resume", "", func(l *line) proto.Message {
+		group, name := l.replica()
+		return &v1.ResumeReplicaRequest{Group: group, Replica: name}
+	}},
+	{"replica migrate", "to", func(l *line) proto.Message {
+		group, name := l.replica()
+		return &v1.MigrateReplicaRequest{Group: group, Replica: name, Site: l.text("to")}
+	}},
+	{"replica takeover", "", func(l *line) proto.Message {
+		group, name := l.replica()
+		return &v1.TakeoverReplicaRequest{Group: group, Replica: name}
+	}},
+	{"site takeover", "force", func(l *line) proto.Message { return &v1.SiteTakeover{Group: l.next()} }},
 }
 
-// checkArguments refuses what is not in Commands.
-func checkArguments(arguments []string) error {
-	for _, c := range Commands {
-		words := strings.Fields(c.Words)
-		if len(arguments) >= len(words) && slices.Equal(arguments[:len(words)], words) {
-			return c.checkFlags(arguments[len(words):])
+// translate a line of this command.
+func (c command) translate(l *line) (*anypb.Any, error) {
+	request := c.request(l)
+	if len(l.operands) > 0 {
+		l.wrong("%q is one argument too many", l.operands[0])
+	}
+	if l.err != nil {
+		return nil, l.err
+	}
+	return anypb.New(request)
+}
+
+func createVolume(l *line) proto.Message {
+	group, names := l.inGroup(l.next())
+	q := &v1.CreateVolumeRequest{Group: group, Name: names[0], Rules: &v1.VolumeRules{Mirrors: l.count("mirrors")}}
+	if size := l.text("size"); size != "max" {
+		q.Size = l.size(size)
+	}
+	return q
+}
+
+func resizeVolume(l *line) proto.Message {
+	volume := l.next()
+	text, relative := strings.CutPrefix(l.next(), "+")
+	size := l.size(text)
+	if relative && l.err == nil {
+		m := &v1.ShowVolumeResponse{}
+		l.err = l.ask(operation.Target{Volumes: true}, &v1.ShowVolumeRequest{Volume: volume}, m)
+		size += m.GetVolume().GetSize()
+	}
+	if l.has("fs") {
+		return &v1.ResizeFileSystemRequest{Volume: volume, Size: size}
+	}
+	return &v1.ResizeVolumeRequest{Volume: volume, Size: size}
+}
+
+func createSnapshots(l *line, readOnly bool, volumes ...string) proto.Message {
+	group, names := l.inGroup(volumes...)
+	q := &v1.CreateSnapshotsRequest{
+		Group: group, Label: l.text("name"), ReadOnly: readOnly, Sources: &v1.SnapshotSources{},
+		Names: map[string]string{},
+	}
+	for _, operand := range names {
+		source, name, named := strings.Cut(operand, "=")
+		q.Sources.Volumes = append(q.Sources.Volumes, source)
+		if named {
+			q.Names[source] = name
 		}
 	}
-	return refuse(api.CodeBadRequest, "this command does not run through the API: use a shell on the node")
+	return q
 }
 
-func (c Command) checkFlags(arguments []string) error {
-	for _, argument := range arguments {
-		if strings.ContainsFunc(argument, func(r rune) bool { return r < ' ' }) {
-			return refuse(api.CodeBadRequest, "%q has a control character", argument)
-		}
-		flag, _, _ := strings.Cut(argument, "=")
-		if strings.HasPrefix(flag, "-") && !slices.Contains(c.Flags, strings.TrimPrefix(flag, "--")) {
-			return refuse(api.CodeBadRequest, "holdfast %s takes no %q through the API", c.Words, flag)
-		}
+// createCheckpoint takes the volume of a file system, or its mount point.
+func createCheckpoint(l *line) proto.Message {
+	name, all := l.next(), &v1.ListClusterFSResponse{}
+	l.err = cmp.Or(l.err, l.ask(operation.Target{}, &v1.ListClusterFSRequest{}, all))
+	isThere := func(m *v1.ClusterFSMount) bool { return m.GetMountPoint() == path.Clean(name) }
+	found := slices.DeleteFunc(all.FileSystems, func(one *v1.ClusterFS) bool {
+		return one.GetVolume() != name && !slices.ContainsFunc(one.GetMounts(), isThere)
+	})
+	if len(found) != 1 {
+		l.err = cmp.Or(l.err, operation.Refuse(errcode.NotFound, "", "%q names no single cluster file system", name))
+		return nil
 	}
-	return nil
+	return createSnapshots(l, true, found[0].GetVolume())
 }
 
-// withDryRun puts the flag before all others, since one of them could take it for its value: M2.
-func withDryRun(arguments []string) ([]string, error) {
-	if err := checkArguments(arguments); err != nil {
-		return nil, err
+func createReplica(l *line) proto.Message {
+	q, settings := &v1.CreateReplicaRequest{}, &v1.ReplicaSettings{}
+	q.Group, q.Volumes = l.inGroup(l.rest()...)
+	if mode := l.text("synchronous"); mode != "" {
+		settings.Synchronous = &mode
 	}
-	first := slices.IndexFunc(arguments, func(a string) bool { return strings.HasPrefix(a, "-") })
-	if first < 0 {
-		first = len(arguments)
+	for _, sites := range l.flags["to"] {
+		for site := range strings.SplitSeq(sites, ",") {
+			q.Secondaries = append(q.Secondaries, &v1.NewSecondary{Site: site, Settings: settings})
+		}
 	}
-	return slices.Insert(slices.Clone(arguments), first, "--"+dryRun), nil
+	if settings.Synchronous != nil && len(q.Secondaries) == 0 {
+		l.wrong("--to is missing")
+	}
+	return q
 }

@@ -14,9 +14,9 @@ import (
 	"connectrpc.com/connect"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
-	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 )
 
@@ -62,7 +62,7 @@ func (m *Machine) DaemonLog(
 	return connect.NewResponse(&v1.DaemonLogResponse{Text: readable(text)}), nil
 }
 
-func readable(log []byte) string { return secret.InText(host.Printable(log)) }
+func readable(log []byte) string { return secret.InText(printable.Output(log)) }
 
 // fileTail returns the last lines of a file. A missing one is empty.
 func fileTail(name string, most int64) ([]byte, error) {

@@ -1,10 +1,10 @@
-// Package machine answers MachineService for one node: it runs storage commands, reads logs, measures load, and
-// connects to guests. Package api has judged the caller's role, and has found the node.
+// Package machine answers MachineService for one node: it reads logs, measures load, connects to guests, and turns the
+// commands of earlier clients into operations. Package api has judged the caller's role, and has found the node.
 //
-//	M1  only the commands and flags of [Commands] run, and never through a shell
-//	M2  a preview has --dry-run, or does not run
+//	M1  only the listed commands and flags are taken, and no program runs for them
+//	M2  a preview is a plan, and changes nothing
 //	M3  a request reaches only the resources of the group that it names, since roles are given for groups
-//	M4  commands, connections and their output are bounded
+//	M4  connections and their output are bounded
 package machine
 
 import (
@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/operation/runhost"
 )
 
 // Options of a machine.
@@ -25,8 +26,8 @@ type Options struct {
 	State func(context.Context) (*statepb.State, error)
 	// Host runs the node's resources.
 	Host *host.Host
-	// Program is holdfast itself, and Socket the API that its commands use.
-	Program, Socket string
+	// Runs carries operations out.
+	Runs func() *runhost.Host
 	// Log is where the daemons write. Unless it is a plain file, the journal has their lines.
 	Log *os.File
 }
@@ -34,9 +35,10 @@ type Options struct {
 // A Machine implements [apiserver.MachineServiceHandler].
 type Machine struct {
 	Options
+	// refusals has a failed *v1.Run by the id of a command.
+	refusals sync.Map
 
 	mu     sync.Mutex
-	jobs   map[string]*job
 	guests map[string]*guestLine
 }
 
@@ -44,7 +46,7 @@ var _ apiserver.MachineServiceHandler = (*Machine)(nil)
 
 // New makes a machine.
 func New(o Options) *Machine {
-	return &Machine{Options: o, jobs: map[string]*job{}, guests: map[string]*guestLine{}}
+	return &Machine{Options: o, guests: map[string]*guestLine{}}
 }
 
 func refuse(code, format string, args ...any) error {

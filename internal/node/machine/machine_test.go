@@ -24,15 +24,14 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// newMachine has the groups mail and web, and a script in place of holdfast.
-func newMachine(t *testing.T, script string) *Machine {
+// newMachine has the groups mail and web.
+func newMachine(t *testing.T) *Machine {
 	dir := t.TempDir()
-	must(t, os.WriteFile(dir+"/holdfast", []byte("#!/bin/sh\n"+script), 0o700))
 	st := &statepb.State{Groups: map[string]*v1.Group{
 		"mail": {Resources: []*v1.Resource{{Name: "vm", Type: "VirtualMachine"}}},
 		"web":  {Resources: []*v1.Resource{{Name: "app", Type: "Process"}}},
 	}}
-	return New(Options{Program: dir + "/holdfast", Socket: "/the/socket",
+	return New(Options{
 		State: func(context.Context) (*statepb.State, error) { return st, nil },
 		Host:  &host.Host{Options: host.Options{Node: "n1", RunDir: dir, LogDir: dir}}})
 }
@@ -47,54 +46,8 @@ func call[Q, R any](
 	return r.Msg, nil
 }
 
-func TestOnlyListedCommandsRun(t *testing.T) {
-	m := newMachine(t, `printf '%s|' "$@" "$HOLDFAST_API"`)
-	for line, want := range map[string]string{
-		"volume create data/$(x); --size=1G":   "volume|create|data/$(x);|--dry-run|--size=1G|/the/socket|",
-		"volume create data/x --size":          "volume|create|data/x|--dry-run|--size|/the/socket|",
-		"volume create data/x --dry-run=false": `takes no "--dry-run"`,
-		"volume create data/x --api=/other":    `takes no "--api"`,
-		"volume create -- data/x":              `takes no "--"`,
-		"volume create -size=1G":               `takes no "-size"`,
-		"volume create data/\x1b[2J":           "control character",
-		"volume scrub data/x":                  "volume|scrub|data/x|--dry-run|/the/socket|",
-		"volume delete data/x":                 "use a shell",
-		"":                                     "use a shell",
-	} {
-		r, err := call(t, m.PreviewCommand, &v1.PreviewCommandRequest{Arguments: strings.Fields(line)})
-		if have := fmt.Sprint(r.GetResult().GetOutput(), err); !strings.Contains(have, want) {
-			t.Errorf("%q gives %q", line, have)
-		}
-	}
-	if _, err := call(t, m.StartCommand, &v1.StartCommandRequest{Arguments: []string{"guard"}}); err == nil {
-		t.Error("a daemon starts")
-	}
-}
-
-func TestCommandOutlivesItsCallAndIsInterrupted(t *testing.T) {
-	m := newMachine(t, `trap 'echo stopped >&2; exit 3' INT; printf '\033[1mbegun\n'; while :; do sleep 0.05; done`)
-	ctx, cancel := context.WithCancel(t.Context())
-	begun, err := m.StartCommand(ctx, connect.NewRequest(&v1.StartCommandRequest{Arguments: []string{"plex", "add"}}))
-	cancel()
-	must(t, err)
-	await := func(is func(*v1.CommandResult) bool) *v1.CommandResult {
-		for {
-			r, err := call(t, m.GetCommand, &v1.GetCommandRequest{Id: begun.Msg.Id})
-			if must(t, err); is(r.Result) || !r.Result.Running {
-				return r.Result
-			}
-		}
-	}
-	await(func(r *v1.CommandResult) bool { return r.Output != "" })
-	_, err = call(t, m.InterruptCommand, &v1.InterruptCommandRequest{Id: begun.Msg.Id})
-	must(t, err)
-	if r := await(func(*v1.CommandResult) bool { return false }); r.Output != "begun\nstopped" || r.ExitStatus != 3 {
-		t.Error(r)
-	}
-}
-
 func TestResourceLog(t *testing.T) {
-	m := newMachine(t, "")
+	m := newMachine(t)
 	text := "PASSWORD=" + strings.Repeat("x", logTail) + "\n\x1b[31m<b>red</b>\x1b]0;title\a PASSWORD=tiger\n"
 	must(t, os.WriteFile(m.Host.LogDir+"/web.app.log", []byte(text), 0o600))
 	r, err := call(t, m.ResourceLog, &v1.ResourceLogRequest{Group: "web", Resource: "app"})
@@ -107,7 +60,7 @@ func TestResourceLog(t *testing.T) {
 }
 
 func TestSerialPort(t *testing.T) {
-	m := newMachine(t, "")
+	m := newMachine(t)
 	open := &v1.OpenGuestRequest{Group: "mail", Resource: "vm"}
 	if _, err := call(t, m.OpenGuest, open); !strings.Contains(fmt.Sprint(err), "vm does not run on n1") {
 		t.Error(err)
@@ -162,8 +115,8 @@ func TestReadingsOfTheKernel(t *testing.T) {
 
 // The daemons' log is a file, or the journal where systemd has given them a socket.
 func TestDaemonLog(t *testing.T) {
-	m := newMachine(t, `printf '%s\n' "$@"`)
-	must(t, os.Symlink(m.Program, m.Host.RunDir+"/journalctl"))
+	m := newMachine(t)
+	must(t, os.WriteFile(m.Host.RunDir+"/journalctl", []byte("#!/bin/sh\n"+`printf '%s\n' "$@"`), 0o700))
 	t.Setenv("PATH", m.Host.RunDir)
 	file, err := os.OpenFile(m.Host.LogDir+"/node.log", os.O_CREATE|os.O_WRONLY, 0o600)
 	must(t, err)

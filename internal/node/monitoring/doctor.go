@@ -15,9 +15,9 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
-	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 	"github.com/holdfast-ha/holdfast/internal/base/secret"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // Results of a check.
@@ -35,6 +35,8 @@ type Finding struct {
 	Message string `json:"message"`
 	// Next is what to do, unless the message says it.
 	Next string `json:"next"`
+	// Daemon is the one that does not answer.
+	Daemon string `json:"-"`
 }
 
 // An examination collects findings.
@@ -53,7 +55,8 @@ func (e *examination) check(name, well string, f func(*examination)) {
 }
 
 func (e *examination) found(result, next, format string, args ...any) {
-	e.findings = append(e.findings, Finding{e.current, result, fmt.Sprintf(format, args...), next})
+	message := fmt.Sprintf(format, args...)
+	e.findings = append(e.findings, Finding{Check: e.current, Result: result, Message: message, Next: next})
 }
 
 // Examine checks the machine and its cluster. stateDir is empty if the machine is not this one.
@@ -96,26 +99,65 @@ func (s *survey) examine(e *examination) {
 		for _, d := range daemons {
 			if err := s.daemons[d]; err != nil {
 				e.found(Failed, "as root: systemctl status 'holdfast*'", "%s does not answer: %v", d, err)
+				e.findings[len(e.findings)-1].Daemon = d
 			}
 		}
 	})
 	if s.quorum != nil {
 		e.check("cluster", s.status.GetVerdict(), s.checkCluster)
-		e.check("links", "no link is down or loses heartbeats", s.checkLinks)
+		e.check("links", "no link to a member is down or loses heartbeats", s.checkLinks)
 		e.check("groups", "no group is faulted on any node", s.checkGroups)
 	}
-	if len(s.fileSystems) > 0 && s.status.GetSource().GetQuorum() {
-		e.check("fs", s.servers(), s.checkFileSystems)
+	s.examineTopics(e)
+}
+
+// examineTopics reports the conditions of storage. Those of this machine are judged anew, which needs no cluster.
+func (s *survey) examineTopics(e *examination) {
+	own := health.Storage{DiskGroups: s.diskGroups, Volumes: s.volumes, Replicas: s.replicas, Absent: s.absent}
+	conditions := own.Conditions(time.Now())
+	for _, c := range s.status.GetConditions() {
+		judgedAnew := len(s.diskGroups)+len(s.absent) > 0 && c.GetNode() == s.status.GetSource().GetNode()
+		if !judgedAnew || health.TopicOf(c) == health.TopicFileSystems {
+			conditions = append(conditions, c)
+		}
 	}
-	if len(s.diskGroups) > 0 {
-		e.check("storage", "no disk or copy is missing", s.checkStorage)
+	check := func(topic string, exists bool, well string) {
+		found := slices.DeleteFunc(slices.Clone(conditions), func(c *v1.Condition) bool {
+			return health.TopicOf(c) != topic
+		})
+		if exists || len(found) > 0 {
+			e.check(topic, well, func(e *examination) { e.report(found...) })
+		}
 	}
-	if slices.ContainsFunc(s.volumes, func(v *v1.VolumeInfo) bool { return v.GetScrub() != nil }) {
-		e.check("scrub", "all volumes were scrubbed", func(e *examination) { s.checkScrubs(e, time.Now()) })
+	isScrubbed := func(v *v1.VolumeInfo) bool { return v.GetScrub() != nil }
+	check(health.TopicFileSystems, len(s.fileSystems) > 0 && s.status.GetSource().GetQuorum(), s.servers())
+	check(health.TopicStorage, len(s.diskGroups) > 0, "no disk or copy is missing")
+	check(health.TopicScrub, slices.ContainsFunc(s.volumes, isScrubbed), s.scrubs())
+	check(health.TopicReplicas, len(s.replicas) > 0, "all links replicate as they should")
+}
+
+func (e *examination) report(conditions ...*v1.Condition) {
+	for _, c := range conditions {
+		result := Warning
+		if c.GetSeverity() >= v1.Severity_SEVERITY_ERROR {
+			result = Failed
+		}
+		e.found(result, c.GetAdvice(), "%s", c.GetBrief())
 	}
-	if len(s.replicas) > 0 {
-		e.check("replicas", "all links replicate as they should", s.checkReplicas)
+}
+
+// scrubs names the volumes that wait for their first scrub.
+func (s *survey) scrubs() string {
+	var young []string
+	for _, v := range s.volumes {
+		if v.GetScrub() != nil && v.GetScrub().GetLast() == nil {
+			young = append(young, v.GetGroup()+"/"+v.GetName())
+		}
 	}
+	if len(young) == 0 {
+		return "all volumes were scrubbed"
+	}
+	return "never scrubbed, but scheduled: " + strings.Join(young, ", ")
 }
 
 func (s *survey) checkCluster(e *examination) {
@@ -131,57 +173,33 @@ func (s *survey) checkCluster(e *examination) {
 		e.found(Warning, "holdfast quorum show", "the next failure of a node stops all groups")
 	}
 	for _, c := range s.status.GetConditions() {
-		if c.GetSeverity() >= v1.Severity_SEVERITY_WARNING {
+		hasOwnCheck := c.GetCode() == health.LinkDown || c.GetCode() == health.FaultUncleared || health.TopicOf(c) != ""
+		if c.GetSeverity() >= v1.Severity_SEVERITY_WARNING && !c.GetInVerdict() && !hasOwnCheck {
 			e.found(Warning, "", "%s", c.GetMessage())
 		}
 	}
 }
 
+// report the conditions that have a code.
+func (s *survey) report(e *examination, code string) {
+	for _, c := range s.status.GetConditions() {
+		if c.GetCode() == code {
+			e.report(c)
+		}
+	}
+}
+
 func (s *survey) checkLinks(e *examination) {
-	const next = "check the peer, cable, switch and firewall; holdfast link list"
+	s.report(e, health.LinkDown)
 	for _, l := range s.links {
-		switch {
-		case l.GetNode() == "": // no link: it counts packets that came from no member
-		case l.GetState() != v1.LinkState_LINK_STATE_UP:
-			e.found(Warning, next, "%s to %s: %s", l.GetLink(), l.GetNode(), protoyaml.EnumName(l.GetState()))
-		case l.GetLossPercent() >= 1 && l.GetReceived() >= 1000:
-			e.found(Warning, next, "%s to %s has lost %.0f %% of its heartbeats", l.GetLink(), l.GetNode(),
-				l.GetLossPercent())
+		if l.GetState() == v1.LinkState_LINK_STATE_UP && l.GetLossPercent() >= 1 && l.GetReceived() >= 1000 {
+			e.found(Warning, "check the peer, cable, switch and firewall; holdfast link list",
+				"%s to %s has lost %.0f %% of its heartbeats", l.GetLink(), l.GetNode(), l.GetLossPercent())
 		}
 	}
 }
 
-func (s *survey) checkGroups(e *examination) {
-	for _, g := range s.status.GetGroups() {
-		for _, on := range g.GetNodes() {
-			if on.GetFaulted() {
-				e.found(Warning, fmt.Sprintf("holdfast explain group %s, then holdfast group clear %[1]s", g.GetName()),
-					"%s can't fail over to %s, where it is faulted", g.GetName(), on.GetNode())
-			}
-		}
-	}
-}
-
-func (s *survey) checkStorage(e *examination) {
-	for _, g := range s.diskGroups {
-		if g.GetDisksMissing() > 0 {
-			e.found(Warning, "holdfast dg show "+g.GetName(), "disk group %s misses %d of %d disks",
-				g.GetName(), g.GetDisksMissing(), g.GetDisks())
-		}
-	}
-	for _, v := range s.volumes {
-		name, result := v.GetGroup()+"/"+v.GetName(), Warning
-		switch state := v.GetState(); {
-		case state == v1.VolumeState_VOLUME_STATE_FAILED || v.GetLost() > 0:
-			result = Failed
-		case state == v1.VolumeState_VOLUME_STATE_STOPPED,
-			state == v1.VolumeState_VOLUME_STATE_HEALTHY && len(v.GetConditions()) == 0:
-			continue
-		}
-		e.found(result, "holdfast volume show "+name, "volume %s is %s", name,
-			strings.Join(append([]string{protoyaml.EnumName(v.GetState())}, v.GetConditions()...), "; "))
-	}
-}
+func (s *survey) checkGroups(e *examination) { s.report(e, health.FaultUncleared) }
 
 func (m Machine) checkConfiguration(ctx context.Context, e *examination, s *survey) {
 	c, h, url := &session{ctx: ctx}, m.Clusterd.Client, m.Clusterd.URL

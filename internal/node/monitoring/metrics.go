@@ -14,6 +14,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
@@ -158,7 +160,9 @@ func (s *survey) clusterMetrics(all samples) {
 	all.add("cluster_peerinact_seconds", s.cluster.GetEffectiveTimers().GetPeerinact().AsDuration().Seconds())
 	all.add("cluster_operations", float64(len(s.status.GetOperations())))
 	for _, c := range s.status.GetConditions() {
-		all.of(c.GetCode(), protoyaml.EnumName(c.GetSeverity()), c.GetNode()).add("cluster_conditions", 1)
+		one := all.of(c.GetCode(), protoyaml.EnumName(c.GetSeverity()), c.GetNode())
+		one.add("cluster_conditions", 1)
+		one.flag("cluster_quiet_conditions", c.GetAcknowledged() != nil || c.GetInVerdict())
 	}
 	expiry := func(certificate string, ms int64) {
 		if ms != 0 {
@@ -216,6 +220,7 @@ func (s *survey) groupMetrics(all samples) {
 				one.state("resource_state", max(st.GetState(), v1.ResourceState_RESOURCE_STATE_UNKNOWN))
 				one.add("resource_restarts", float64(st.GetRestarts()))
 				one.add("resource_monitor_seconds", float64(st.GetMonitorAverageMs())/1e3)
+				one.space(st.GetSpace())
 			}
 		}
 	}
@@ -230,7 +235,7 @@ func (s *survey) volumeMetrics(all samples) {
 		one.add("disk_group_missing_disks", float64(g.GetDisksMissing()))
 	}
 	for _, v := range s.volumes {
-		if v.GetRole() == "snapshot" && len(v.GetPlexes()) == 0 {
+		if v.GetRole() == states.VolumeSnapshot && len(v.GetPlexes()) == 0 {
 			continue // one that breaks must not raise the alert of a lost volume
 		}
 		one := all.of(v.GetGroup() + "/" + v.GetName())
@@ -266,7 +271,7 @@ func (s *survey) volumeMetrics(all samples) {
 func (s *survey) snapshotMetrics(all samples) {
 	for _, x := range s.snapshots.GetSnapshots() {
 		one := all.of(x.Group+"/"+x.Name, x.Group+"/"+x.Source)
-		one.flag("snapshot_broken", x.State == "broken" || x.State == "damaged")
+		one.flag("snapshot_broken", x.State == states.SnapshotBroken || x.State == states.SnapshotDamaged)
 		one.add("snapshot_used_bytes", float64(x.Used))
 		one.add("snapshot_changed_bytes", float64(x.Changed))
 		one.add("snapshot_timestamp_seconds", float64(x.Taken.GetSeconds()))
@@ -294,4 +299,18 @@ func (s samples) io(of string, c *iodpb.Counters) {
 	s.of("zero").add(of+"_requests_total", float64(c.GetZeroes()))
 	s.add(of+"_errors_total", float64(c.GetErrors()))
 	s.add(of+"_requests_in_flight", float64(c.GetInFlight()))
+}
+
+func (s samples) space(room *v1.FileSpace) {
+	if room == nil {
+		return
+	}
+	one := s.of(room.GetPath())
+	one.add("mount_size_bytes", float64(room.GetSizeBytes()))
+	one.add("mount_free_bytes", float64(room.GetFreeBytes()))
+	one.add("mount_inodes", float64(room.GetInodes()))
+	one.add("mount_free_inodes", float64(room.GetFreeInodes()))
+	if left, inSight := health.TimeLeft(room); inSight {
+		one.add("mount_time_left_seconds", left.Seconds())
+	}
 }

@@ -20,6 +20,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -46,12 +47,18 @@ func sample(broken bool, minutes int64) *survey {
 		node.Phase, group.State = v1.NodePhase_NODE_PHASE_FAULTED, v1.GroupState_GROUP_STATE_FAULTED
 		s.cluster.Tolerates, s.security.AuthorityEndsMs = 0, 1
 		twice := &v1.Condition{Code: "disk-full", Severity: v1.Severity_SEVERITY_WARNING, Message: "no space"}
-		s.status.Conditions = []*v1.Condition{twice, twice}
+		s.status.Conditions = []*v1.Condition{twice, twice,
+			{Code: health.LinkDown, Brief: "link a to n2 is down", Advice: "check the cable", InVerdict: true},
+			{Code: health.FaultUncleared, Brief: "web can't fail over to n1", Advice: "clear it", InVerdict: true},
+			{Code: "mount-impaired"}, {Code: "mount-lost", Severity: v1.Severity_SEVERITY_ERROR},
+			{Code: health.FSWaits, Severity: v1.Severity_SEVERITY_ERROR,
+				Arguments: map[string]*v1.Argument{"name": {Value: &v1.Argument_Text{Text: "dg/log"}}}}}
 		s.volumes = []*v1.VolumeInfo{{Group: "dg", Name: "log", State: v1.VolumeState_VOLUME_STATE_FAILED, Lost: 1}}
 	}
 	s.links = []*v1.LinkInfo{{Node: "n2", Link: "a", State: link, Received: uint64(minutes), Lost: uint64(bad)}}
 	s.resources = []*v1.ResourceInfo{{Nodes: []*v1.ResourceOnNode{
-		{Node: "n1", Status: &v1.ResourceStatus{Restarts: uint32(bad)}},
+		{Node: "n1", Status: &v1.ResourceStatus{Restarts: uint32(bad),
+			Space: &v1.FileSpace{Path: "/srv", SizeBytes: 100, FreeBytes: 50, BytesPerHour: bad}}},
 		{Node: "n2", Status: &v1.ResourceStatus{Restarts: 9}},
 	}}}
 	home := &v1.ClusterFS{Volume: "dg/home", Server: "n1", Mounts: []*v1.ClusterFSMount{{Node: "n1", Mounted: true}}}
@@ -76,6 +83,7 @@ func sample(broken bool, minutes int64) *survey {
 	s.replicas = []*v1.ReplicaInfo{db, {Group: "dg", Name: "web", Role: "secondary", Primary: "west",
 		// Nothing flows between Secondaries.
 		Members: []*v1.ReplicaMember{west, {Site: "north", State: "disconnected"}}}}
+	db.State, s.replicas[1].State = "ok", "ok"
 	if broken {
 		west.Behind, db.LogUsed, db.LogFullIn, db.Throttle = durationpb.New(time.Hour), 90, durationpb.New(0), "full"
 		db.Members = append(db.Members, &v1.ReplicaMember{Site: "north", State: "disconnected"},
@@ -233,7 +241,8 @@ func TestDoctorNamesTornVolumesAndLogsWithoutASpare(t *testing.T) {
 	s, e := sample(false, 0), &examination{}
 	s.replicas[0].NoSpareLog = "no other disk has room"
 	s.replicas[0].Volumes = []*v1.ReplicaVolume{{Name: "db", Torn: true}}
-	s.checkReplicas(e)
+	s.examineTopics(e)
+	e.findings = slices.DeleteFunc(e.findings, func(f Finding) bool { return f.Result == OK })
 	if len(e.findings) != 2 || e.findings[0].Result != Warning || e.findings[1].Result != Failed {
 		t.Errorf("%v", e.findings)
 	}

@@ -18,6 +18,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/linux/footprint"
+	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
@@ -55,6 +56,7 @@ type survey struct {
 	fileSystems []*v1.ClusterFS
 
 	diskGroups []*v1.DiskGroupInfo
+	absent     []string
 	volumes    []*v1.VolumeInfo
 	snapshots  *v1.ListSnapshotsResponse
 	replicas   []*v1.ReplicaInfo
@@ -139,20 +141,13 @@ func (s *survey) askClusterd(c *session, h *http.Client, url string) {
 }
 
 func (s *survey) askVold(c *session, h *http.Client, url string) {
-	s.diskGroups = ask(c, apiclient.NewDiskGroupService(h, url).List,
-		&v1.ListDiskGroupsRequest{Imported: true}).GetGroups()
-	for _, g := range s.diskGroups { // by name: a list of all would ask the other nodes
-		list := ask(c, apiclient.NewVolumeService(h, url).List, &v1.ListVolumesRequest{Group: g.GetName()})
-		s.volumes = append(s.volumes, list.GetVolumes()...)
-	}
+	imported, err := api.ImportedStorage(c.ctx, h, url)
+	s.diskGroups, s.volumes, s.replicas, c.err = imported.DiskGroups, imported.Volumes, imported.Replicas, err
+	s.absent = imported.Absent
 	if slices.ContainsFunc(s.diskGroups, func(g *v1.DiskGroupInfo) bool { return g.GetLevel() > 1 }) {
 		s.snapshots = ask(c, apiclient.NewSnapshotService(h, url).List, &v1.ListSnapshotsRequest{Imported: true})
 	}
 	s.tasks = ask(c, apiclient.NewTaskService(h, url).List, &v1.ListTasksRequest{}).GetTasks()
-	if s.snapshots != nil { // both need level 2
-		s.replicas = ask(c, apiclient.NewReplicaService(h, url).List,
-			&v1.ListReplicasRequest{Imported: true}).GetReplicas()
-	}
 }
 
 func (s *survey) measureSupervisors(process func(daemon string) int) {

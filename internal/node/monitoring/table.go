@@ -46,6 +46,8 @@ var table = []section{
 		{"cluster_peerinact_seconds", "Silence after which a node is suspected."},
 		{"cluster_operations", "Operations that are running."},
 		{"cluster_conditions code severity node", "Conditions that holdfast status lists."},
+		{"cluster_quiet_conditions code severity node",
+			"Those of them that need no alert of their own: they are acknowledged, or cluster_health stands for them."},
 		{"point_up point", "1 if this node can use the coordination point."},
 		{"notifier_pending_events notifier", "Events that wait for delivery."},
 	}},
@@ -65,6 +67,14 @@ var table = []section{
 		{"resource_state state", "1 for the resource's state: unknown, offline, online or faulted."},
 		{"resource_restarts", "Restarts in place within confInterval."},
 		{"resource_monitor_seconds", "Average time of recent monitors."},
+	}},
+	{"Mounts", "The node that mounts a file system reports it, or the one that serves a cluster file system. " +
+		"The values move in steps of 1 % of the size.", "group resource path", []metric{
+		{"mount_size_bytes", "Size, without what is reserved for root."},
+		{"mount_free_bytes", "Space that a service can still use."},
+		{"mount_inodes", "Inodes; 0 if there is no limit."},
+		{"mount_free_inodes", "Free inodes."},
+		{"mount_time_left_seconds", "Time until space or inodes run out at the recent rate. Absent beyond a week."},
 	}},
 	{"Cluster file systems", "Only nodes with a quorum report these. Each is named by its volume.", "volume", []metric{
 		{"fs_mounts", "Nodes that mount it."},

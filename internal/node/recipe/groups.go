@@ -22,12 +22,13 @@ func (o *Order) Ports() (ports []uint32) {
 
 // Origin is what the main group remembers of the order.
 func (o *Order) Origin() *v1.ServiceOrigin {
-	names := []string{"address", "dir", "from", "storage"}
+	names := slices.Clone(remembered)
 	for _, p := range o.Recipe.GetParameters() {
 		names = append(names, p.GetName())
 	}
 	origin := &v1.ServiceOrigin{Name: o.Name, Recipe: o.Recipe.GetName(), Ports: o.Ports(),
-		ClientPorts: o.ClientPorts, PeerPorts: o.PeerPorts, Parameters: map[string]string{}}
+		RecipeDigest: Digest(o.Recipe),
+		ClientPorts:  o.ClientPorts, PeerPorts: o.PeerPorts, Parameters: map[string]string{}}
 	for _, name := range names {
 		if o.Values[name] != "" {
 			origin.Parameters[name] = o.Values[name]

@@ -56,9 +56,8 @@ func (d Disk) String() string { return d.Node + ":" + d.Path }
 // ValidName says whether a service may be called so. Groups, disk groups, databases and directories all take it.
 func ValidName(name string) bool { return namePattern.MatchString(name) }
 
-// Read checks a request against its recipe and the cluster's nodes.
-func Read(r *v1.Recipe, q *v1.CreateServiceRequest, nodes []*v1.Node) *Order {
-	o := &Order{Recipe: r, Name: q.GetName(), Storage: r.GetStorage(), Values: Values{}}
+func newOrder(r *v1.Recipe, name string) *Order {
+	o := &Order{Recipe: r, Name: name, Storage: r.GetStorage(), Values: Values{}}
 	for _, name := range builtIn {
 		o.Values[name] = ""
 	}
@@ -67,6 +66,12 @@ func Read(r *v1.Recipe, q *v1.CreateServiceRequest, nodes []*v1.Node) *Order {
 		o.Name = ""
 	}
 	o.Values["name"] = o.Name
+	return o
+}
+
+// Read checks a request against its recipe and the cluster's nodes.
+func Read(r *v1.Recipe, q *v1.CreateServiceRequest, nodes []*v1.Node) *Order {
+	o := newOrder(r, q.GetName())
 	o.readDisks(q, nodes)
 	o.readNodes(q, nodes)
 	o.readDir(q.GetDir())
@@ -109,7 +114,7 @@ func (o *Order) addNode(name string, nodes []*v1.Node) bool {
 }
 
 func (o *Order) readDisks(q *v1.CreateServiceRequest, nodes []*v1.Node) {
-	if o.Recipe.GetDisksOptional() && len(q.GetDisks()) == 0 {
+	if o.Recipe.GetDisksOptional() && len(q.GetDisks()) == 0 && q.GetSize() == "" {
 		o.Storage = None
 	}
 	if o.Storage != None {
@@ -128,17 +133,11 @@ func (o *Order) readDisks(q *v1.CreateServiceRequest, nodes []*v1.Node) {
 	}
 	o.Values["device"] = Device(o.Name)
 	before := len(o.Problems)
-	for i, text := range q.GetDisks() {
-		switch node, file, _ := strings.Cut(text, ":"); {
-		case !isPath(file):
-			o.Refuse("--disk %q: write a node and a path, as in n1:/dev/sdb", text)
-		case slices.Contains(q.GetDisks()[:i], text):
-			o.Refuse("--disk %s is given twice", text)
-		case o.addNode(node, nodes):
-			o.Disks = append(o.Disks, Disk{Node: node, Path: file, Erase: slices.Contains(q.GetErase(), text)})
-		}
-	}
-	if len(o.Nodes) < 2 && len(o.Problems) == before {
+	o.AddDisks(q, nodes)
+	switch {
+	case len(q.GetDisks()) == 0 && q.GetSize() == "":
+		o.Refuse("a mirror needs --size to take space from the pool, or disks of two nodes with --disk NODE:PATH")
+	case len(q.GetDisks()) > 0 && len(o.Nodes) < 2 && len(o.Problems) == before:
 		o.Refuse("a mirror needs disks of two nodes, as in --disk n1:/dev/sdb --disk n2:/dev/sdb")
 	}
 	if q.GetSize() == "" {
@@ -149,11 +148,28 @@ func (o *Order) readDisks(q *v1.CreateServiceRequest, nodes []*v1.Node) {
 		o.Refuse("--size %q: write at least %s, as in 100G", q.GetSize(), human.Size(leastSize))
 		return
 	}
-	o.Size = size
+	o.Size = min(size, LargestSize)
+}
+
+// AddDisks of a request, and their nodes.
+func (o *Order) AddDisks(q *v1.CreateServiceRequest, nodes []*v1.Node) {
+	for i, text := range q.GetDisks() {
+		switch node, file, _ := strings.Cut(text, ":"); {
+		case !isPath(file):
+			o.Refuse("disk %q: write a node and a path, as in n1:/dev/sdb", text)
+		case slices.Contains(q.GetDisks()[:i], text):
+			o.Refuse("disk %s is given twice", text)
+		case o.addNode(node, nodes):
+			o.Disks = append(o.Disks, Disk{Node: node, Path: file, Erase: slices.Contains(q.GetErase(), text)})
+		}
+	}
 }
 
 // leastSize has room for a file system with a journal.
 const leastSize = 16 << 20
+
+// LargestSize is more than any disks hold, and keeps sums from overflowing.
+const LargestSize = 1 << 60
 
 func (o *Order) readNodes(q *v1.CreateServiceRequest, nodes []*v1.Node) {
 	before := len(o.Problems)

@@ -28,7 +28,12 @@ const (
 func OnMirror(s v1.RecipeStorage) bool { return s == Files || s == Volume }
 
 // builtIn are the values that every recipe has.
-var builtIn = []string{"name", "hosts", "storage", "dir", "data", "device", "address", "ip", "host", "network", "from"}
+var builtIn = []string{
+	"name", "hosts", "storage", "dir", "data", "device", "address", "ip", "host", "network", "from", SocketName,
+}
+
+// Password is the secret that holdfast service new-password renews.
+const Password = "password"
 
 var (
 	namePattern  = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`)
@@ -129,6 +134,12 @@ func (c *checker) shape(r *v1.Recipe) {
 	c.must(r.GetFrom() == "" || r.GetStorage() != None, "from", "write storage too")
 	c.must(r.GetFrom() == "" || r.GetStorage() != Volume || r.GetAdopt() != "", "from",
 		"write a script adopt that copies $from to $device")
+	c.must(r.GetSetPassword() == "" || r.GetStorage() == Files && slices.Contains(r.GetSecrets(), Password),
+		"setPassword", "write storage: files and secrets: [password]")
+	c.must(r.GetReconfigure() == "" || r.GetStorage() == Files, "reconfigure", "write storage: files")
+	up := r.GetUpgrade()
+	c.must(up == nil || r.GetStorage() == Files && up.GetRunning() != "" && up.GetInstalled() != "", "upgrade",
+		"write storage: files, and the scripts running and installed")
 	c.must(!r.GetDisksOptional() || OnMirror(r.GetStorage()), "disksOptional", "write storage: files or volume")
 }
 

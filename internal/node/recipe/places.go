@@ -3,6 +3,7 @@ package recipe
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/guest/nvram"
@@ -14,6 +15,9 @@ const (
 	TagRecipe  = "service.recipe"
 	// TagFill says how far the file system, or the copy onto a bare volume, has got.
 	TagFill = "service.fill"
+	// TagCopyOf has the identity of another site's disk group, while the volume has nothing but a copy of that one's
+	// data and no group could write to it. Only such data may be overwritten by a new copy.
+	TagCopyOf = "service.copy-of"
 )
 
 // Values of TagFill. Without the tag, nothing has been written.
@@ -21,6 +25,11 @@ const (
 	FillBegun = "begun"
 	FillDone  = "done"
 )
+
+// HasOtherData says whether a volume with these tags has more than a copy of a disk group's data.
+func HasOtherData(tags map[string]string, diskGroup string) bool {
+	return tags[TagFill] != "" && (tags[TagCopyOf] == "" || tags[TagCopyOf] != diskGroup)
+}
 
 // TagFrom has the fingerprint of what was copied onto a bare volume.
 const TagFrom = "service.from"
@@ -77,10 +86,24 @@ func isOwnState(service string, v *v1.SurveyedVolume) bool {
 	return v.GetName() == StateVolumeName && v.GetTags()[TagService] == service
 }
 
-// OwnsAlone returns an error unless the disk group has nothing but the service's volume, and its guest's state.
+func isOwnVolume(name string) bool { return name == VolumeName || name == StateVolumeName }
+
+// OwnSnapshots names those of a service's volume, and of its guest's state.
+func OwnSnapshots(volumes []*v1.SurveyedVolume) (names []string) {
+	for _, v := range volumes {
+		if isOwnVolume(v.GetSource()) {
+			names = append(names, strings.TrimPrefix(v.GetName(), VolumeName+"."))
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// OwnsAlone returns an error unless the disk group has nothing but the service's volume, its guest's state, and their
+// snapshots.
 func OwnsAlone(service, recipe string, volumes []*v1.SurveyedVolume) error {
 	for _, v := range volumes {
-		if v.GetName() != VolumeName && v.GetName() != StateVolumeName {
+		if !isOwnVolume(v.GetName()) && !isOwnVolume(v.GetSource()) {
 			return fmt.Errorf("disk group %s also has the volume %s: delete or move that first", service, v.GetName())
 		}
 	}

@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
@@ -20,6 +22,8 @@ type creation struct {
 	site
 	*recipe.Order
 	cfg *v1.Configuration
+	// original is set if this site is only to stand by.
+	original *v1.ServiceOriginal
 	// existing are the service's groups, if an earlier run has applied them.
 	existing []*v1.Group
 	// found has the survey of each node that has answered.
@@ -34,6 +38,8 @@ type creation struct {
 	guards map[string]*v1.SurveyResponse
 	// noFirewall: its ports are neither opened nor checked.
 	noFirewall bool
+	// placement is nil unless it takes new space from the pool.
+	placement *placement
 }
 
 // Create plans what a service still lacks.
@@ -42,20 +48,25 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 	if err != nil {
 		return nil, err
 	}
-	o := recipe.Read(r, withMountingNodes(cfg, r, withNotedPorts(cfg, r, q)), cfg.GetNodes())
+	placed, placement := withPool(ctx, cluster, cfg, r, q)
+	o := recipe.Read(r, withMountingNodes(cfg, r, withNotedPorts(cfg, r, placed)), cfg.GetNodes())
 	p := newPlan(cluster, "create", q.GetName())
-	p.run.Command = printable(createCommand(r, q))
+	p.run.Command = printable.Line(createCommand(r, q))
 	p.afterFailure = "The same command checks everything again, and goes on from there if it can"
-	c := &creation{site: site{p, o.Name, r.GetName(), o.Values}, Order: o, cfg: cfg, noFirewall: q.GetNoFirewall()}
+	o.NameSocket(cfg.GetGroups())
+	at := site{Plan: p, name: o.Name, recipe: r.GetName(), values: o.Values}
+	c := &creation{site: at, Order: o, cfg: cfg, noFirewall: q.GetNoFirewall(), placement: placement}
 	c.checkClusterFS()
 	for _, problem := range o.Problems {
 		c.fail("", "%s", problem)
 	}
 	c.checkName()
+	c.original = q.GetOriginal()
 	c.surveyNodes(ctx)
 	c.checkNodes()
 	c.checkLabels()
 	c.checkDisks()
+	c.checkPool()
 	if c.existing == nil {
 		c.checkGuest()
 		c.checkData()
@@ -65,6 +76,7 @@ func Create(ctx context.Context, cluster Cluster, r *v1.Recipe, q *v1.CreateServ
 		c.checkGroups(ctx)
 	}
 	c.checkGuards(ctx)
+	c.checkOriginal(ctx)
 	if len(c.Failures()) == 0 {
 		c.addSteps()
 	}
@@ -110,7 +122,7 @@ func (c *creation) checkName() {
 	case groups == nil:
 		c.fail("", "there is a group %s already: choose another name", c.Name)
 	case differs != "":
-		c.fail("", "there is a service %s already, with %s: choose another name, or change it with holdfast apply",
+		c.fail("", "there is a service %s already, with %s: choose another name, or use holdfast service set",
 			c.Name, differs)
 		c.existing = groups // what it uses is not in its own way
 	case slices.ContainsFunc(groups, (*v1.Group).GetFrozen):
@@ -132,7 +144,7 @@ func (c *creation) difference(main *v1.Group) string {
 	if !slices.Equal(slices.Sorted(slices.Values(main.GetSystemList())), slices.Sorted(slices.Values(c.Nodes))) {
 		return "the nodes " + human.List(main.GetSystemList())
 	}
-	mayChange := recipe.PortParameters(c.Recipe)
+	mayChange := append(recipe.PortParameters(c.Recipe), recipe.SocketName)
 	for _, parameters := range []map[string]string{have.GetParameters(), want.GetParameters()} {
 		for _, name := range slices.Sorted(maps.Keys(parameters)) {
 			if have.GetParameters()[name] != want.GetParameters()[name] && !slices.Contains(mayChange, name) {
@@ -276,6 +288,9 @@ func (c *creation) checkAddress() {
 			}
 		}
 	}
+	if c.Address.String() == c.original.GetAddress() { // the service itself answers there
+		return
+	}
 	for i, node := range c.Nodes {
 		if i > 0 && c.Address.Addr().Is4() {
 			break // the others ask the network at one time, and take each other's question for a claim
@@ -303,7 +318,7 @@ func (c *creation) checkNeighbours() {
 			continue
 		}
 		for _, port := range c.Ports() {
-			if slices.Contains(g.GetService().GetPorts(), port) {
+			if slices.Contains(g.GetService().GetPorts(), port) && !c.MayShareAPortWith(g) {
 				taken[port] = true
 				c.fail("", "service %s needs port %d on %s too: choose other nodes, or another port", g.GetName(), port,
 					human.List(shared))
@@ -367,7 +382,7 @@ func (c *creation) checkGroups(ctx context.Context) {
 		switch {
 		case !f.GetNote():
 			c.fail("", "%s", faultText(f))
-		case slices.ContainsFunc(c.groups, ours) || strings.Contains(faultText(f), "coordination point"):
+		case slices.ContainsFunc(c.groups, ours) || f.GetPath() == "cluster":
 			c.warn("", "%s", faultText(f))
 		}
 	}
@@ -378,6 +393,9 @@ func (c *creation) checkGroups(ctx context.Context) {
 
 // putGroups adds the service's groups (V5).
 func (c *creation) putGroups(cfg *v1.Configuration) error {
+	if c.SharesAPort(cfg.GetGroups()) && c.Values[recipe.SocketName] == "" {
+		return errors.New("another service has got the same port meanwhile, so this one needs a socket of its own")
+	}
 	for _, g := range c.groups {
 		if groupNamed(cfg, g.GetName()) != nil {
 			return fmt.Errorf("there is a group %s already: choose another name", g.GetName())

@@ -34,9 +34,12 @@ func (c *creation) volumeDaemons(cfg *v1.Configuration) *v1.Group {
 	return g
 }
 
+// RunsVolumes says whether a group runs the volume daemons.
+func RunsVolumes(g *v1.Group) bool { return g.GetParallel() && hasType(g, "CVMCluster") }
+
 func runsVolumes(cfg *v1.Configuration) *v1.Group {
 	for _, g := range cfg.GetGroups() {
-		if g.GetParallel() && hasType(g, "CVMCluster") {
+		if RunsVolumes(g) {
 			return g
 		}
 	}

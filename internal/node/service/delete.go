@@ -23,6 +23,8 @@ type deletion struct {
 	// Where its data are: on a mirror, or in dir on each node, or nowhere.
 	onMirror bool
 	dir      string
+	// holders have slices of it in their pools.
+	holders []string
 }
 
 // Delete plans the removal of a service, given its groups from [GroupsOf]. r is its recipe; nil if the node lacks it.
@@ -81,6 +83,9 @@ func (d *deletion) has(name string) bool {
 }
 
 func (d *deletion) checkGroups(cfg *v1.Configuration) {
+	if recipe.IsSplit(groupNamed(cfg, d.name)) && !d.has(recipe.CarrierOf(d.name)) {
+		d.fail("", "%s is at two sites: first run holdfast service unprotect %[1]s where it runs", d.name)
+	}
 	for _, g := range cfg.GetGroups() {
 		if d.has(g.GetName()) && g.GetFrozen() {
 			d.fail("", "group %s is frozen: run holdfast group unfreeze %[1]s", g.GetName())
@@ -167,6 +172,7 @@ func (d *deletion) addErasure(ctx context.Context, cfg *v1.Configuration) {
 	found := d.survey(ctx, d.nodes, func(string) *v1.SurveyRequest { return q })
 	if d.onMirror {
 		d.checkUsers(cfg)
+		d.findSlices(ctx, cfg)
 		d.addDestruction(found)
 		return
 	}
@@ -220,6 +226,11 @@ func (d *deletion) findDiskGroup(found map[string]*v1.SurveyResponse) (id string
 func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
 	id, nodes := d.findDiskGroup(found)
 	switch {
+	case id == "" && d.groups == nil && len(d.holders) > 0: // a creation or an erasure was interrupted
+		d.run.Message = "the space of " + d.name + " is back in the pool"
+		d.ask("free the space of %s on %s, in which no node sees a disk group", d.name, human.List(d.holders))
+		d.addReturn("")
+		return
 	case id == "" && d.groups == nil && len(d.steps) > 0: // a run has failed after it had opened ports
 		d.run.Message = "what the nodes have allowed for " + d.name + " is taken back. No disk group has its name"
 		return
@@ -230,30 +241,31 @@ func (d *deletion) addDestruction(found map[string]*v1.SurveyResponse) {
 		d.fail("", "no node sees the disk group %s: start the group cvm, or leave out --erase", d.name)
 		return
 	}
-	for _, node := range nodes {
-		if !found[node].GetImported() {
-			continue
-		}
-		if err := recipe.OwnsAlone(d.name, d.recipe, found[node].GetVolumes()); err != nil {
-			d.fail("", "%v", err)
-		}
-		if found[node].GetLacksDisk() {
-			d.fail("", "disk group %s lacks a disk: bring it back or replace it, or leave out --erase", d.name)
-		}
+	master := nodes[0]
+	volumes := found[master].GetVolumes()
+	if err := recipe.OwnsAlone(d.name, d.recipe, volumes); err != nil {
+		d.fail("", "%v", err)
+	}
+	if found[master].GetLacksDisk() {
+		d.fail("", "disk group %s lacks a disk: bring it back or replace it, or leave out --erase", d.name)
+	}
+	data := "all its data"
+	if snapshots := recipe.OwnSnapshots(volumes); len(snapshots) > 0 {
+		data += " and its snapshots (" + human.List(snapshots) + ")"
 	}
 	// A yes covers only the question that was asked: not a service that has come back since, and no other data.
 	if d.groups == nil {
 		d.run.Message = "the disk group " + d.name + " is destroyed"
-		d.ask("destroy the disk group %s (%s) with all its data, which no service uses now", d.name, id)
+		d.ask("destroy the disk group %s (%s) with %s, which no service uses now", d.name, id, data)
 	} else {
-		d.ask("remove the service %s, and destroy the disk group %[1]s (%s) with all its data", d.name, id)
+		d.ask("remove the service %s, and destroy the disk group %[1]s (%s) with %s", d.name, id, data)
 	}
 	d.afterFailure += ", and holdfast dg list whether its data are"
-	master := nodes[0]
 	d.add("destroy the disk group "+d.name,
 		d.on(master, &v1.WorkRequest{Step: &v1.WorkRequest_Destroy{Destroy: id}}, nil),
 		command(master, "holdfast", "dg", "import", d.name),
 		command(master, "holdfast", "dg", "destroy", d.name, "--force"))
 	d.add("release its disks", d.onEach(nodes, &v1.WorkRequest{Step: &v1.WorkRequest_Release{Release: id}}, nil),
 		strings.Join(nodes, ",")+"# holdfast disk clear PATH")
+	d.addReturn(id)
 }

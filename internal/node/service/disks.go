@@ -117,10 +117,12 @@ func (c *creation) checkData() {
 		c.pass("the service goes on with the volume %s/%s of an earlier run, as it is", c.Name, recipe.VolumeName)
 		room = c.volume.GetSize()
 		c.checkKeptSize()
-	case c.Size > room && room > 0:
+	case c.Size > room && room > 0 && c.original == nil: // checkOriginal counts the log too
 		c.fail("", "the disks hold a mirror of at most %dM: lower --size", room>>20)
 	case c.Size > 0:
 		room = c.Size
+	case room > 0:
+		room = c.chooseSize(room)
 	}
 	for _, node := range c.Nodes {
 		switch found := c.found[node]; {
@@ -137,6 +139,27 @@ func (c *creation) checkData() {
 		}
 	}
 	c.checkSource(first, room)
+}
+
+// chooseSize leaves a quarter of the disks to snapshots and a replica's log, unless the data need it.
+func (c *creation) chooseSize(room int64) int64 {
+	const mib = 1 << 20
+	size, source := (room-max(room/4, leastSpare))/mib*mib, c.found[c.first()]
+	if max(c.sourceSize(source), source.GetFromFiles()*bytesPerFile) > size/4*3 || size < leastDefault {
+		return room
+	}
+	c.Size = size
+	return size
+}
+
+// leastDefault holds an empty database, and leastSpare the smallest cache of snapshots with its log.
+const leastDefault, leastSpare = 96 << 20, 64 << 20
+
+func (c *creation) sourceSize(found *v1.SurveyResponse) int64 {
+	if told, err := strconv.ParseInt(c.Values["from_size"], 10, 64); err == nil { // an image may be compressed
+		return told
+	}
+	return found.GetFromSize()
 }
 
 // checkOtherCopies refuses to leave out a node that has kept its own copy of the data. That may be the newest one.
@@ -169,6 +192,7 @@ func (c *creation) checkOtherCopies(ctx context.Context) {
 func (c *creation) checkKeptSize() {
 	const rounding = 1 << 20
 	switch have := c.volume.GetSize(); {
+	case c.original != nil: // the other site grows it
 	case c.Size > have:
 		c.fail("", "the volume %s of an earlier run has only %s: leave out --size and grow it later, or erase it "+
 			"with holdfast service delete %s --erase", c.volumeName(), human.Size(have), c.Name)
@@ -186,10 +210,7 @@ func (c *creation) checkSource(node string, room int64) {
 	if c.From == "" || found == nil || found.GetFromSize() < 0 {
 		return
 	}
-	size := found.GetFromSize()
-	if told, err := strconv.ParseInt(c.Values["from_size"], 10, 64); err == nil { // an image may be compressed
-		size = told
-	}
+	size := c.sourceSize(found)
 	if c.Storage == recipe.Files {
 		room -= room / 10 // for the file system itself
 	}

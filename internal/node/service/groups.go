@@ -10,7 +10,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 )
 
 const (
@@ -234,7 +234,7 @@ func (p *Plan) drill(ctx context.Context, g *v1.Group, node string) error {
 func onlyLeavesBehind(checks []*v1.DrillCheck) (found bool) {
 	for _, c := range checks {
 		switch result := c.GetResult(); {
-		case c.GetCheck() == state.LeftBehindCheck:
+		case c.GetCheck() == terms.LeftBehindCheck:
 			found = true
 		case result == v1.DrillResult_DRILL_RESULT_FAILED, result == v1.DrillResult_DRILL_RESULT_UNKNOWN:
 			return false

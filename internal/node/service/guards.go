@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
@@ -152,7 +153,7 @@ func purposes(rules []*v1.FirewallRule) string {
 	for _, zone := range slices.Sorted(maps.Keys(byZone)) {
 		parts = append(parts, human.List(byZone[zone])+" in zone "+zone)
 	}
-	return printable(strings.Join(parts, ", and "))
+	return printable.Line(strings.Join(parts, ", and "))
 }
 
 func ruleCommands(node, option string, rules []*v1.FirewallRule) (commands []string) {

@@ -70,6 +70,18 @@ type site struct {
 	name, recipe string
 	// values are those of scripts. Steps add to them.
 	values recipe.Values
+	// hasGroups: the steps are for a service that exists.
+	hasGroups bool
+}
+
+// ErrNoAnswer marks the failure of a step whose node was lost, or its daemon.
+var ErrNoAnswer = errors.New("no answer")
+
+func failureOn(ctx context.Context, node string, err error) error {
+	if connect.IsWireError(err) && connect.CodeOf(err) != connect.CodeUnavailable && ctx.Err() == nil {
+		return fmt.Errorf("%s: %w", node, plain(err))
+	}
+	return fmt.Errorf("%s gives %w: %w", node, ErrNoAnswer, cmp.Or(context.Cause(ctx), plain(err)))
 }
 
 // on returns the step in which a node does some work. What that finds out goes into results, unless that is nil.
@@ -81,10 +93,10 @@ func (s site) on(node string, q *v1.WorkRequest, results recipe.Values) work {
 		}
 		ctx, stop := s.whileRunning(ctx, node)
 		defer stop()
-		q.Service, q.Recipe, q.Values = s.name, s.recipe, s.values
+		q.Service, q.Recipe, q.Values, q.Existing = s.name, s.recipe, s.values, s.hasGroups
 		stream, err := client.Work(ctx, q)
 		if err != nil {
-			return fmt.Errorf("%s: %w", node, cmp.Or(context.Cause(ctx), plain(err)))
+			return failureOn(ctx, node, err)
 		}
 		defer stream.Close()
 		for stream.Receive() {
@@ -94,7 +106,7 @@ func (s site) on(node string, q *v1.WorkRequest, results recipe.Values) work {
 			}
 		}
 		if err := stream.Err(); err != nil {
-			return fmt.Errorf("%s: %w", node, cmp.Or(context.Cause(ctx), plain(err)))
+			return failureOn(ctx, node, err)
 		}
 		return nil
 	}

@@ -4,7 +4,7 @@
 //	V1  a dry run and a run make their plan in the same way, and a plan with a failed check has no steps
 //	V2  making a plan changes nothing, and all checks are made whichever fails
 //	V3  a run begins only if its caller has agreed to each question of its plan
-//	V4  nothing about a run is stored: the next plan finds what is done on the machines
+//	V4  no plan reads the record of a run: the next plan finds what is done on the machines
 //	V5  no group that exists is replaced, and none is removed that the plan has not named
 //	V6  a service is called ready only when it runs, its copies are complete, and each other node has passed a drill
 //	V7  clients are said to get through only if another node has connected, and a refusal fails the run
@@ -15,8 +15,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"unicode"
 
 	"connectrpc.com/connect"
 
@@ -24,6 +22,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
 	"github.com/holdfast-ha/holdfast/internal/base/apiserver"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 )
 
@@ -86,7 +85,7 @@ func (p *Plan) Unanswered(agreed []string) []string {
 }
 
 func (p *Plan) check(result v1.ServiceCheck_Result, node, format string, args ...any) {
-	c := &v1.ServiceCheck{Result: result, Node: node, Text: printable(fmt.Sprintf(format, args...))}
+	c := &v1.ServiceCheck{Result: result, Node: node, Text: printable.Line(fmt.Sprintf(format, args...))}
 	same := func(other *v1.ServiceCheck) bool { return other.Node == c.Node && other.Text == c.Text }
 	if !slices.ContainsFunc(p.run.Checks, same) {
 		p.run.Checks = append(p.run.Checks, c)
@@ -106,7 +105,7 @@ func (p *Plan) fail(node, format string, args ...any) {
 }
 
 func (p *Plan) ask(format string, args ...any) {
-	p.run.Questions = append(p.run.Questions, printable(fmt.Sprintf(format, args...)))
+	p.run.Questions = append(p.run.Questions, printable.Line(fmt.Sprintf(format, args...)))
 }
 
 func (p *Plan) add(title string, do work, commands ...string) {
@@ -117,19 +116,6 @@ func (p *Plan) add(title string, do work, commands ...string) {
 
 // command is a command line behind a node's prompt.
 func command(node string, words ...string) string { return node + "# " + shellwords.Join(words...) }
-
-// printable text can't pass for another line, or steer a terminal.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		switch {
-		case r == '\n' || r == '\t':
-			return ' '
-		case !unicode.IsPrint(r):
-			return '?'
-		}
-		return r
-	}, text)
-}
 
 // plain is an error without the code that a call has put before it.
 func plain(err error) error {

@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/config"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
@@ -35,6 +36,10 @@ func (c *creation) addSteps() {
 		c.addComparison() // before the original is stopped for nothing
 		c.addUnits()
 		c.addPreparation()
+		if c.original != nil {
+			c.concludeStandby()
+			return
+		}
 		c.addData()
 		c.addGroups()
 	}
@@ -85,16 +90,25 @@ func (c *creation) addDisks() {
 
 func (c *creation) addMirror() {
 	m := &v1.WorkRequest_Mirror{GroupId: c.diskGroup, Size: c.Size}
+	addDisk := func(disk string) { m.Disks = append(m.Disks, strings.TrimPrefix(disk, c.first()+":")) }
 	nodes := map[string]bool{}
 	for _, d := range c.Disks {
 		nodes[d.Node] = true
-		m.Disks = append(m.Disks, strings.TrimPrefix(d.String(), c.first()+":"))
+		addDisk(d.String())
+	}
+	shown := m.Disks
+	if c.placement != nil {
+		c.addSlices(recipe.RoomFor(c.Size), addDisk)
+		for _, node := range c.placement.holders {
+			nodes[node] = true
+			shown = append(shown, node+":SLICE")
+		}
 	}
 	m.Mirrors = uint32(len(nodes))
 	var commands []string
 	switch {
 	case c.diskGroup == "":
-		create := append([]string{"holdfast", "dg", "create", c.Name, "--shared"}, m.Disks...)
+		create := append([]string{"holdfast", "dg", "create", c.Name, "--shared"}, shown...)
 		commands = append(commands, command(c.first(), create...))
 	case !c.found[c.first()].GetImported():
 		commands = append(commands, command(c.first(), "holdfast", "dg", "import", c.Name))
@@ -103,7 +117,7 @@ func (c *creation) addMirror() {
 	if c.volume == nil {
 		size, words := "max", "as large as the disks allow"
 		if c.Size > 0 {
-			size, words = sizeWord(c.Size), "of "+human.Size(c.Size)
+			size, words = human.ExactSize(c.Size), "of "+human.Size(c.Size)
 		}
 		title = fmt.Sprintf("make the mirror %s, %s", c.volumeName(), words)
 		commands = append(commands, c.guestStateCommands(len(nodes))...)
@@ -112,18 +126,6 @@ func (c *creation) addMirror() {
 			"--tag", recipe.TagService+"="+c.Name, "--tag", recipe.TagRecipe+"="+c.recipe))
 	}
 	c.add(title, c.on(c.first(), &v1.WorkRequest{Step: &v1.WorkRequest_Mirror_{Mirror: m}}, nil), commands...)
-}
-
-// sizeWord is a size as a flag takes it, without rounding.
-func sizeWord(bytes int64) string {
-	unit := ""
-	for _, larger := range []string{"K", "M", "G", "T"} {
-		if bytes%1024 != 0 {
-			break
-		}
-		bytes, unit = bytes/1024, larger
-	}
-	return strconv.FormatInt(bytes, 10) + unit
 }
 
 // script makes the data.
@@ -374,10 +376,10 @@ func (c *creation) conclude(ctx context.Context, report func(*v1.WorkResponse)) 
 	c.run.Message = fmt.Sprintf("%s runs on %s, and %s can take it over", c.Name, active,
 		human.List(c.standbys(active)))
 	if old := c.oldSettings(kept); len(old) > 0 {
-		c.run.Message += printable(". Its data were made with " + human.List(old) + ", and their own settings still " +
-			"say so. Change those, or clients may be refused")
+		c.run.Message += printable.Line(". Its data were made with " + human.List(old) +
+			", and their own settings still say so. Change those, or clients may be refused")
 	}
-	c.run.Client = printable(values.Expand(client))
+	c.run.Client = printable.Line(values.Expand(client))
 	return err
 }
 

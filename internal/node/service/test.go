@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 )
 
@@ -19,7 +20,7 @@ func Test(ctx context.Context, cluster Cluster, g *v1.Group, node string) (*Plan
 	p := newPlan(cluster, "test", name)
 	p.run.Command = shellwords.Join("holdfast", "service", "test", name)
 	if node != "" {
-		p.run.Command += " --to " + printable(shellwords.Quote(node))
+		p.run.Command += " --to " + printable.Line(shellwords.Quote(node))
 	}
 	p.afterFailure = "holdfast status shows where " + name + " is now"
 	info, err := p.show(ctx, name)

@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
 )
@@ -152,7 +153,7 @@ func (v *visits) verdict(context.Context, func(*v1.WorkResponse)) error {
 		return errors.New(strings.Join(v.refusals, "; "))
 	}
 	for _, note := range v.notes {
-		v.run.Message += ". " + printable(note)
+		v.run.Message += ". " + printable.Line(note)
 	}
 	return nil
 }

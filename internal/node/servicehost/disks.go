@@ -10,12 +10,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/named"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/linux/disksig"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
@@ -118,9 +119,8 @@ func (s survey) diskGroups(ctx context.Context, v vold) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, unix.ECONNREFUSED) {
 		s.problem("%v", err)
 	}
-	saysDestroyed := func(condition string) bool { return strings.HasPrefix(condition, "was destroyed") }
 	for _, g := range list.GetGroups() {
-		if g.GetName() == s.q.GetService() && !slices.ContainsFunc(g.GetConditions(), saysDestroyed) {
+		if g.GetName() == s.q.GetService() && !g.GetDestroyed() {
 			s.DiskGroups = append(s.DiskGroups, g.GetId())
 			s.Imported = s.Imported || g.GetImported()
 			s.LacksDisk = s.LacksDisk || g.GetImported() && g.GetDisksMissing() > 0
@@ -130,6 +130,7 @@ func (s survey) diskGroups(ctx context.Context, v vold) {
 		s.lostDiskGroup(ctx, v)
 	}
 	if !s.Imported {
+		s.recordedVolumes(ctx, v)
 		return
 	}
 	if s.Volumes, err = v.volumesOf(ctx, s.q.GetService()); err != nil {
@@ -137,11 +138,33 @@ func (s survey) diskGroups(ctx context.Context, v vold) {
 	}
 }
 
+// recordedVolumes lets a plan judge a disk group that no node has imported.
+func (s survey) recordedVolumes(ctx context.Context, v vold) {
+	if len(s.DiskGroups) == 0 {
+		return
+	}
+	records, _ := call(ctx, v.groups.ShowCluster, &v1.ShowVolumeClusterRequest{}) // its erasure looks again
+	for _, volume := range named.Find(records.GetGroups(), s.q.GetService()).GetVolumes() {
+		if !servesSnapshots(volume.GetName(), volume.GetRole()) {
+			s.Volumes = append(s.Volumes, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags(),
+				Size: volume.GetSize(), Source: volume.GetSource()})
+		}
+	}
+}
+
+func servesSnapshots(name, role string) bool {
+	return role == states.VolumeCache || role == states.VolumeLog && strings.HasSuffix(name, ".snaplog")
+}
+
 // lostDiskGroup reports one with the service's name that only the cluster's records still have.
 func (s survey) lostDiskGroup(ctx context.Context, v vold) {
 	records, _ := call(ctx, v.groups.ShowCluster, &v1.ShowVolumeClusterRequest{}) // its creation looks again
 	for _, g := range records.GetGroups() {
-		if g.GetName() == s.q.GetService() {
+		switch {
+		case g.GetName() != s.q.GetService():
+		case g.GetMaster() != "": // another node serves it, so only this node's scan has missed its disks
+			s.DiskGroups = append(s.DiskGroups, g.GetId())
+		default:
 			s.problem("it sees no disk of the cluster's disk group %s: bring one back, or give its data up with "+
 				"holdfast dg destroy %[1]s --force", g.GetName())
 		}
@@ -151,14 +174,18 @@ func (s survey) lostDiskGroup(ctx context.Context, v vold) {
 // volumesOf a disk group, without the caches and logs of snapshots, which hold nothing by themselves.
 func (v vold) volumesOf(ctx context.Context, group string) (all []*v1.SurveyedVolume, _ error) {
 	list, err := call(ctx, v.volumes.List, &v1.ListVolumesRequest{Group: group})
+	if err != nil {
+		return nil, err
+	}
+	records, _ := call(ctx, v.groups.ShowCluster, &v1.ShowVolumeClusterRequest{}) // then snapshots count as foreign
+	recorded := named.Find(records.GetGroups(), group).GetVolumes()
 	for _, volume := range list.GetVolumes() {
-		snapshotLog := volume.GetRole() == "log" && strings.HasSuffix(volume.GetName(), ".snaplog")
-		if volume.GetRole() != "cache" && !snapshotLog {
+		if !servesSnapshots(volume.GetName(), volume.GetRole()) {
 			all = append(all, &v1.SurveyedVolume{Name: volume.GetName(), Tags: volume.GetTags(),
-				Size: volume.GetSize()})
+				Size: volume.GetSize(), Source: named.Find(recorded, volume.GetName()).GetSource()})
 		}
 	}
-	return all, err
+	return all, nil
 }
 
 func (j *job) prepareDisk(ctx context.Context, step *v1.WorkRequest_Disk) error {

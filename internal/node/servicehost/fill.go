@@ -26,6 +26,11 @@ func (j *job) fill(ctx context.Context, step *v1.WorkRequest_Fill) error {
 	case step.GetStorage() == recipe.Volume:
 		return j.fillVolume(ctx, step, tags)
 	}
+	if tags[recipe.TagCopyOf] != "" { // they become the data of this service
+		if err := j.tag(ctx, map[string]string{recipe.TagCopyOf: ""}); err != nil {
+			return err
+		}
+	}
 	device, err := j.attach(ctx)
 	if err != nil {
 		return err

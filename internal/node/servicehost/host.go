@@ -4,7 +4,7 @@
 //	H1  a disk is overwritten only if it still holds what the plan has named
 //	H2  a file system is made only on the service's own volume, and only while that has never had one
 //	H3  data are made in a directory that gets its name when they are complete and flushed; that one is never replaced
-//	H4  the data of a service whose group exists are left to that group
+//	H4  the data of a service whose group exists are left to that group, and are tended only where it mounts them
 //	H5  no script outlives its step, or clusterd
 //
 // docs/formats/services.md describes the tags and files by which a step knows what is done.
@@ -28,6 +28,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/linux/firewall"
 	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
+	"github.com/holdfast-ha/holdfast/internal/volume/pool"
 )
 
 // pollEvery is the pause between two looks at something that goes on.
@@ -43,6 +44,8 @@ type Host struct {
 	Firewall firewall.Ledger
 	// Labels knows what SELinux was told for each service.
 	Labels selinux.Ledger
+	// Pool has the space that services take here.
+	Pool pool.Pool
 	// Vold reaches the volume manager at any address.
 	Vold *http.Client
 	// HasGroup says whether the cluster has a group of this name.
@@ -81,6 +84,18 @@ func (h Host) Work(ctx context.Context, q *v1.WorkRequest, report func(*v1.WorkR
 		return h.Firewall.Open(ctx, j.service, step.Open.GetOpenings())
 	case *v1.WorkRequest_Permit_:
 		return h.permit(ctx, j.service, step.Permit)
+	case *v1.WorkRequest_Tend_:
+		return j.tend(ctx, step.Tend)
+	case *v1.WorkRequest_PoolChange_:
+		return changePool(ctx, h.Pool, step.PoolChange)
+	case *v1.WorkRequest_TakeSlices:
+		return j.takeSlices(ctx, h.Pool, step.TakeSlices)
+	case *v1.WorkRequest_FreeSlices:
+		return j.freeSlices(ctx, h.Pool, step.FreeSlices)
+	case *v1.WorkRequest_Disk_, *v1.WorkRequest_Script:
+		if q.GetExisting() {
+			return j.change(ctx, q)
+		}
 	}
 	// A deletion's steps follow the removal of the group at once, and this node may not have heard of that yet.
 	var patience time.Duration

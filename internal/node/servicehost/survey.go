@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"net"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -14,15 +13,16 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/group/agents/network"
+	"github.com/holdfast-ha/holdfast/internal/group/host"
 	"github.com/holdfast-ha/holdfast/internal/linux/distro"
 	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/recipe"
+	"github.com/holdfast-ha/holdfast/internal/volume/filesystem"
 )
 
 type survey struct {
@@ -34,9 +34,11 @@ type survey struct {
 func (h Host) Survey(ctx context.Context, q *v1.SurveyRequest) *v1.SurveyResponse {
 	s := survey{&v1.SurveyResponse{Users: map[string]string{}, Values: map[string]string{}}, q}
 	s.Selinux = selinux.Enabled()
+	s.GrowsMounted = filesystem.GrowsMountedExt()
 	equipped := s.programs()
 	s.users(equipped)
 	s.disks(ctx)
+	s.pool(ctx, h)
 	if recipe.OnMirror(q.GetStorage()) {
 		s.diskGroups(ctx, newVold(h.Vold))
 	}
@@ -111,22 +113,10 @@ func (s survey) address(ctx context.Context) {
 		listensAt = netip.IPv4Unspecified()
 	}
 	for _, port := range s.q.GetPorts() {
-		if busy(ctx, netip.AddrPortFrom(listensAt, uint16(port))) {
+		if host.PortIsTaken(ctx, netip.AddrPortFrom(listensAt, uint16(port))) {
 			s.BusyPorts = append(s.BusyPorts, port)
 		}
 	}
-}
-
-// busy says whether a server could not listen at an address that this node does not have yet.
-func busy(ctx context.Context, at netip.AddrPort) bool {
-	config := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
-		return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_IP, unix.IP_FREEBIND, 1) })
-	}}
-	l, err := config.Listen(ctx, "tcp", at.String())
-	if err == nil {
-		_ = l.Close()
-	}
-	return errors.Is(err, unix.EADDRINUSE)
 }
 
 // units finds those that run, or would after a boot.

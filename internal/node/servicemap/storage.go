@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 )
 
 func (g *graph) addStorage() {
@@ -21,7 +22,7 @@ func (g *graph) addStorage() {
 	for _, s := range g.Storage.Snapshots {
 		p := g.volume(s.Group + "/" + s.Name)
 		p.Detail = s.Kind + " snapshot"
-		if len(p.Needs) > 0 && s.State == "ready" {
+		if len(p.Needs) > 0 && s.State == states.SnapshotReady {
 			continue // it has all of its blocks
 		}
 		for _, name := range []string{s.Source, s.Cache} {
@@ -64,16 +65,16 @@ func (g *graph) addVolume(v *v1.VolumeInfo) {
 	p := g.volume(v.Group + "/" + v.Name)
 	p.State, p.Detail, p.Condition = cmp.Or(volumeStates[v.State], unknown), v.Layout, strings.Join(v.Conditions, "; ")
 	p.auxiliary = v.Role != ""
-	if source, ok := strings.CutSuffix(p.Name, ".snaplog"); ok && v.Role == "log" {
+	if source, ok := strings.CutSuffix(p.Name, ".snaplog"); ok && v.Role == states.VolumeLog {
 		g.volume(source).needs(1, p)
 	}
 	var mirror []*part
 	for i, plex := range v.Plexes {
 		one := g.part("copy", fmt.Sprintf("%s/%s:%d", v.Group, plex.Volume, plex.Number))
-		if one.State = healthy; plex.State != "active" {
+		if one.State = healthy; plex.State != states.PlexActive {
 			one.State, one.Condition = offline, strings.TrimSuffix(plex.State+": "+plex.Reason, ": ")
 		}
-		if plex.State == "iofail" {
+		if plex.State == states.PlexIOFail {
 			one.State = failed
 		}
 		for _, name := range plex.Disks {

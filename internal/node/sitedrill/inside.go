@@ -11,7 +11,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -19,6 +18,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/audit"
+	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/catalog"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -179,7 +179,7 @@ func (s *start) note(r *v1.Resource, status *v1.ResourceStatus) {
 	case status.GetState() == v1.ResourceState_RESOURCE_STATE_FAULTED || status.GetUnableToOffline():
 		why := status.GetMessage()
 		if unit := s.plan.Units[r.GetName()]; unit != "" {
-			why, _, _ = strings.Cut(why, "; log: ") // the node's journal has nothing of it
+			why, _ = state.PartsOf(status) // without the log: the node's journal has nothing of it
 			why += journalOf(unit)
 		}
 		step.Result, step.Message = stepFailed, audit.Line(why)
@@ -188,6 +188,7 @@ func (s *start) note(r *v1.Resource, status *v1.ResourceStatus) {
 		return
 	case s.plan.Stubs[r.GetName()] != "":
 		step.Result, step.TookMs = stepStub, 0
+		step.LeftOut = slices.Contains(s.plan.LeftOut, r.GetName())
 	default:
 		step.Result, step.Checks = stepOK, uint32(len(r.GetChecks()))
 	}

@@ -16,7 +16,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 )
 
 // The sandbox has ports and space of its own. So a copy could start where the real group would not.
@@ -39,11 +39,10 @@ func (p *Plan) RenewUnready(ctx context.Context, groups apiclient.GroupService, 
 	for _, check := range m.GetChecks() {
 		switch {
 		case check.GetResource() == "": // the group as a whole lacks its ticket
-		case check.GetCheck() == state.LeftBehindCheck:
+		case check.GetCheck() == terms.LeftBehindCheck:
 		case check.GetResult() == v1.DrillResult_DRILL_RESULT_UNKNOWN:
 			unready = cmp.Or(unready, p.Unready)
-		case check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED &&
-			!strings.Contains(check.GetMessage(), state.CannotMigrate):
+		case check.GetResult() == v1.DrillResult_DRILL_RESULT_FAILED && !check.GetHindersMigration():
 			lacks, _, _ := strings.Cut(check.GetMessage(), "\n") // what is there follows
 			unready = check.GetResource() + ": " + lacks
 		}

@@ -49,3 +49,14 @@ func TestDrillFailsIfNoNodeMayRunTheGroup(t *testing.T) {
 	r.state.Groups["db"].DisabledNodes = r.state.Groups["db"].GetSystemList()
 	r.ends(state.DrillFailed, "a takeover would not start: no node can run db")
 }
+
+func TestDrillLacksTheDeviceThatATakeoverWouldLack(t *testing.T) {
+	r := newRig(t)
+	r.probe("test -b " + volume)
+	r.state.Sites.Tickets["db"].Replicas = map[string]*statepb.TicketReplica{
+		"data": {Identity: "01", Volumes: []string{"data/db"}, Unattached: []string{"data/db"}},
+	}
+	r.ends(state.DrillFailed, "probe has not come online")
+	r.add("volume", "Volume", map[string]string{"DiskGroup": "data", "Volume": "db"})
+	r.passes()
+}

@@ -22,9 +22,6 @@ import (
 // stubType keeps a stub's place among the dependencies, and only makes a file.
 const stubType = "FileOnOff"
 
-// noteLeftOut marks a stub that an administrator has asked for. It may be the service itself, so the verdict counts it.
-const noteLeftOut = "not tried: it has inSiteDrill: stub"
-
 // A Plan is all that a drill needs of the cluster. The sandbox gets it as JSON, so both are of one program.
 type Plan struct {
 	Node string
@@ -32,6 +29,10 @@ type Plan struct {
 	Config []byte
 	// Stubs has the type that each stub stands for, by resource.
 	Stubs map[string]string
+	// LeftOut are the stubs that an administrator has asked for. One may be the service itself.
+	LeftOut []string
+	// Unattached are the volumes for which a takeover would find no device. So the copy gets none either.
+	Unattached []string
 	// Replicas are DISKGROUP or DISKGROUP/REPLICA.
 	Replicas []string
 	// Addresses are those that the copy may listen on.
@@ -74,7 +75,7 @@ func NewPlan(s *statepb.State, group, node string) (*Plan, error) {
 	g := s.GetGroups()[group]
 	p := &Plan{
 		Node: node, Stubs: map[string]string{}, Notes: map[string]string{}, Replicas: state.ReplicasOf(g),
-		Foreign: mountPoints(s, node), Units: map[string]string{},
+		Foreign: mountPoints(s, node), Units: map[string]string{}, Unattached: sites.Unattached(s, group),
 		Unready: state.Standby{Group: g, Status: s.GetGroupStatus()[group], Node: node}.Unready(),
 	}
 	if here := planner.Globals(s, planner.Env{Seeded: true})[group]; here.Target == "" {
@@ -128,7 +129,8 @@ func (p *Plan) copyOf(r *v1.Resource, t *v1.ResourceType) (*v1.Resource, error) 
 		p.Addresses = append(p.Addresses, address)
 	}
 	if r.GetInSiteDrill() == "stub" {
-		p.Notes[r.GetName()] = noteLeftOut
+		p.Notes[r.GetName()] = "not tried: it has inSiteDrill: stub"
+		p.LeftOut = append(p.LeftOut, r.GetName())
 	}
 	if prefix, err := netip.ParsePrefix(attributes["Address"]); err == nil && strings.HasPrefix(r.GetType(), "IP") {
 		p.Addresses = append(p.Addresses, prefix.Addr())

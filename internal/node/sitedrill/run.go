@@ -105,7 +105,7 @@ func verdict(d *v1.SiteDrill) string {
 	checks, leftOut, reservations := 0, 0, ""
 	for _, s := range d.GetSteps() {
 		checks += int(s.GetChecks())
-		if s.GetMessage() == noteLeftOut {
+		if s.GetLeftOut() {
 			leftOut++
 		}
 		if s.GetResult() == stepNotSet {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/vishvananda/netlink"
@@ -172,6 +173,9 @@ func makeDevices(p *Plan) error {
 		}
 	}
 	for volume, number := range p.Devices {
+		if slices.Contains(p.Unattached, strings.TrimPrefix(volume, volumeDir)) {
+			continue
+		}
 		path := filepath.Join(newRoot, volume)
 		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o755), unix.Mknod(path, unix.S_IFBLK|0o600, int(number)))
 	}

@@ -55,9 +55,17 @@ func newPeer(own *sitelink.Identity, key, newest []byte, addresses []string) *pe
 	// A call that follows an operation is silent for long, and must still end when its node dies.
 	probes := net.KeepAliveConfig{Enable: true, Idle: 2 * time.Second, Interval: time.Second, Count: 3}
 	dialer := &net.Dialer{Timeout: dialLimit, KeepAliveConfig: probes}
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dialer.DialContext(ctx, network, address)
+		if tcp, ok := conn.(*net.TCPConn); ok {
+			// Else the kernel repeats a call that was given up in a cut, and its old news arrive after newer ones.
+			_ = tcp.SetLinger(0) // it fails only on a closed connection
+		}
+		return conn, err
+	}
 	return &peer{key: key, newest: newest, addresses: slices.Clone(addresses), transport: &http.Transport{
 		TLSClientConfig: own.ClientTLS(applicationProtocol, key, newest), TLSHandshakeTimeout: dialLimit,
-		DialContext: dialer.DialContext, IdleConnTimeout: 30 * time.Second,
+		DialContext: dial, IdleConnTimeout: 30 * time.Second,
 	}}
 }
 

@@ -4,25 +4,26 @@ import (
 	"fmt"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
 
 // Decisions of a person.
 const (
-	Continue = "continue"
-	Skip     = "skip"
-	Cancel   = "cancel"
+	Continue = apiview.DecideContinue
+	Skip     = apiview.DecideSkip
+	Cancel   = apiview.DecideCancel
 )
 
 // Next says what a node records about a run that it is not working on; nil: nothing. If the change begins a step, the
 // node carries that out once the change is committed.
 func Next(s *statepb.State, run *v1.PlanRun, node string, leads bool) *statepb.PlanChange {
-	step, _ := state.PresentStep(run)
+	step, _ := apiview.PresentStep(run)
 	switch {
 	case step == nil:
 		return nil
-	case step.GetState() == state.PlanPending && leads:
+	case step.GetState() == apiview.PlanPending && leads:
 		return begin(run, step, node)
 	case !isCarriedOut(step):
 		return nil
@@ -36,7 +37,8 @@ func Next(s *statepb.State, run *v1.PlanRun, node string, leads bool) *statepb.P
 
 // isCarriedOut says whether a node works on a step. It does for a takeover, which ends when the group is online.
 func isCarriedOut(step *v1.PlanStep) bool {
-	return step.GetState() == state.PlanRunning || step.GetState() == state.PlanWaiting && step.GetKind() == Takeover
+	return step.GetState() == apiview.PlanRunning ||
+		step.GetState() == apiview.PlanWaiting && step.GetKind() == Takeover
 }
 
 func change(run *v1.PlanRun, to, message string) *statepb.PlanChange {
@@ -44,12 +46,12 @@ func change(run *v1.PlanRun, to, message string) *statepb.PlanChange {
 }
 
 func begin(run *v1.PlanRun, step *v1.PlanStep, node string) *statepb.PlanChange {
-	c := change(run, state.PlanRunning, "")
+	c := change(run, apiview.PlanRunning, "")
 	switch step.GetKind() {
 	case Confirm:
-		return change(run, state.PlanWaiting, "confirm this: "+step.GetText())
+		return change(run, apiview.PlanWaiting, "confirm this: "+step.GetText())
 	case Takeover: // O3
-		c.State = state.PlanWaiting
+		c.State = apiview.PlanWaiting
 		c.Message = fmt.Sprintf("run holdfast site takeover %s at site %s; the plan then goes on by itself",
 			step.GetGroup(), step.GetSite())
 	}
@@ -60,33 +62,33 @@ func begin(run *v1.PlanRun, step *v1.PlanStep, node string) *statepb.PlanChange 
 // interrupted begins a step again, unless it is a script (O2).
 func interrupted(run *v1.PlanRun, step *v1.PlanStep, why string) *statepb.PlanChange {
 	if step.GetKind() != Run {
-		return change(run, state.PlanPending, "")
+		return change(run, apiview.PlanPending, "")
 	}
-	return change(run, state.PlanFailed, why+", so the script may have done all, a part or nothing")
+	return change(run, apiview.PlanFailed, why+", so the script may have done all, a part or nothing")
 }
 
 // Steer returns the change for a person's decision, or says why it does not fit.
 func Steer(run *v1.PlanRun, q *v1.SteerPlanRequest, who string) (*statepb.PlanChange, error) {
-	step, number := state.PresentStep(run)
+	step, number := apiview.PresentStep(run)
 	switch {
 	case step == nil:
 		return nil, fmt.Errorf("run %d is %s already", run.GetNumber(), run.GetState())
 	case q.GetDecision() == Cancel:
-		return change(run, state.PlanCancelled, "cancelled by "+who), nil
+		return change(run, apiview.PlanCancelled, "cancelled by "+who), nil
 	case q.GetDecision() != Continue && q.GetDecision() != Skip:
 		return nil, fmt.Errorf("the decision must be %s, %s or %s", Continue, Skip, Cancel)
 	case int(q.GetStep()) != number:
 		return nil, fmt.Errorf("run %d is at step %d, and not at step %d", run.GetNumber(), number, q.GetStep())
-	case step.GetState() != state.PlanWaiting && step.GetState() != state.PlanFailed:
+	case step.GetState() != apiview.PlanWaiting && step.GetState() != apiview.PlanFailed:
 		return nil, fmt.Errorf("step %d waits for no person", number)
 	case q.GetDecision() == Skip:
-		return change(run, state.PlanSkipped, "skipped by "+who), nil
+		return change(run, apiview.PlanSkipped, "skipped by "+who), nil
 	case step.GetKind() == Confirm:
-		return change(run, state.PlanDone, "confirmed by "+who), nil
-	case step.GetState() == state.PlanWaiting:
+		return change(run, apiview.PlanDone, "confirmed by "+who), nil
+	case step.GetState() == apiview.PlanWaiting:
 		return nil, fmt.Errorf("step %d needs no confirmation: %s", number, step.GetMessage())
 	}
-	return change(run, state.PlanPending, ""), nil
+	return change(run, apiview.PlanPending, ""), nil
 }
 
 // Command records a change.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 )
@@ -33,16 +34,16 @@ func (r Runner) Do(ctx context.Context, run *v1.PlanRun, c *statepb.PlanChange) 
 	if err := r.Record(ctx, c); err != nil || c.GetNode() == "" {
 		return err
 	}
-	step, _ := state.PresentStep(run)
+	step, _ := apiview.PresentStep(run)
 	message, err := r.carryOut(ctx, run, step)
 	if ctx.Err() != nil { // a person has decided, or the node ends
 		return ctx.Err()
 	}
 	result := &statepb.PlanChange{
-		Number: run.GetNumber(), BaseRevision: c.GetBaseRevision() + 1, State: state.PlanDone, Message: message,
+		Number: run.GetNumber(), BaseRevision: c.GetBaseRevision() + 1, State: apiview.PlanDone, Message: message,
 	}
 	if err != nil {
-		result.State, result.Message = state.PlanFailed, err.Error()
+		result.State, result.Message = apiview.PlanFailed, err.Error()
 	}
 	// Only this node knows the result, so an election must not lose it.
 	return r.persist(ctx, func() (done bool, _ error) { return true, r.Record(ctx, result) })
@@ -70,7 +71,7 @@ func (r Runner) carryOut(ctx context.Context, run *v1.PlanRun, step *v1.PlanStep
 // checkEarlier fails if a tier is no longer as the earlier steps have left it (O4). People and other plans may have
 // moved it while this one waited.
 func (r Runner) checkEarlier(ctx context.Context, run *v1.PlanRun) error {
-	_, number := state.PresentStep(run)
+	_, number := apiview.PresentStep(run)
 	last := map[string]*v1.PlanStep{}
 	for _, step := range run.GetSteps()[:number] {
 		if step.GetKind() != Run && step.GetKind() != Confirm {
@@ -79,7 +80,7 @@ func (r Runner) checkEarlier(ctx context.Context, run *v1.PlanRun) error {
 	}
 	for _, group := range state.SortedKeys(last) {
 		step := last[group]
-		if step.GetState() != state.PlanDone {
+		if step.GetState() != apiview.PlanDone {
 			continue
 		}
 		g, err := globalGroup(ctx, r.Sites, step.GetSite(), group)

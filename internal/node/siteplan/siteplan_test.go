@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
@@ -160,7 +161,7 @@ func (w *world) work(ctx context.Context, run *v1.PlanRun, node string, sleep fu
 }
 
 func (w *world) steer(run *v1.PlanRun, decision string) {
-	_, number := state.PresentStep(run)
+	_, number := apiview.PresentStep(run)
 	c, err := Steer(run, &v1.SteerPlanRequest{Decision: decision, Step: uint32(number)}, "root")
 	if err != nil || state.Apply(w.s, Command(c)).Refused != nil {
 		w.t.Fatalf("%s is refused: %v", decision, err)
@@ -173,7 +174,7 @@ func TestOrderThroughCrashes(t *testing.T) {
 	for seed := range testkit.Seeds(1, 300) {
 		w, random := newWorld(t), rand.New(rand.NewPCG(seed, 0))
 		run := w.begin()
-		for turn := 0; run.GetState() != state.PlanDone && turn < 1000; turn++ {
+		for turn := 0; run.GetState() != apiview.PlanDone && turn < 1000; turn++ {
 			ctx, crash := context.WithCancel(t.Context())
 			w.mishap = func() error {
 				switch random.IntN(12) {
@@ -187,17 +188,17 @@ func TestOrderThroughCrashes(t *testing.T) {
 			}
 			w.work(ctx, run, []string{"n1", "n2"}[random.IntN(2)], func() {})
 			crash()
-			switch step, _ := state.PresentStep(run); {
-			case run.GetState() == state.PlanWaiting:
+			switch step, _ := apiview.PresentStep(run); {
+			case run.GetState() == apiview.PlanWaiting:
 				w.did = append(w.did, step.GetText())
 				w.steer(run, Continue)
-			case run.GetState() == state.PlanFailed && slices.Contains(w.did, step.GetText()):
+			case run.GetState() == apiview.PlanFailed && slices.Contains(w.did, step.GetText()):
 				w.steer(run, Skip)
-			case run.GetState() == state.PlanFailed:
+			case run.GetState() == apiview.PlanFailed:
 				w.steer(run, Continue)
 			}
 		}
-		if !slices.Equal(w.did, want) || run.GetState() != state.PlanDone {
+		if !slices.Equal(w.did, want) || run.GetState() != apiview.PlanDone {
 			t.Fatalf("seed %d: the run is %s, and has done %v", seed, run.GetState(), w.did)
 		}
 	}
@@ -209,7 +210,7 @@ func TestAfterADisaster(t *testing.T) {
 	run := w.begin()
 	waited := false
 	w.work(t.Context(), run, "n1", func() {
-		if waited = run.GetState() == state.PlanWaiting; len(w.did) > 0 {
+		if waited = run.GetState() == apiview.PlanWaiting; len(w.did) > 0 {
 			t.Fatalf("O3: the plan has done %v", w.did)
 		}
 		if _, err := Steer(run, &v1.SteerPlanRequest{Decision: Continue, Step: 1}, "root"); err == nil {
@@ -217,7 +218,7 @@ func TestAfterADisaster(t *testing.T) {
 		}
 		w.holder["db"] = "west"
 	})
-	if step, _ := state.PresentStep(run); !waited || step.GetText() != "check" {
+	if step, _ := apiview.PresentStep(run); !waited || step.GetText() != "check" {
 		t.Fatalf("the run is at %v", step)
 	}
 	if _, err := Steer(run, &v1.SteerPlanRequest{Decision: Skip, Step: 1}, "root"); err == nil {
@@ -236,13 +237,13 @@ func TestChangesBehindThePlansBack(t *testing.T) {
 	} {
 		w := newWorld(t)
 		run := w.begin()
-		for run.GetState() != state.PlanWaiting {
+		for run.GetState() != apiview.PlanWaiting {
 			w.work(t.Context(), run, "n1", func() {})
 		}
 		change(w)
 		w.steer(run, Continue)
 		w.work(t.Context(), run, "n1", func() {})
-		if step, _ := state.PresentStep(run); w.online["web"] || !strings.Contains(step.GetMessage(), want) {
+		if step, _ := apiview.PresentStep(run); w.online["web"] || !strings.Contains(step.GetMessage(), want) {
 			t.Errorf("the run is at %v", step)
 		}
 	}

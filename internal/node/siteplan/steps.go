@@ -12,18 +12,19 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 // Kinds of steps.
 const (
-	Stop     = "stop"
-	Move     = "move"
-	Takeover = "takeover"
-	Run      = "run"
-	Confirm  = "confirm"
+	Stop     = apiview.StepStop
+	Move     = apiview.StepMove
+	Takeover = apiview.StepTakeover
+	Run      = apiview.StepRun
+	Confirm  = apiview.StepConfirm
 	// Verify is the last step. It does nothing but the check with which each step begins.
-	Verify = "check"
+	Verify = apiview.StepVerify
 )
 
 // Limits of a plan.
@@ -120,7 +121,7 @@ func Steps(ctx context.Context, sites Sites, plan *v1.SitePlan, to string) (step
 		}
 		steps = append(steps, j.actions(j.GetAfterStart())...)
 	}
-	return append(steps, &v1.PlanStep{Kind: Verify, State: state.PlanPending}), errors.Join(faults...)
+	return append(steps, &v1.PlanStep{Kind: Verify, State: apiview.PlanPending}), errors.Join(faults...)
 }
 
 // check asks what the commands for this group alone would ask.
@@ -175,7 +176,7 @@ func checkRoom(ctx context.Context, sites Sites, journeys []journey) (faults []e
 }
 
 func (j journey) step(kind string) *v1.PlanStep {
-	return &v1.PlanStep{Kind: kind, Group: j.GetGroup(), Site: j.to, State: state.PlanPending}
+	return &v1.PlanStep{Kind: kind, Group: j.GetGroup(), Site: j.to, State: apiview.PlanPending}
 }
 
 func (j journey) actions(all []*v1.PlanAction) (steps []*v1.PlanStep) {
@@ -188,19 +189,4 @@ func (j journey) actions(all []*v1.PlanAction) (steps []*v1.PlanStep) {
 		steps = append(steps, step)
 	}
 	return steps
-}
-
-// Describe a step for people.
-func Describe(step *v1.PlanStep) string {
-	switch step.GetKind() {
-	case Stop:
-		return "stop " + step.GetGroup()
-	case Move:
-		return fmt.Sprintf("start %s at site %s", step.GetGroup(), step.GetSite())
-	case Verify:
-		return "check that the tiers are online"
-	case Takeover:
-		return fmt.Sprintf("a person takes %s over at site %s", step.GetGroup(), step.GetSite())
-	}
-	return step.GetKind() + ": " + step.GetText()
 }

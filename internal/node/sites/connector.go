@@ -31,12 +31,18 @@ const (
 
 // A Connector speaks for its cluster. Make a new one for each leader.
 type Connector struct {
+	// Unfit says why this site could start no group, as far as the state can't show that. The driver sets it. It goes
+	// only into the news, so a takeover is still tried.
+	Unfit string
+
 	version string
 	// now, s, out and globals are those of the step. globals is nil after a change of the state.
 	now     time.Duration
 	s       *statepb.State
 	out     Output
 	globals map[string]planner.Global
+	// ownNews are those of the present state; nil: they are not made yet.
+	ownNews *statepb.SiteNews
 
 	// revision of State.sites that the tickets continue.
 	revision uint64
@@ -104,6 +110,9 @@ func (c *Connector) Step(now time.Duration, s *statepb.State, in Input) Output {
 	if in.Changed || c.globals == nil {
 		c.globals = globalsOf(s)
 	}
+	if in.Changed || in.Tick || c.ownNews == nil {
+		c.ownNews = c.news()
+	}
 	c.followPeers()
 	c.followState()
 	c.hear(in)
@@ -116,7 +125,7 @@ func (c *Connector) Step(now time.Duration, s *statepb.State, in Input) Output {
 func globalsOf(s *statepb.State) map[string]planner.Global {
 	for _, g := range s.GetGroups() {
 		if state.IsGlobal(g) {
-			return planner.Globals(s, planner.Env{Seeded: true})
+			return withSilentReplicas(s, planner.Globals(s, planner.Env{Seeded: true}))
 		}
 	}
 	return map[string]planner.Global{}
@@ -278,7 +287,7 @@ func (p *peer) update(stored *statepb.Site, now time.Duration) *statepb.Site {
 }
 
 func (c *Connector) heartbeats(tick bool) map[string]*sitespb.Heartbeat {
-	news, all := c.news(), map[string]*sitespb.Heartbeat{}
+	news, all := c.ownNews, map[string]*sitespb.Heartbeat{}
 	for name, p := range c.peers {
 		h := p.outbox
 		if !tick && len(h.GetPolls())+len(h.GetVotes()) == 0 && proto.Equal(news, p.told) {
@@ -290,7 +299,7 @@ func (c *Connector) heartbeats(tick bool) map[string]*sitespb.Heartbeat {
 	return all
 }
 
-// news come from the committed state alone.
+// news come from the committed state, and from Unfit.
 func (c *Connector) news() *statepb.SiteNews {
 	news := &statepb.SiteNews{
 		Version: c.version, Addresses: Addresses(c.s), Groups: map[string]*statepb.GroupNews{},
@@ -298,9 +307,11 @@ func (c *Connector) news() *statepb.SiteNews {
 		NewestKey: state.NewestSiteKey(c.s), KnownKeys: knownKeys(c.s),
 	}
 	for group, g := range c.globals {
+		g.CannotStart = cmp.Or(c.Unfit, g.CannotStart)
 		n := groupNews(c.s, group, g)
+		n.Remnant = n.Remnant && c.hasHadTimeToStop(group)
 		t := c.s.GetSites().GetTickets()[group]
-		if move := state.MoveOf(c.s, group); move != nil && move.GetId() == t.GetOfferOperation() {
+		if move := offeringMove(c.s, group); move != nil {
 			n.OfferedTo, n.OfferedNode, n.OfferedTerm = move.GetSite(), move.GetSiteNode(), t.GetOfferedTerm()
 		}
 		cameFromSite := func(op *v1.Operation) bool { return op.GetKind() == online && op.GetSite() != "" }

@@ -10,6 +10,7 @@
 //	G4  a move neither ends nor says what it waits for
 //	G5  a site takes a group over by itself, and lacks a flush that was answered
 //	G6  a site has the ticket of a group that no person has stopped, could run the group, and does not
+//	G7  a site keeps a group that it can't show to work, while another would take it over after the site's loss
 //
 // A [Renewer] runs on each node. It renews the tickets that another site could take, and gives guard their deadlines.
 package sites

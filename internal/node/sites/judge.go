@@ -3,7 +3,6 @@ package sites
 import (
 	"cmp"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // Whether a group can move. Status, dry run and the move itself all go by the judgement here.
@@ -38,6 +38,8 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		ClusterList: slices.Clone(s.GetGroups()[group].GetClusterList()),
 		EverHeld:    state.TicketValue(s, group).GetTerm() > 0,
 		Active:      g.Active,
+		Remnant:     isRemnant(s, group, g),
+		ShouldRun:   state.HoldsTicket(s, group) && !state.IsHeldOffline(s, group),
 		Nodes:       g.Nodes,
 		ReadyNodes:  g.ReadyNodes,
 		Stays:       g.CannotStop,
@@ -47,27 +49,15 @@ func groupNews(s *statepb.State, group string, g planner.Global) *statepb.GroupN
 		Behind:      sitesBehind(s, group),
 		FailedDrill: state.FailedDrill(s, group),
 		Provisional: t.GetProvisional(),
-		Unready:     cmp.Or(g.CannotStart, whyNoData(s, s.GetGroups()[group]), WhyOldData(s, group)),
+		Volumes:     volumesOf(asInUse(s, group)),
+		Formats:     formatsOf(s, group),
 		Replicas:    replicaIdentities(t, s.GetGroups()[group]),
 	}
 	if state.IsAutomatic(s.GetGroups()[group]) {
 		news.Automatic, news.Hindrance = true, t.GetHindrance()
 	}
+	health.Tell(news, inspect(s, group, g))
 	return news
-}
-
-// whyNoData says why the role of one of the group's replicas could not come to this site; empty: nothing is known.
-func whyNoData(s *statepb.State, g *v1.Group) string {
-	known := s.GetSites().GetTickets()[g.GetName()].GetReplicas()
-	for _, replica := range state.ReplicasOf(g) {
-		if why := replicaTrouble(s, replica); why != "" {
-			return why
-		}
-		if why := known[replica].GetUnready(); why != "" {
-			return fmt.Sprintf("replica %s: %s; see holdfast replica status there", replica, why)
-		}
-	}
-	return ""
 }
 
 // sitesBehind says why a site's copy of the group's data will not be current soon, as the Primaries here see it.
@@ -81,38 +71,19 @@ func sitesBehind(s *statepb.State, group string) map[string]string {
 	return behind
 }
 
-// whyUnready says why a site could not start a group that it has got, by its own word or by the holder's.
-func whyUnready(s *statepb.State, group, site string, here planner.Global) string {
+// takeoverBy a site has the last words of that site and of the holder.
+func takeoverBy(s *statepb.State, group, site string, here planner.Global) health.Takeover {
 	holder := state.HolderOf(state.TicketValue(s, group))
-	return cmp.Or(newsAt(s, group, site, here).GetUnready(), newsAt(s, group, holder, here).GetBehind()[site])
+	return health.Takeover{
+		Group: group, Site: site, Holder: holder,
+		AtSite: newsAt(s, group, site, here), AtHolder: newsAt(s, group, holder, here),
+		Silent: site != s.GetCluster().GetName() && !s.GetSites().GetPeers()[site].GetConnected(),
+	}
 }
 
-// replicaTrouble goes by the monitor of the Replica resource, if there is one.
-func replicaTrouble(s *statepb.State, replica string) string {
-	for _, group := range state.SortedKeys(s.GetGroups()) {
-		for _, r := range s.Groups[group].GetResources() {
-			a := r.GetAttributes()
-			if r.GetType() != "Replica" || !state.SameReplica(path.Join(a["DiskGroup"], a["Replica"]), replica) {
-				continue
-			}
-			nodes := s.GetGroupStatus()[group].GetNodes()
-			for _, node := range state.SortedKeys(nodes) {
-				status := nodes[node].GetResources()[r.GetName()]
-				if status.GetState() == v1.ResourceState_RESOURCE_STATE_ONLINE {
-					return impairment(r.GetName(), status)
-				}
-			}
-			return r.GetName() + " is not online"
-		}
-	}
-	return ""
-}
-
-func impairment(resource string, status *v1.ResourceStatus) string {
-	if confidence := status.GetConfidence(); confidence == 0 || confidence == 100 {
-		return ""
-	}
-	return resource + ": " + status.GetMessage()
+// WhyOldData says why the group would not find all its data here after a move or takeover; empty: nothing is known.
+func WhyOldData(s *statepb.State, group string) string {
+	return takeoverBy(s, group, s.GetCluster().GetName(), planner.Global{}).OldData()
 }
 
 // whyUnreachable says why a site could not get a group's ticket from this one; empty: it could.
@@ -200,7 +171,7 @@ func refuseMove(s *statepb.State, group, site string, here planner.Global) strin
 	if rival := state.ProvisionalSite(s, group); rival != "" {
 		return awaitsElection(group, rival)
 	}
-	unready := whyUnready(s, group, site, here)
+	unready := takeoverBy(s, group, site, here).Obstacle()
 	isStranded := !here.Active && here.CannotStart != ""
 	switch {
 	case unready == "", isStranded && !hasHadRole(s, group): // it goes back to its data after a failed move
@@ -242,14 +213,17 @@ func Sites(s *statepb.State, version string) []*v1.GlobalSite {
 }
 
 // Groups describes the global groups at all their sites.
-func Groups(s *statepb.State) (all []*v1.GlobalGroup) {
+// unfit is as in [Connector].
+func Groups(s *statepb.State, unfit string) (all []*v1.GlobalGroup) {
 	globals := globalsOf(s)
 	for _, group := range state.SortedKeys(globals) {
 		value := state.TicketValue(s, group)
 		g := &v1.GlobalGroup{Name: group, Holder: state.HolderOf(value), Term: value.GetTerm()}
 		g.Replicas = state.ReplicasOf(s.Groups[group])
+		here := globals[group]
+		here.CannotStart = cmp.Or(unfit, here.CannotStart)
 		for _, site := range s.Groups[group].GetClusterList() {
-			g.Sites = append(g.Sites, groupAtSite(s, group, site, globals[group]))
+			g.Sites = append(g.Sites, groupAtSite(s, group, site, here))
 		}
 		all = append(all, g)
 	}
@@ -257,27 +231,50 @@ func Groups(s *statepb.State) (all []*v1.GlobalGroup) {
 }
 
 func groupAtSite(s *statepb.State, group, site string, here planner.Global) *v1.GroupAtSite {
-	peer, isHere := s.GetSites().GetPeers()[site], site == s.GetCluster().GetName()
-	news := newsAt(s, group, site, here)
+	t := takeoverBy(s, group, site, here)
+	news := t.AtSite
 	at := &v1.GroupAtSite{
-		Site: site, Current: isHere || peer.GetConnected() && news != nil, Active: news.GetActive(),
+		Site: site, Current: !t.Silent && news != nil, Active: news.GetActive(),
 		Nodes: news.GetNodes(), FailedDrill: news.GetFailedDrill(), Provisional: news.GetProvisional(),
-		Displaces: news.GetDisplaces(), MayVeto: news.GetMayVeto(),
+		Displaces: news.GetDisplaces(), MayVeto: news.GetMayVeto(), Remnant: news.GetRemnant(),
 	}
-	switch holder := state.HolderOf(state.TicketValue(s, group)); {
-	case holder == site:
-	case at.Provisional:
-		at.Unready = "it has taken the group over provisionally"
-	case holder == "":
-		at.Unready = cmp.Or(state.WhyNoTicket(s, s.GetGroups()[group]), news.GetUnready())
-	case isHere:
-		at.Unready = cmp.Or(whyHolderKeeps(s, group, here), whyNoVotes(s, group), whyUnready(s, group, site, here))
-	default:
-		at.Unready = cmp.Or(whyUnreachable(s, group, site), whyHolderKeeps(s, group, here),
-			whyUnready(s, group, site, here))
+	if t.Holder == site {
+		return at
 	}
-	at.TakesOver, at.NoTakeover = judgeTakeover(s, group, site, here)
+	at.TakesOver, at.NoTakeover = judgeTakeover(s, t)
+	t.OfTicket = slices.Concat(health.TicketStays.Because(whyTicketStays(s, t, here)),
+		health.NeedsPerson.Because(at.NoTakeover))
+	at.Unready = t.Obstacle()
+	if t.Holder != "" {
+		at.Promise = t.Promise()
+	}
 	return at
+}
+
+// whyTicketStays says why a site would not get a group's ticket by a planned move; empty: it would.
+func whyTicketStays(s *statepb.State, t health.Takeover, here planner.Global) string {
+	switch {
+	case t.AtSite.GetProvisional():
+		return "it has taken the group over provisionally"
+	case t.Holder == "":
+		return state.WhyNoTicket(s, s.GetGroups()[t.Group])
+	case t.Site == s.GetCluster().GetName():
+		return cmp.Or(whyHolderKeeps(s, t.Group, here), whyNoVotes(s, t.Group))
+	}
+	return cmp.Or(whyUnreachable(s, t.Group, t.Site), whyHolderKeeps(s, t.Group, here))
+}
+
+// withSilentReplicas keeps a move from stopping a group that works, if its replica could not hand the role over.
+func withSilentReplicas(s *statepb.State, globals map[string]planner.Global) map[string]planner.Global {
+	for group, g := range globals {
+		for _, replica := range state.ReplicasOf(s.GetGroups()[group]) {
+			if s.GetSites().GetTickets()[group].GetReplicas()[replica].GetSilent() && len(g.Nodes) > 0 {
+				g.CannotStop = cmp.Or(g.CannotStop, "the volume manager does not answer for replica "+replica)
+				globals[group] = g
+			}
+		}
+	}
+	return globals
 }
 
 // whyHolderKeeps says why the site that has a group's ticket would move it nowhere; empty: it would.

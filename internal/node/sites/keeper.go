@@ -32,6 +32,11 @@ type keeper struct {
 	// calls are those to the replicas. listIsDue: a pledge has changed, and the list needs a new serial.
 	calls     map[string]call
 	listIsDue bool
+	// answers has the last one of each replica.
+	answers map[string]*ReplicaAnswer
+	lapse   lapse
+	// noRemnantAt is the last time at which the group was no remnant here.
+	noRemnantAt time.Duration
 }
 
 func (c *Connector) keepTickets(tick bool, progress *statepb.SitesProgress) {
@@ -80,7 +85,11 @@ func (c *Connector) keeperOf(group string, voters []string) *keeper {
 		return k
 	}
 	sites := c.s.GetSites()
-	k := &keeper{c: c, group: group, draft: proto.CloneOf(sites.GetTickets()[group]), calls: map[string]call{}}
+	k := &keeper{
+		c: c, group: group, draft: proto.CloneOf(sites.GetTickets()[group]), calls: map[string]call{},
+		answers: map[string]*ReplicaAnswer{}, lapse: lapse{couldServeAt: c.now, until: c.now + lapseLimit},
+		noRemnantAt: c.now,
+	}
 	if k.draft == nil {
 		// Tickets outlive their groups, since a site must not forget its votes.
 		if max(len(sites.GetTickets()), len(c.tickets)) >= 2*state.MostTickets {
@@ -140,6 +149,8 @@ func (k *keeper) tend() {
 	arbiters := state.ValueOf(k.draft).GetSetup().GetArbiters()
 	k.draft.HearsArbiters = len(arbiters) > 0 && k.c.silentArbiter(arbiters) == ""
 	k.draft.Hindrance = k.hindrance()
+	k.keepLapse()
+	k.watchRemnant()
 }
 
 // isSettled says whether no node can still act on an earlier grant.

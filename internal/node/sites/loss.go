@@ -94,7 +94,7 @@ func (f forecast) caveatsAt(sites ...string) (text string) {
 // heir is the site that would take the group over by itself. If there is none under the policy auto, why says so.
 func (f forecast) heir() (site, why string) {
 	for _, site := range f.g.GetClusterList() {
-		switch takesOver, whyNot := judgeTakeover(f.s, f.g.GetName(), site, f.here); {
+		switch takesOver, whyNot := judgeTakeover(f.s, takeoverBy(f.s, f.g.GetName(), site, f.here)); {
 		case slices.Contains(f.lost, site):
 		case takesOver:
 			return site, ""
@@ -115,7 +115,8 @@ func (f forecast) survivors() (ready, unready []string, answering int) {
 			unready = append(unready, site+" does not answer")
 			continue
 		}
-		news := newsAt(f.s, f.g.GetName(), site, f.here)
+		t := takeoverBy(f.s, f.g.GetName(), site, f.here)
+		news := t.AtSite
 		if news == nil {
 			unready = append(unready, site+" has no such global group")
 			continue
@@ -123,6 +124,8 @@ func (f forecast) survivors() (ready, unready []string, answering int) {
 		answering++
 		if why := cmp.Or(news.GetUnready(), news.GetCrowded()); why != "" {
 			unready = append(unready, "at "+site+", "+why)
+		} else if why := t.OldData(); why != "" {
+			unready = append(unready, why)
 		} else {
 			ready = append(ready, site)
 		}

@@ -64,17 +64,30 @@ func (k *keeper) failOver(progress *statepb.SitesProgress) {
 	if !allowed || !here.Failed || k.c.now < k.failOverAfter {
 		return
 	}
-	for _, site := range g.GetClusterList() {
-		unready := s.GetSites().GetPeers()[site].GetNews().GetGroups()[k.group].GetUnready()
-		if site == s.GetCluster().GetName() || unready != "" || refuseMove(s, k.group, site, here) != "" {
-			continue
-		}
-		why := fmt.Sprintf("no node here can run %s, and %s is the first ready site of its clusterList", k.group, site)
-		progress.Begin = append(progress.Begin,
-			&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_SITE_SWITCH, Group: k.group, Site: site, Message: why})
-		k.failOverAfter = k.c.now + failOverPause
+	site := k.readySite()
+	if site == "" {
 		return
 	}
+	why := fmt.Sprintf("no node here can run %s, and %s is the first ready site of its clusterList", k.group, site)
+	progress.Begin = append(progress.Begin,
+		&v1.Operation{Kind: v1.OperationKind_OPERATION_KIND_SITE_SWITCH, Group: k.group, Site: site, Message: why})
+	k.failOverAfter = k.c.now + failOverPause
+}
+
+// readySite is the first to which a planned move could take the group; empty: there is none.
+func (k *keeper) readySite() string {
+	s := k.c.s
+	if !k.hasData() && hasHadRole(s, k.group) {
+		return "" // the role could not follow the ticket, although the other site may not know that yet
+	}
+	for _, site := range s.GetGroups()[k.group].GetClusterList() {
+		unready := s.GetSites().GetPeers()[site].GetNews().GetGroups()[k.group].GetUnready()
+		isOther := site != s.GetCluster().GetName()
+		if isOther && unready == "" && refuseMove(s, k.group, site, k.c.globals[k.group]) == "" {
+			return site
+		}
+	}
+	return ""
 }
 
 // stop takes the group offline, and then makes the offer.
@@ -92,14 +105,21 @@ func (k *keeper) stop(move *v1.Operation, progress *statepb.SitesProgress) (v1.O
 	case stop.GetState() == running:
 		return running, "taking " + k.group + " offline"
 	case stop.GetState() == failed:
-		return failed, "the ticket stays at this site: " + stop.GetMessage()
+		return k.stay(progress, stop.GetMessage())
 	}
 	if why := cmp.Or(k.c.globals[k.group].NotClear, whyUnreachable(s, k.group, target)); why != "" {
-		progress.Begin = append(progress.Begin, &v1.Operation{Kind: online, Group: k.group})
-		return failed, "this site keeps the ticket, and starts it again: " + why
+		return k.stay(progress, why)
 	}
 	k.draft.OfferOperation, k.draft.OfferedTerm = move.GetId(), state.TicketValue(s, k.group).GetTerm()
 	return running, "handing the ticket to site " + target
+}
+
+// stay ends a move that has failed before its offer. Nobody has asked for the group to be offline, so the start has a
+// cause: the group then stays wanted, also if it can't start yet.
+func (k *keeper) stay(progress *statepb.SitesProgress, why string) (v1.OperationState, string) {
+	cause := "the move of " + k.group + " to another site has failed"
+	progress.Begin = append(progress.Begin, &v1.Operation{Kind: online, Group: k.group, Cause: cause})
+	return failed, "this site keeps the ticket, and starts it again: " + why
 }
 
 // awaitTarget follows the start at the other site.
@@ -127,6 +147,22 @@ func (k *keeper) awaitTarget(target string) (v1.OperationState, string) {
 		return failed, "another command has moved its ticket meanwhile"
 	}
 	return running, "handing the ticket to site " + target
+}
+
+// offeringMove is the one whose offer stands; nil: there is none. The offer outlasts a move whose target was lost, or
+// no site would start the group. It ends when a site takes the ticket, or a person gives the group another order here.
+func offeringMove(s *statepb.State, group string) *v1.Operation {
+	t := s.GetSites().GetTickets()[group]
+	move := state.MoveOf(s, group)
+	if value := state.ValueOf(t); move == nil && value.GetState() == released && value.GetTerm() == t.GetOfferedTerm() {
+		move = lastOperation(s, group, func(op *v1.Operation) bool { // the move's own offline names the site
+			return op.GetKind() != offline || op.GetSite() == ""
+		})
+	}
+	if move.GetId() != t.GetOfferOperation() {
+		return nil
+	}
+	return move
 }
 
 // receive takes an offer up, once.

@@ -39,6 +39,10 @@ type ReplicaAnswer struct {
 	ReplicaCall
 	Response *v1.PledgeReplicaResponse
 	Fault    string
+	// Down: the volume manager has answered that the replica does not work at this site.
+	Down bool
+	// Ambiguous: the call has named only a disk group, and that has several replicas.
+	Ambiguous bool
 }
 
 // call is the last one about a replica.
@@ -124,6 +128,7 @@ func (k *keeper) hearReplica(a *ReplicaAnswer) {
 		}
 		last.open = false
 		k.calls[replica] = last
+		k.answers[replica] = a
 		if known := k.draft.Replicas[replica]; known != nil && last.term == k.heldTerm() {
 			k.noteReplica(known, a)
 		}
@@ -140,8 +145,12 @@ func (k *keeper) noteReplica(known *statepb.TicketReplica, a *ReplicaAnswer) {
 		known.Trouble = trouble
 	}
 	known.Unready, known.Behind = m.GetUnready(), m.GetBehind()
-	if m == nil {
+	if known.Silent = m == nil; known.Silent {
 		known.Unready = "this site does not serve it"
+		if a.Ambiguous {
+			known.Unready = "its disk group has several replicas: set the attribute Replica in each of its Replica " +
+				"and ReplicaPrimary resources, and restart them"
+		}
 		return // the pledge that was heard last still holds
 	}
 	term := known.PrimaryInTerm
@@ -150,10 +159,15 @@ func (k *keeper) noteReplica(known *statepb.TicketReplica, a *ReplicaAnswer) {
 	}
 	k.listIsDue = k.listIsDue || known.Pledge != m.GetPledge() || known.PrimaryInTerm != term
 	known.Identity, known.PrimaryInTerm, known.Pledge, known.Sites = m.GetIdentity(), term, m.GetPledge(), m.GetSites()
-	known.Volumes = nil
-	for _, volume := range m.GetVolumes() {
-		known.Volumes = append(known.Volumes, a.Request.GetGroup()+"/"+volume)
+	known.Volumes = inDiskGroup(a.Request.GetGroup(), m.GetVolumes())
+	known.Unattached = inDiskGroup(a.Request.GetGroup(), m.GetUnattached())
+}
+
+func inDiskGroup(diskGroup string, names []string) (volumes []string) {
+	for _, name := range names {
+		volumes = append(volumes, diskGroup+"/"+name)
 	}
+	return volumes
 }
 
 // keepList asks for the list that the pledges allow.
@@ -171,7 +185,8 @@ func (k *keeper) keepList() {
 	sites := slices.DeleteFunc(slices.Clone(k.draft.Record.GetAccepted().GetSetup().GetVoters()), k.lacksData)
 	if k.listIsDue || asked.GetSerial() == 0 || !slices.Equal(sites, asked.GetVoters()) {
 		k.listIsDue = false
-		k.site.SetList(listName, k.heldTerm(), ticket.List{Serial: asked.GetSerial() + 1, Sites: ticketwire.Keys(sites)})
+		k.site.SetList(listName, k.heldTerm(), ticket.List{Serial: asked.GetSerial() + 1,
+			Sites: ticketwire.Keys(sites)})
 	}
 }
 

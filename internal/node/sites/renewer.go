@@ -113,7 +113,7 @@ func (l *lease) Now() time.Duration { return l.r.now }
 
 // Renew implements ticket.LeaseMachine. Most tickets are pinned for good, and cost nothing.
 func (l *lease) Renew(to ticket.Key, q ticket.Renewal) {
-	if l.grant.Basis == ticket.ByPin {
+	if l.grant.Basis == ticket.ByPin || state.IsLapsing(l.r.s.GetSites().GetTickets()[l.group]) {
 		return
 	}
 	out, renewal := &l.r.out, ticketwire.RenewalMessage(l.group, q)

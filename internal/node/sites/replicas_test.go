@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,7 @@ const (
 	logSize     = 5 << 20
 	volumeSize  = 16 << 10
 	linkTimeout = time.Second
+	callLimit   = 3 * time.Second
 	// hop is the latency of a link.
 	hop = step / 2
 
@@ -50,6 +52,11 @@ type member struct {
 	// unready is what it says of itself, and behind of other sites.
 	unready string
 	behind  map[string]string
+	// unattached are its volumes without a device, and diskless says that its disks have failed.
+	unattached []string
+	diskless   bool
+	// unmanaged: its volume manager fails each call. hangs: its data path stands still, with all that it has in memory.
+	unmanaged, hangs bool
 	// count is the service's last number, or 0 before it has read one. busy: a request or a migration is under way.
 	count uint64
 	busy  bool
@@ -97,6 +104,7 @@ func (m *member) start() {
 	if m == nil || m.host != nil {
 		return
 	}
+	m.diskless = false
 	m.loop.Wake(m.w.now)
 	m.host = replica.NewHost(replica.Config{
 		Loop: m.loop, Random: m.w.Uint64, Date: func() time.Time { return time.Unix(0, int64(m.w.now)) },
@@ -136,6 +144,7 @@ func (m *member) crash() {
 		return
 	}
 	m.host.Kill()
+	m.hangs = false
 	m.host, m.busy, m.count, m.loop = nil, false, 0, volsim.NewLoop(m.w.now)
 	for _, d := range m.disks {
 		d.Crash(true, m.loop)
@@ -145,8 +154,27 @@ func (m *member) crash() {
 	}
 }
 
+// loseDisks until the next start. The site lives on.
+func (m *member) loseDisks() {
+	m.crash()
+	m.diskless = true
+}
+
+// hang stops the data path. The group's mount can't go away until it wakes.
+func (x *site) hang() {
+	x.replica.hangs = true
+	x.mounted = maps.Clone(x.runs)
+}
+
+func (x *site) wake() {
+	x.replica.hangs, x.mounted = false, nil
+	for _, node := range nodes {
+		x.report(node)
+	}
+}
+
 func (m *member) state() *replicapb.State {
-	if m.host == nil {
+	if m.host == nil || m.hangs {
 		return &replicapb.State{}
 	}
 	return m.volumes[0].State()
@@ -167,7 +195,9 @@ func (w *world) replicate() {
 			x.work()
 		}
 		for _, m := range w.members {
-			m.loop.RunFor(max(0, at-m.loop.Now()))
+			if !m.hangs {
+				m.loop.RunFor(max(0, at-m.loop.Now()))
+			}
 		}
 	}
 	for _, m := range w.members {
@@ -200,7 +230,7 @@ func (f completion) Completed(q *block.Request) { f(q) }
 func (x *site) serve() {
 	m := x.replica
 	switch {
-	case m == nil || m.busy:
+	case m == nil || m.busy || m.host == nil || m.hangs:
 		return
 	case !x.runs[nodes[0]] && !x.runs[nodes[1]]:
 		m.count = 0
@@ -252,25 +282,37 @@ func (m *member) lacksRole() bool {
 
 // callReplica is slow in both directions, and may fail after it has had its effect.
 func (x *site) callReplica(call sites.ReplicaCall) {
+	isAnswered := false
 	reply := func(m *v1.PledgeReplicaResponse, err error) {
+		if isAnswered {
+			return
+		}
+		isAnswered = true
 		answer := &sites.ReplicaAnswer{ReplicaCall: call, Response: m}
 		if err == nil && x.mishap(10) {
 			err = errors.New("vold has restarted")
 		}
 		if err != nil {
 			answer.Response, answer.Fault = nil, err.Error()
+			answer.Down = x.replica.diskless && !x.replica.unmanaged
 		}
 		x.later(func() { x.feed(sites.Input{Replica: answer}) })
 	}
-	x.later(func() { x.replica.pledge(call.Request, reply) })
+	x.later(func() {
+		x.replica.pledge(call.Request, reply)
+		if !call.Request.GetTakeOver() {
+			x.flights = append(x.flights, flight{x.now + callLimit, func() { reply(nil, errors.New("no answer")) }})
+		}
+	})
 }
 
 // pledge does what the volume manager does.
 func (m *member) pledge(q *v1.PledgeReplicaRequest, reply func(*v1.PledgeReplicaResponse, error)) {
 	s, answer := m.state(), &v1.PledgeReplicaResponse{Identity: "01", Site: m.name, Volumes: []string{"db"}}
 	answer.Unready, answer.Behind = m.unready, m.behind
+	answer.Unattached = m.unattached
 	switch {
-	case s.Role == 0:
+	case s.Role == 0 || m.unmanaged:
 		reply(nil, errors.New("vold does not answer"))
 	case s.Role == primary:
 		order := &replicapb.PledgeOrder{Wanted: q.Wanted, Confirmed: q.Confirmed, Ticket: q.Ticket}
@@ -291,6 +333,10 @@ func (m *member) pledge(q *v1.PledgeReplicaRequest, reply func(*v1.PledgeReplica
 			})
 	default:
 		answer.Unfit = cmp.Or(strings.Join(s.Fitness.Reasons, "; "), s.BunkerObstacle)
+		isToPrimary := func(l *replicapb.LinkState) bool { return l.Connected && l.Role == primary }
+		if !slices.ContainsFunc(s.Links, isToPrimary) {
+			answer.Unready = "it is not connected to its Primary"
+		}
 		reply(answer, nil)
 	}
 }
@@ -329,6 +375,7 @@ func (x *wire) lose(m *member) {
 func (x *wire) work() {
 	a, b := x.members[0], x.members[1]
 	passes := !x.w.cut[[2]string{a.name, b.name}] && !x.w.cut[[2]string{b.name, a.name}]
+	passes = passes && !a.hangs && !b.hangs
 	switch {
 	case x.ends[0] == nil && passes && a.host != nil && b.host != nil:
 		x.ends = [2]*plug{{}, {}}

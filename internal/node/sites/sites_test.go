@@ -327,7 +327,7 @@ func TestReadyAgreesWithTheMove(t *testing.T) {
 			t.Errorf("%s: the move begins", name)
 		}
 		for _, x := range w.sites {
-			for _, g := range sites.Groups(x.s) {
+			for _, g := range sites.Groups(x.s, "") {
 				if g.GetSites()[1].GetUnready() == "" {
 					t.Errorf("%s: %s says that west is ready", name, x.name)
 				}

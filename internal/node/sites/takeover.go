@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/ticket"
 	"github.com/holdfast-ha/holdfast/internal/cluster/ticketwire"
 	"github.com/holdfast-ha/holdfast/internal/group/planner"
+	"github.com/holdfast-ha/holdfast/internal/node/health"
 )
 
 // Automatic takeover. Each site commits its hindrance, and acts by it. Status and forecasts read the same ones.
@@ -22,7 +23,8 @@ func (k *keeper) hindrance() string {
 	case !state.IsAutomatic(g) || state.HolderOf(state.ValueOf(k.draft)) == "":
 		return ""
 	case k.heldTerm() != 0:
-		return cmp.Or(state.WhyNeverAutomatic(k.c.s.GetTypes(), g), k.whyPinned(), whyUnreplicated(k.draft, g))
+		return cmp.Or(state.WhyNeverAutomatic(k.c.s.GetTypes(), g), k.whyPinned(),
+			unreplicated(k.draft, asInUse(k.c.s, k.group)).GetMessage())
 	}
 	here := k.c.globals[k.group]
 	return cmp.Or(state.WhyNeverAutomatic(k.c.s.GetTypes(), g), k.whyNoMajority(), k.whyNoCopy(g),
@@ -77,8 +79,8 @@ func (k *keeper) whyNoCopy(g *v1.Group) string {
 			return fmt.Sprintf("replica %s: %s", replica, trouble)
 		}
 	}
-	if why := whyUnreplicated(k.draft, g); why != "" {
-		return why
+	if f := unreplicated(k.draft, g); f != nil {
+		return f.GetMessage()
 	}
 	holder := state.HolderOf(state.ValueOf(k.draft))
 	news := k.c.s.GetSites().GetPeers()[holder].GetNews().GetGroups()[k.group]
@@ -143,20 +145,20 @@ func newsAt(s *statepb.State, group, site string, here planner.Global) *statepb.
 
 // judgeTakeover says whether a site would take a group over if the holder were lost now. whyNot is empty if neither
 // site has the policy auto.
-func judgeTakeover(s *statepb.State, group, site string, here planner.Global) (takesOver bool, whyNot string) {
-	value := state.TicketValue(s, group)
-	holder := state.HolderOf(value)
-	atHolder, atSite := newsAt(s, group, holder, here), newsAt(s, group, site, here)
-	voter, answers := s.GetSites().GetVoter(), true
-	if peer := s.GetSites().GetPeers()[site]; site != s.GetCluster().GetName() {
-		voter, answers = peer.GetVoter(), peer.GetConnected()
+func judgeTakeover(s *statepb.State, t health.Takeover) (takesOver bool, whyNot string) {
+	value := state.TicketValue(s, t.Group)
+	holder, site := t.Holder, t.Site
+	atHolder, atSite := t.AtHolder, t.AtSite
+	voter := s.GetSites().GetVoter()
+	if site != s.GetCluster().GetName() {
+		voter = s.GetSites().GetPeers()[site].GetVoter()
 	}
 	switch {
 	case holder == "" || holder == site || !atHolder.GetAutomatic() && !atSite.GetAutomatic():
 		return false, ""
 	case !atHolder.GetAutomatic():
 		return false, "its clusterFailOverPolicy is not auto at site " + holder
-	case !answers:
+	case t.Silent:
 		return false, "site " + site + " does not answer"
 	case !atSite.GetAutomatic():
 		return false, "its clusterFailOverPolicy is not auto at site " + site
@@ -164,6 +166,8 @@ func judgeTakeover(s *statepb.State, group, site string, here planner.Global) (t
 		return false, fmt.Sprintf("at site %s, %s", holder, atHolder.GetHindrance())
 	case atSite.GetHindrance() != "":
 		return false, fmt.Sprintf("at site %s, %s", site, atSite.GetHindrance())
+	case t.NoAccess() != "", t.NoStart() != "": // it would try all the same
+		return false, fmt.Sprintf("at site %s, %s", site, cmp.Or(t.NoAccess(), t.NoStart()))
 	case !isListed(value, voter):
 		return false, "it could lose writes, because a replica's link to it is not synchronous, and no bunker " +
 			"covers it: see holdfast replica status"

@@ -40,7 +40,8 @@ func newAutomaticWorld(t *testing.T, seed uint64, count int, bunkers bool) *worl
 	point := &v1.CoordinationPoint{Kind: &v1.CoordinationPoint_Arbiter{Arbiter: &v1.ArbiterPoint{Instance: "0a"}}}
 	for _, x := range w.sites {
 		x.s.Witness = &statepb.Witness{Points: []*v1.CoordinationPoint{point}}
-		x.s.Types["ReplicaPrimary"] = &v1.ResourceType{Name: "ReplicaPrimary", Operations: v1.Operations_OPERATIONS_ON_OFF}
+		x.s.Types["ReplicaPrimary"] = &v1.ResourceType{Name: "ReplicaPrimary",
+			Operations: v1.Operations_OPERATIONS_ON_OFF}
 		g := x.s.Groups[group]
 		g.ClusterFailOverPolicy = new("auto")
 		g.Resources[0].Attributes = map[string]string{"BlockDevice": "/dev/holdfast/data/db"}
@@ -70,7 +71,7 @@ func (x *site) mustNotStandBy(asked *site, why string) {
 }
 
 func (x *site) asSeenBy(asked *site) *v1.GroupAtSite {
-	for _, at := range sites.Groups(asked.s)[0].GetSites() {
+	for _, at := range sites.Groups(asked.s, "")[0].GetSites() {
 		if at.GetSite() == x.name {
 			return at
 		}
@@ -432,7 +433,7 @@ func (w *world) strikeAutomatic() {
 	if m := w.members[w.IntN(len(w.members))]; len(m.disks) == 1 && w.IntN(3) == 0 {
 		m.crash() // a bunker
 	}
-	switch what := w.IntN(20); {
+	switch what := w.IntN(22); {
 	case what < 8:
 		w.repair()
 		w.stormy = w.IntN(3) == 0
@@ -458,6 +459,14 @@ func (w *world) strikeAutomatic() {
 		x.guards[node].renewer = nil
 	case what == 16:
 		x.move(other)
+	case what == 20: // the disks may return at any moment of the lapse
+		x.replica.loseDisks()
+		w.run(dataPatience + time.Duration(w.IntN(100))*step)
+		x.replica.start()
+	case what == 21: // the data path may wake before, during or after the takeover
+		x.hang()
+		w.run(dataPatience + time.Duration(w.IntN(500))*step)
+		x.wake()
 	default:
 		for _, other := range w.sites {
 			w.split(x, other, true)

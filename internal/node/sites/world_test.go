@@ -68,10 +68,14 @@ type site struct {
 	planned uint64
 	// runs and faulted are the truth about each node.
 	runs, faulted map[string]bool
+	// mounted are the nodes on which a resource stays online, also without the service.
+	mounted map[string]bool
 	// stuck: the service does not stop.
 	stuck bool
 	// broken: the service does not start.
 	broken bool
+	// old: its news are those of a release without findings.
+	old    bool
 	guards map[string]*guard
 	// replica and base are nil if the group has none.
 	replica *member
@@ -92,7 +96,7 @@ func newWorld(t *testing.T, seed uint64, count int) *world {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Protocol = state.SitesProtocol
+		s.Protocol = state.HealthProtocol
 		x := &site{world: w, name: name, s: s, runs: map[string]bool{}, faulted: map[string]bool{}}
 		x.makeKey()
 		x.elect()
@@ -164,6 +168,10 @@ func (x *site) feed(in sites.Input) (out sites.Output) {
 			}
 		}
 		in := sites.Input{From: x.s.GetSites().GetVoter(), Heartbeat: proto.CloneOf(h)}
+		if news := in.Heartbeat.GetNews().GetGroups()[group]; x.old && news != nil {
+			news.Checked, news.Findings, news.Volumes, news.Formats = nil, nil, nil, nil
+			news.ShouldRun, news.Remnant = false, false
+		}
 		x.send(x.name, to.name, func() { to.feed(in) })
 	}
 	return out
@@ -259,13 +267,15 @@ func (x *site) obey(node string) {
 	case want == v1.Want_WANT_ONLINE && x.replica.lacksRole():
 		return
 	case want == v1.Want_WANT_ONLINE:
-		x.runs[node] = !x.broken
-		x.faulted[node] = x.faulted[node] || x.broken
+		x.runs[node] = x.canStart()
+		x.faulted[node] = x.faulted[node] || !x.canStart()
 	case want == v1.Want_WANT_OFFLINE:
 		x.runs[node] = false
 	}
 	x.report(node)
 }
+
+func (x *site) canStart() bool { return !x.broken && (x.replica == nil || x.replica.unattached == nil) }
 
 func (x *site) report(node string) {
 	status := &v1.ResourceStatus{State: v1.ResourceState_RESOURCE_STATE_OFFLINE}
@@ -277,6 +287,9 @@ func (x *site) report(node string) {
 	resources := map[string]*v1.ResourceStatus{"server": status}
 	if x.replica != nil {
 		resources["role"] = proto.CloneOf(status)
+	}
+	if x.mounted[node] {
+		resources["role"].State = v1.ResourceState_RESOURCE_STATE_ONLINE
 	}
 	x.tell(node, group, resources)
 }

@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/linux/mounts"
 )
 
@@ -97,7 +98,7 @@ func (s *Supervisor) run() {
 			s.daemon.Log.Error(s.daemon.Name+" would run with the priority of its supervisor", "error", err)
 		}
 	}
-	var backoff time.Duration
+	var pause time.Duration
 	for {
 		if pidfd, runs := Running(s.daemon.Lock); runs {
 			if s.daemon.Renew && pidfd >= 0 && Replaced(s.daemon.Lock, s.daemon.Argv[0]) {
@@ -108,7 +109,7 @@ func (s *Supervisor) run() {
 			begin := time.Now()
 			err := s.runOnce()
 			if time.Since(begin) >= steady || s.daemon.Eager && s.had {
-				backoff = 0
+				pause = 0
 			}
 			select {
 			case <-s.ended:
@@ -119,12 +120,12 @@ func (s *Supervisor) run() {
 				if pidfd >= 0 {
 					unix.Close(pidfd)
 				}
-				backoff = 0
+				pause = 0
 				continue
 			}
-			s.daemon.Log.Warn(s.daemon.Name+" has ended and is started again", "error", err, "after", backoff)
-			s.wait(backoff)
-			backoff = min(max(2*backoff, backoffFirst), backoffMax)
+			s.daemon.Log.Warn(s.daemon.Name+" has ended and is started again", "error", err, "after", pause)
+			s.wait(pause)
+			pause = backoff.Longer(pause, backoffFirst, backoffMax)
 		}
 		select {
 		case <-s.ended:

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 )
 
 // Cluster is what a node reports.
@@ -35,7 +36,7 @@ func (c Cluster) unwell() (why []string) {
 	}
 	for _, g := range c.Shared {
 		for _, v := range g.GetVolumes() {
-			if v.GetRole() == "snapshot" && len(v.GetPlexes()) == 0 {
+			if v.GetRole() == states.VolumeSnapshot && len(v.GetPlexes()) == 0 {
 				continue // its cache and its source have the copies
 			}
 			if s := v.GetState(); s != v1.VolumeState_VOLUME_STATE_HEALTHY && s != v1.VolumeState_VOLUME_STATE_STOPPED {
@@ -81,7 +82,7 @@ func needs(v *v1.VolumeInfo, g *v1.ShowDiskGroupResponse, node string) bool {
 				g.GetGroup().GetImported() && d.GetShared() && strings.HasPrefix(d.GetPath(), "/")
 			return slices.Contains(p.GetDisks(), d.GetName()) && served
 		})
-		if !here && p.GetState() == "active" {
+		if !here && p.GetState() == states.PlexActive {
 			elsewhere[p.GetVolume()] = true
 		}
 	}

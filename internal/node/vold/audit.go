@@ -49,9 +49,7 @@ func audited(log *slog.Logger, event func(*v1.AuditRequest)) connect.Interceptor
 			if !isCommand(r) {
 				return next(ctx, r)
 			}
-			who, _ := ctx.Value(callerKey{}).(string)
-			a := &v1.AuditRequest{Who: who, Procedure: strings.TrimPrefix(r.Spec().Procedure, "/holdfast.v1."),
-				Object: audit.Line(strings.Join(audit.Fields(r.Any().(proto.Message)), ", "))}
+			a := reportOf(ctx, r)
 			answer, err := next(ctx, r)
 			if refusal, ok := errors.AsType[*connect.Error](err); ok {
 				a.Failure = refusal.Message()
@@ -63,6 +61,23 @@ func audited(log *slog.Logger, event func(*v1.AuditRequest)) connect.Interceptor
 			return answer, err
 		}
 	})
+}
+
+func reportOf(ctx context.Context, r connect.AnyRequest) *v1.AuditRequest {
+	behalf := behalfOf(ctx, r)
+	procedure := strings.TrimPrefix(r.Spec().Procedure, "/holdfast.v1.")
+	c := audit.Describe(behalf.Who, behalf.From, procedure, r.Any().(proto.Message))
+	if behalf.Reason != "" {
+		c = c.With("reason " + behalf.Reason)
+	}
+	return reportOfCall(c)
+}
+
+func reportOfCall(c *audit.Call) *v1.AuditRequest {
+	return &v1.AuditRequest{
+		Who: c.Who, From: c.From, Procedure: c.Procedure, Object: c.Listed(),
+		Action: c.Action, Target: c.Object, Details: c.Details,
+	}
 }
 
 // isCommand: somebody asks this machine for a change. Another node records what it passes on, and what an agent

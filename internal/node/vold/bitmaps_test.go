@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestIncrementalBackup with the tools of libnbd and QEMU, as docs/tasks/incremental-backup.md describes it.
+// TestIncrementalBackup with the tools of libnbd and QEMU, as docs/tasks/snapshots.md describes it.
 func TestIncrementalBackup(t *testing.T) {
 	h, s := newSnapshotHost(t, 2)
 	take := func(name string) (uri string) {

@@ -41,6 +41,7 @@ func TestNewVolumeIsBlank(t *testing.T) {
 			}
 		}
 		old.Close()
+		h.unused("data/old")
 		do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "data/old", Purge: true})
 		do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "new", Size: 20 << 20, Rules: rules})
 		c := open("new")
@@ -61,6 +62,7 @@ func TestNewVolumeIsBlank(t *testing.T) {
 			t.Errorf("after growing it begins with %q: %v", b[:4], err)
 		}
 		c.Close()
+		h.unused("data/new")
 		do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "data/new", Purge: true})
 	}
 	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "data"})

@@ -9,7 +9,6 @@ import (
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
@@ -38,7 +37,7 @@ func localService(loop *live.Loop, socket string) service {
 
 // Call the method that takes the request.
 func (s service) Call(ctx context.Context, q proto.Message) (proto.Message, error) {
-	method := methodOf(q)
+	method := apiclient.MethodOf(q)
 	kind, err := protoregistry.GlobalTypes.FindMessageByName(method.Output().FullName())
 	if err != nil {
 		return nil, err
@@ -51,21 +50,6 @@ func (s service) Call(ctx context.Context, q proto.Message) (proto.Message, erro
 	conn := apiclient.NewConn(s.client, s.url, apiclient.Uncompressed, connect.WithReadMaxBytes(s.most))
 	s.loop.Outside(func() { err = conn.Call(ctx, procedure, q, answer) })
 	return answer, forManager(err)
-}
-
-// methodOf a request. Each has a type of its own, in the file of its service.
-func methodOf(q proto.Message) protoreflect.MethodDescriptor {
-	input := q.ProtoReflect().Descriptor()
-	services := input.ParentFile().Services()
-	for i := range services.Len() {
-		methods := services.Get(i).Methods()
-		for j := range methods.Len() {
-			if methods.Get(j).Input() == input {
-				return methods.Get(j)
-			}
-		}
-	}
-	panic("vold: no method takes " + input.FullName())
 }
 
 const (

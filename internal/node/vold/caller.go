@@ -4,6 +4,9 @@ import (
 	"context"
 	"net"
 
+	"connectrpc.com/connect"
+
+	"github.com/holdfast-ha/holdfast/internal/base/audit"
 	"github.com/holdfast-ha/holdfast/internal/linux/peercred"
 )
 
@@ -25,4 +28,13 @@ func caller(c net.Conn) (string, error) {
 		return "", err
 	}
 	return peercred.Name(peercred.Login(cred)), nil
+}
+
+// behalfOf returns the person for whom clusterd calls, or else the caller.
+func behalfOf(ctx context.Context, r connect.AnyRequest) audit.Behalf {
+	behalf := audit.BehalfOf(r.Header())
+	if behalf.Who == "" {
+		behalf.Who, _ = ctx.Value(callerKey{}).(string)
+	}
+	return behalf
 }

@@ -287,7 +287,7 @@ func TestFailover(t *testing.T) {
 
 	// n2 falls silent, which only has a copy: that waits until it is back.
 	n2.stopVold()
-	_ = n2.iod.Process.Signal(unix.SIGSTOP)
+	n2.pauseIod()
 	defer n2.iod.Process.Signal(unix.SIGCONT)
 	m.members("n1")
 	n1.becomes("web", v1.VolumeState_VOLUME_STATE_DEGRADED) // though nobody has written yet
@@ -316,9 +316,7 @@ func TestPausedNode(t *testing.T) {
 	if err := n1.nbd("data/web", "write -P 1 0 1M", "flush"); err != nil {
 		t.Fatal(err)
 	}
-	if err := n1.iod.Process.Signal(unix.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	n1.pauseIod()
 	defer n1.iod.Process.Signal(unix.SIGCONT)
 	m.members("n2")
 	do(n2, n2.groups.Import, &v1.ImportDiskGroupRequest{Group: "data"})
@@ -346,9 +344,7 @@ func TestCutOff(t *testing.T) {
 	do(n1, n1.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Shared: true, Disks: []string{filepath.Join(n1.dir, "disk"), "n2:" + filepath.Join(n2.dir, "disk")}})
 	do(n1, n1.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "web", Size: 16 << 20, Rules: &v1.VolumeRules{Mirrors: 2}})
 	n1.becomes("web", v1.VolumeState_VOLUME_STATE_HEALTHY)
-	if err := n2.iod.Process.Signal(unix.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	n2.pauseIod()
 	defer n2.iod.Process.Signal(unix.SIGCONT)
 	m.members("n2")
 	ended := make(chan error, 1)

@@ -24,8 +24,8 @@ func (h *host) says(volume, words string) {
 	})
 }
 
-// pool is a file system in memory, below which sparse files are thin disks. Make it before the host that uses it.
-func pool(t *testing.T, size int64) string {
+// thinStore is a file system in memory, in which sparse files are thin disks. Make it before the host that uses it.
+func thinStore(t *testing.T, size int64) string {
 	if os.Geteuid() != 0 {
 		t.Skip("mounts need root")
 	}
@@ -38,7 +38,7 @@ func pool(t *testing.T, size int64) string {
 }
 
 func TestFullDisk(t *testing.T) {
-	thin := pool(t, 64<<20)
+	thin := thinStore(t, 64<<20)
 	h := newHost(t)
 	s := withSnapshots(h)
 	do(h, h.disks.Init, &v1.InitDiskRequest{Paths: []string{filepath.Join(thin, "a")}, CreateSize: 256 << 20})
@@ -55,7 +55,7 @@ func TestFullDisk(t *testing.T) {
 	s.expect("source", "write -P 2 0 4k", "flush")
 	ballast := filepath.Join(thin, "ballast")
 	if err := os.WriteFile(ballast, make([]byte, 64<<20), 0o600); err == nil {
-		t.Fatal("the pool is not full")
+		t.Fatal("the file system is not full")
 	}
 
 	for _, name := range []string{"plain", "source"} {

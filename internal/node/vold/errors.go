@@ -7,6 +7,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag/calltag"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/node/api"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -19,8 +21,8 @@ var codes = map[manager.Kind]string{
 	manager.Refused: errcode.Conflict, manager.Stale: errcode.Stale,
 }
 
-// kinds of other daemons' errors for the manager.
-var kinds = map[connect.Code]manager.Kind{
+// errorKinds of other daemons' errors for the manager.
+var errorKinds = map[connect.Code]manager.Kind{
 	connect.CodeInvalidArgument: manager.Invalid, connect.CodeNotFound: manager.NotFound,
 	connect.CodeFailedPrecondition: manager.Refused, connect.CodeAborted: manager.Stale,
 	connect.CodeDataLoss: manager.Lost, connect.CodeUnavailable: manager.Unavailable,
@@ -28,7 +30,9 @@ var kinds = map[connect.Code]manager.Kind{
 }
 
 // answered turns an error of the manager into that of a call.
-func answered(err error) error {
+func answered(err error) error { return calltag.With(withCode(err), errtag.Of(err)) }
+
+func withCode(err error) error {
 	e, ok := errors.AsType[*manager.Error](err)
 	switch {
 	case errors.Is(err, live.ErrClosed):
@@ -63,7 +67,8 @@ func forManager(err error) error {
 	if !ok {
 		return err
 	}
-	e := &manager.Error{Kind: kinds[failure.Code()], Message: failure.Message(), Cause: failure}
+	e := &manager.Error{Kind: errorKinds[failure.Code()], Message: failure.Message(), Cause: failure}
+	e.Tags = calltag.Of(failure)
 	e.Unknown = failure.Code() == connect.CodeUnimplemented
 	if !connect.IsWireError(failure) { // the connection has failed, at whatever point
 		e.Kind = manager.Unavailable

@@ -284,6 +284,7 @@ func TestRestoredDisks(t *testing.T) {
 	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: paths})
 	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "v", Size: 8 << 20, Rules: &v1.VolumeRules{Mirrors: 2}})
 	h.io("v", "write -P 1 0 8M")
+	h.unused("v")
 	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "data"})
 	for _, path := range paths {
 		raw, err := os.ReadFile(path)
@@ -311,9 +312,11 @@ func TestNames(t *testing.T) {
 	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "one", Disks: paths[:1]})
 	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "one", Name: "v", Size: 8 << 20})
 	h.io("v", "write -P 1 0 8M")
+	h.unused("v")
 	name := "w"
 	do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", NewName: &name})
 	h.io("w", "read -P 1 0 8M")
+	h.unused("w")
 	if _, err := os.Stat(h.socket("one/v")); err == nil {
 		t.Error("the volume is still there by its old name")
 	}
@@ -456,8 +459,8 @@ func TestOlderDisk(t *testing.T) {
 		h.restart(func() {})
 		h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
 		h.io("v", "write -P 3 0 1M")
-		restore := func() {
-			f, err := os.OpenFile(paths[1], os.O_WRONLY, 0)
+		restore := func(path string) {
+			f, err := os.OpenFile(path, os.O_WRONLY, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -470,11 +473,11 @@ func TestOlderDisk(t *testing.T) {
 			h.restart(func() { h.move(paths[1], paths[1]+".away") })
 			h.becomes("v", v1.VolumeState_VOLUME_STATE_DEGRADED)
 			h.io("v", "write -P 4 1M 1M")
+			restore(paths[1] + ".away") // vold may take the disk as soon as it is back
 			h.move(paths[1]+".away", paths[1])
-			restore()
 		} else {
 			h.io("v", "write -P 4 1M 1M")
-			h.restart(restore)
+			h.restart(func() { restore(paths[1]) })
 		}
 		h.becomes("v", v1.VolumeState_VOLUME_STATE_HEALTHY)
 		h.until("everything is copied", func() bool { return len(do(h, h.tasks.List, &v1.ListTasksRequest{}).Tasks) == 0 })

@@ -91,12 +91,14 @@ func TestAdoptedOldCopy(t *testing.T) {
 		Group: "g", Name: "v", Size: 64 << 20, Rules: &v1.VolumeRules{Mirrors: 2},
 	})
 	h.io("v", "write -P 1 0 64M", "flush")
+	h.unused("v")
 	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "g"})
 	if out, err := exec.Command("cp", paths[1], paths[1]+".old").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	do(h, h.groups.Import, &v1.ImportDiskGroupRequest{Group: "g"})
 	h.io("v", "write -P 2 0 64M", "flush")
+	h.unused("v")
 	do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", CopyRate: proto.Int64(1 << 20)})
 	do(h, h.groups.Deport, &v1.DeportDiskGroupRequest{Name: "g"})
 	h.move(paths[1]+".old", paths[1])

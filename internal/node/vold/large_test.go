@@ -29,7 +29,7 @@ const (
 type largeHost struct{ snapshotHost }
 
 func newLargeHost(t *testing.T, disks ...string) largeHost {
-	dir := pool(t, 2<<30)
+	dir := thinStore(t, 2<<30)
 	h := newHost(t)
 	q := &v1.CreateDiskGroupRequest{Name: "g"}
 	for _, name := range disks {

@@ -15,7 +15,7 @@ import (
 // loadsKept is how long the record of a volume stays whose group has left this machine.
 const loadsKept = 90 * 24 * time.Hour
 
-// loadFiles implements [manager.LoadFiles].
+// loadFiles implements writeload.Files.
 type loadFiles struct {
 	loop *live.Loop
 	dir  string

@@ -27,16 +27,13 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
 
-// Files below volumes/ in the state directory: which files and NBD servers are disks, as no scan finds these, and
-// which disks other nodes may use.
+// Files below volumes/ in the state directory: which files and NBD servers are disks, as no scan finds these,
+// which disks other nodes may use, and which groups this host expects at a boot.
 const (
-	filesName  = "files.json"
-	sharedName = "shared.json"
+	filesName    = "files.json"
+	sharedName   = "shared.json"
+	expectedName = "expected.json"
 )
-
-// LabName is a link in the run directory of a lab's node, to the directory of the lab. Such a node shares the kernel's
-// block devices with its host and with other labs. So vold finds only the loop devices of files in that directory.
-const LabName = "lab"
 
 // machine implements [manager.Machine] and [manager.Tools].
 type machine struct {
@@ -48,12 +45,12 @@ type machine struct {
 }
 
 func (v *vold) openMachine(host diskgroup.Host) (*machine, error) {
-	files, err := readPaths(v.statePath(filesName), "name the files again: holdfast dg import GROUP PATH")
+	files, err := readList[[]string](v.statePath(filesName), "name the files again: holdfast dg import GROUP PATH")
 	if err != nil {
 		return nil, err
 	}
-	lab, err := os.Readlink(filepath.Join(v.RunDir, LabName))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	lab, err := disks.LabOf(v.RunDir)
+	if err != nil {
 		return nil, err
 	}
 	devices, err := disks.Open(v.loop, disks.Options{
@@ -66,27 +63,31 @@ func (v *vold) openMachine(host diskgroup.Host) (*machine, error) {
 
 func (v *vold) statePath(name string) string { return filepath.Join(v.StateDir, "volumes", name) }
 
-// readPaths from a file that need not exist. remedy says how they are had back without it.
-func readPaths(file, remedy string) (paths []string, err error) {
+// readList from a file that need not exist. remedy says how it is had back without the file.
+func readList[T []string | map[string]string](file, remedy string) (list T, err error) {
 	text, err := os.ReadFile(file)
 	if err == nil {
-		err = json.Unmarshal(text, &paths)
+		err = json.Unmarshal(text, &list)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w: repair it, or remove it and %s", file, err, remedy)
 	}
-	return paths, nil
+	return list, nil
 }
 
-func (m *machine) writePaths(name string, paths []string) error {
-	text, err := json.Marshal(paths)
+func (m *machine) writeList(name string, list any) error {
+	text, err := json.Marshal(list)
 	if err == nil {
 		m.loop.Outside(func() { err = atomicfile.Write(m.vold.statePath(name), text, 0o600) })
 	}
 	return err
 }
 
-func (m *machine) KeepShared(paths []string) error { return m.writePaths(sharedName, paths) }
+func (m *machine) KeepShared(paths []string) error { return m.writeList(sharedName, paths) }
+
+func (m *machine) KeepExpected(groups map[string]string) error {
+	return m.writeList(expectedName, groups)
+}
 
 func (m *machine) Remembers(path string) bool { return slices.Contains(m.Named, path) }
 
@@ -111,7 +112,7 @@ func (m *machine) Remember(paths []string, known bool) error {
 	if hidden != nil || slices.Equal(files, m.Named) {
 		return hidden
 	}
-	err := m.writePaths(filesName, files)
+	err := m.writeList(filesName, files)
 	if err == nil {
 		m.Named = files
 	}

@@ -235,6 +235,7 @@ func TestMapFailed(t *testing.T) {
 		t.Errorf("nobody is told: %v", v)
 	}
 	h.io("v", "read -P 1 0 8M", "write -P 2 0 8M")
+	h.unused("v")
 
 	// Nothing writes the map of a stopped volume, so its next start must not read it.
 	do(h, h.volumes.Stop, &v1.StopVolumeRequest{Volume: "v"})

@@ -53,6 +53,7 @@ func TestSpaceGoesBack(t *testing.T) {
 			do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: "v", ReadPolicy: new(fmt.Sprint("prefer:", plex))})
 			h.io("v", "read -P 1 0 64k", "read -P 0 64k 4M", "read -P 1 4160k 4032k")
 		}
+		h.unused("v")
 		h.frees(half, files, func() { do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "v", Purge: true}) })
 	}
 	h.io("kept", "read -P 7 0 16M")

@@ -161,7 +161,8 @@ func TestRehearsals(t *testing.T) {
 	rehearsed(h, h.groups.ReplaceDisk, replace, "would be copied to g02|when all of it is copied", c)
 	s.expect("v", "read -P 1 0 8M")
 
-	if _, err := h.rehearse(&v1.DeleteVolumeRequest{Volume: "g/v"}); err == nil || h.volume("g/v") == nil {
+	h.foresees(&v1.DeleteVolumeRequest{Volume: "g/v"}, "Volume g/v would be deleted")
+	if _, err := h.rehearse(&v1.DestroyDiskGroupRequest{Name: "g"}); err == nil || h.volume("g/v") == nil {
 		t.Errorf("a command without a rehearsal: %v", err)
 	}
 }
@@ -213,6 +214,7 @@ func TestRehearsalsOfAReplica(t *testing.T) {
 	})
 	east.settles()
 	east.foresees(&v1.ResizeVolumeRequest{Volume: "g/v", Size: 12 << 20}, "would grow")
+	refusedAlike(east.host, east.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "g/v"}, "belongs to replica")
 	migrate := &v1.MigrateReplicaRequest{Group: "g"}
 	for _, s := range []siteHost{east, west} {
 		s.foresees(migrate, "Site west would become the Primary")

@@ -21,7 +21,7 @@ func TestReplaceWorkingDisk(t *testing.T) {
 		h.io("data/"+name, "write -P 1 0 20M", "flush")
 	}
 	for _, name := range []string{"plain", "summed"} {
-		do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: name, CopyRate: new(int64(20 << 20))})
+		do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: name, CopyRate: new(int64(1 << 20))})
 	}
 	if d := do(h, h.groups.ReplaceDisk, &v1.ReplaceDiskRequest{Group: "data", Disk: "only",
 		Path: paths[1]}); d.Disk.GetPath() != paths[1] || len(d.Lost) > 0 {
@@ -31,6 +31,9 @@ func TestReplaceWorkingDisk(t *testing.T) {
 		t.Errorf("while it is copied: %v", v)
 	}
 	h.io("data/plain", "write -P 2 0 1M", "read -P 1 1M 19M")
+	for _, name := range []string{"plain", "summed"} {
+		do(h, h.volumes.Set, &v1.SetVolumeRequest{Volume: name, CopyRate: new(int64(0))})
+	}
 	for _, name := range []string{"plain", "summed"} {
 		h.becomes("data/"+name, v1.VolumeState_VOLUME_STATE_HEALTHY)
 	}

@@ -59,27 +59,12 @@ func (v *vold) serve(l net.Listener, handler http.HandlerFunc) *http.Server {
 	return srv
 }
 
-// newServices are for people and programs of this machine, and for the other nodes of its cluster. The last
-// interceptor hands each unary call to the manager, so the handlers need no methods for them.
+// newServices are for people and programs of this machine, and for the other nodes of its cluster.
 func (v *vold) newServices(first connect.Interceptor) http.Handler {
-	last := connect.UnaryInterceptorFunc(func(connect.UnaryFunc) connect.UnaryFunc { return v.command })
-	mux, managed := http.NewServeMux(), connect.WithInterceptors(first, last)
-	mux.Handle(apiserver.NewDiskServiceHandler(apiserver.UnimplementedDiskServiceHandler{}, managed))
-	mux.Handle(apiserver.NewFileSystemServiceHandler(apiserver.UnimplementedFileSystemServiceHandler{}, managed))
-	mux.Handle(apiserver.NewSpaceServiceHandler(apiserver.UnimplementedSpaceServiceHandler{}, managed))
-	mux.Handle(apiserver.NewPathServiceHandler(apiserver.UnimplementedPathServiceHandler{}, managed))
-	mux.Handle(apiserver.NewDiskGroupServiceHandler(apiserver.UnimplementedDiskGroupServiceHandler{}, managed))
-	mux.Handle(apiserver.NewSnapshotServiceHandler(apiserver.UnimplementedSnapshotServiceHandler{}, managed))
-	mux.Handle(apiserver.NewVolumeServiceHandler(apiserver.UnimplementedVolumeServiceHandler{}, managed))
-	mux.Handle(apiserver.NewMoveServiceHandler(apiserver.UnimplementedMoveServiceHandler{}, managed))
-	mux.Handle(apiserver.NewTierServiceHandler(apiserver.UnimplementedTierServiceHandler{}, managed))
-	mux.Handle(apiserver.NewSiteServiceHandler(apiserver.UnimplementedSiteServiceHandler{}, managed))
-	mux.Handle(apiserver.NewReplicaServiceHandler(apiserver.UnimplementedReplicaServiceHandler{}, managed))
-	mux.Handle(apiserver.NewMessageServiceHandler(apiserver.UnimplementedMessageServiceHandler{}, managed))
-	mux.Handle(apiserver.NewLoadServiceHandler(apiserver.UnimplementedLoadServiceHandler{}, managed))
-	mux.Handle(apiserver.NewRehearsalServiceHandler(apiserver.UnimplementedRehearsalServiceHandler{}, managed))
-	mux.Handle(apiserver.NewTaskServiceHandler(taskService{vold: v}, managed))
+	mux := http.NewServeMux()
+	apiserver.HandleVolumes(mux, v.command, taskService{vold: v}, connect.WithInterceptors(first))
 	mux.Handle(apiserver.NewFootprintServiceHandler(footprint.Service{}, connect.WithInterceptors(first)))
+	mux.Handle(apiserver.NewRunServiceHandler(runService{v, v.runs}, connect.WithInterceptors(first)))
 	return mux
 }
 
@@ -95,7 +80,7 @@ func (v *vold) command(ctx context.Context, r connect.AnyRequest) (connect.AnyRe
 func (v *vold) do(ctx context.Context, r connect.AnyRequest, q proto.Message) (proto.Message, error) {
 	// An agent acts on its own node: what it takes down is never another node's.
 	from := manager.Caller{Local: r.Header().Get(audit.AgentHeader) != ""}
-	from.Name, _ = ctx.Value(callerKey{}).(string)
+	from.Name = behalfOf(ctx, r).Who
 	if strings.Contains(r.Peer().Addr, ":") { // not the unix socket
 		from.Peer, from.Name = true, cmp.Or(r.Header().Get(callerHeader), "another node")
 	}

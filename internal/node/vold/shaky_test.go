@@ -137,6 +137,7 @@ func TestDeleteAfterFailure(t *testing.T) {
 	do(h, h.groups.Create, &v1.CreateDiskGroupRequest{Name: "data", Disks: []string{"shaky=" + path, "sound=" + h.files("a")[0]}})
 	do(h, h.volumes.Create, &v1.CreateVolumeRequest{Group: "data", Name: "v", Size: 8 << 20, Rules: &v1.VolumeRules{Disks: []string{"shaky"}}})
 	h.io("v", "write -P 1 0 8M")
+	h.unused("v")
 	s.leave()
 	do(h, h.volumes.Delete, &v1.DeleteVolumeRequest{Volume: "v"})
 	if n := len(do(h, h.volumes.List, &v1.ListVolumesRequest{}).Volumes); n != 0 {

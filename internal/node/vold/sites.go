@@ -19,6 +19,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag/calltag"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/clusterfs/gfs2"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager"
@@ -143,7 +145,7 @@ func (s *sites) answer(ctx context.Context, r connect.AnyRequest) (connect.AnyRe
 	} else if errors.Is(err, live.ErrClosed) || ctx.Err() != nil {
 		code = connect.CodeUnavailable
 	}
-	return nil, connect.NewError(code, errors.New(err.Error()))
+	return nil, calltag.With(connect.NewError(code, errors.New(err.Error())), errtag.Of(err))
 }
 
 func (s *sites) Site(as manager.LocalSite, to manager.OtherSite) manager.Service {
@@ -204,7 +206,7 @@ func dialSite(ctx context.Context, config *tls.Config, addresses []string) (net.
 	return nil, faults
 }
 
-// otherSite is trusted less than another node: of its errors only the kind and the words count.
+// otherSite is trusted less than another node: of its errors only the kind, the tags and the words count.
 type otherSite struct{ service }
 
 func (o otherSite) Call(ctx context.Context, q proto.Message) (proto.Message, error) {
@@ -216,5 +218,5 @@ func (o otherSite) Call(ctx context.Context, q proto.Message) (proto.Message, er
 	if faults, ok := errors.AsType[unreachable](e.Cause); ok {
 		return nil, manager.Unavailable.Errorf("%v", faults)
 	}
-	return nil, e.Kind.Errorf("%s", sitelink.Printable(e.Message))
+	return nil, &manager.Error{Kind: e.Kind, Tags: e.Tags, Message: sitelink.PeerText(e.Message)}
 }

@@ -71,7 +71,7 @@ func TestCommandsBetweenSites(t *testing.T) {
 	}
 	for want := range siteCodes {
 		refusal = want.Errorf("no\x1b,\nthanks")
-		if got, kind := call("b", greet, at); got != "no ,\nthanks" || kind != want {
+		if got, kind := call("b", greet, at); got != "no?,\nthanks" || kind != want {
 			t.Errorf("kind %v arrives as %v: %q", want, kind, got)
 		}
 	}

@@ -315,6 +315,7 @@ func TestSnapshotCacheFills(t *testing.T) {
 	h.until("the cache has grown", func() bool { return s.all().Caches[0].Size == 6<<20 })
 	s.expect("v", "write -P 2 3M 1536k")
 	h.until("the cache is reported", func() bool { return len(s.all().Caches[0].Conditions) > 0 })
+	h.says("cache", "its snapshots may break") // status reads the volume's conditions
 	s.expect("v.a", "read -P 1 0 8M")
 	s.expect("v", "write -P 3 0 8M", "read -P 3 0 8M")
 	s.reaches("v.a", "broken")

@@ -41,9 +41,8 @@ func TestVMSharedDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	if err := n1.iod.Process.Signal(unix.SIGSTOP); err != nil {
-		t.Fatal(err)
-	}
+	n1.pauseIod()
+	defer n1.iod.Process.Signal(unix.SIGCONT)
 	late := make(chan error, 1)
 	go func() { _, err := direct(before, true, 3); late <- err }()
 	m.members("n2")

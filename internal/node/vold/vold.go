@@ -18,6 +18,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/fiber/live"
 	"github.com/holdfast-ha/holdfast/internal/cluster/identity"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
+	"github.com/holdfast-ha/holdfast/internal/node/operation/runhost"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/disks"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
@@ -60,6 +61,7 @@ type vold struct {
 	loop     *live.Loop
 	manager  *manager.Manager
 	services http.Handler
+	runs     *runhost.Host
 	work     sync.WaitGroup
 }
 
@@ -101,6 +103,7 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	v.serve(l, v.services.ServeHTTP)
+	v.work.Go(v.runs.Tend)
 	v.loop.Until(ctx, func() bool { return false })
 	return nil
 }
@@ -119,9 +122,14 @@ func (v *vold) connect(others *peers) error {
 	if err != nil {
 		return err
 	}
-	shared, err := readPaths(v.statePath(sharedName), "share the disks again with holdfast disk share")
+	shared, err := readList[[]string](v.statePath(sharedName), "share the disks again with holdfast disk share")
 	if err != nil {
 		return err
+	}
+	shared = v.activatePool(shared)
+	expected, err := readList[map[string]string](v.statePath(expectedName), "check holdfast dg list")
+	if err != nil { // no volume needs the list
+		v.Log.Warn("a disk group whose disks are all gone may not be missed", "error", err)
 	}
 	_, alone := identity.Papers(v.StateDir)
 	iod := dialIod(v.loop, filepath.Join(v.RunDir, iodSocket))
@@ -130,12 +138,13 @@ func (v *vold) connect(others *peers) error {
 	event := eventQueue(v.life, v.StateDir, monitor)
 	v.manager = manager.New(v.life, manager.Config{
 		Env:  session.Env{Scheduler: v.loop.Scheduler, Date: time.Now, NewID: disks.NewID, Log: v.Log},
-		Host: host, InCluster: alone == nil, Shared: shared,
+		Host: host, InCluster: alone == nil, Shared: shared, Expected: expected,
 		Machine: machine, Tools: machine, Iod: iod, Monitor: clusterd, Peers: others, Health: v.health(),
 		StateDir: v.StateDir, RunDir: v.RunDir, DeviceDir: v.Devices, FileSystems: machine, Paths: paths,
 		Sites: v.newSites(), LoadFiles: v.openLoads(),
 		Event: func(code, message string) { event(&v1.AuditRequest{Event: code, Object: message}) },
 	})
+	v.runs = v.newRunHost(event)
 	v.services = v.newServices(audited(v.Log, event))
 	v.work.Go(func() { machine.keepPaths(v.life) })
 	v.work.Go(func() { v.watchIod(iod) })

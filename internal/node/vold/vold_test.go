@@ -282,3 +282,14 @@ func (d dataPath) state(ctx context.Context) (*iodpb.StateResponse, error) {
 	}
 	return r.Msg, nil
 }
+
+// pauseIod returns when all threads of iod have stopped. For a moment after the signal, they still serve requests.
+func (h *host) pauseIod() {
+	h.t.Helper()
+	if err := h.iod.Process.Signal(unix.SIGSTOP); err != nil {
+		h.t.Fatal(err)
+	}
+	if err := unix.Waitid(unix.P_PID, h.iod.Process.Pid, nil, unix.WSTOPPED|unix.WNOWAIT, nil); err != nil {
+		h.t.Fatal(err)
+	}
+}

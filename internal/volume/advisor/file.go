@@ -98,7 +98,7 @@ type row struct {
 	values map[string]float64
 }
 
-// Parse a table of samples, or the output of iostat, sar or sadf, as docs/tasks/replica-sizing.md describes.
+// Parse a table of samples, or the output of iostat, sar or sadf, as docs/reference/replicas.md describes.
 func Parse(file []byte, o Options) (Record, error) {
 	lines := strings.Split(decode(file), "\n")
 	rows, timed, err := readFile(lines, o)

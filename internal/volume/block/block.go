@@ -33,6 +33,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 )
 
 // Align is what the memory of requests is aligned to: the page, which is enough for direct I/O to any disk.
@@ -176,15 +178,15 @@ var (
 	// ErrInvalid: the request is outside of the device or not of whole blocks.
 	ErrInvalid = errors.New("invalid request")
 	// ErrIO: the medium has failed for this range. Another copy may have it.
-	ErrIO = errors.New("input/output error")
+	ErrIO = errtag.IO.Errorf("input/output error")
 	// ErrGone: the device as a whole can't be reached.
-	ErrGone = errors.New("device is gone")
+	ErrGone = errtag.Gone.Errorf("device is gone")
 	// ErrReadOnly: the device takes no writes.
-	ErrReadOnly = errors.New("read-only")
+	ErrReadOnly = errtag.ReadOnly.Errorf("read-only")
 	// ErrNoSpace: a write beyond the end, or a file's disk is full.
-	ErrNoSpace = errors.New("no space left")
+	ErrNoSpace = errtag.NoSpace.Errorf("no space left")
 	// ErrFenced: the node may no longer write; retrying can't help.
-	ErrFenced = errors.New("fenced")
+	ErrFenced = errtag.Fenced.Errorf("fenced")
 	// ErrNotFast: Zero with Fast would be slow.
 	ErrNotFast = errors.New("not fast")
 )

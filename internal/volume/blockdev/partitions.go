@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -50,6 +52,16 @@ func withWhole(number uint64) []uint64 {
 		return []uint64{number, numberIn(dir)}
 	}
 	return []uint64{number}
+}
+
+// Size of the block device with a number, in bytes. It does not open the device.
+func Size(number uint64) (int64, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/size", unix.Major(number), unix.Minor(number)))
+	if err != nil {
+		return 0, err
+	}
+	sectors, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
+	return sectors * 512, err
 }
 
 // sysfsDir of a block device; empty: there is none.

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
@@ -34,6 +35,7 @@ func shiftingState(s *target.ShiftingState) *iodpb.ShiftingState {
 	state := &iodpb.ShiftingState{Copied: s.Copied, Rate: s.Rate, Ready: s.Ready}
 	if s.Err != nil {
 		state.Error = s.Err.Error()
+		state.ErrorTags = errtag.Of(s.Err).Wire()
 	}
 	return state
 }

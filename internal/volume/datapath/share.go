@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
@@ -36,6 +37,7 @@ func (p *Path) OpenAll(asked []*iodpb.Disk, done func([]*iodpb.DiskState)) {
 				states[i] = diskState(target.ID(a.Id), disk)
 			} else {
 				states[i] = &iodpb.DiskState{Id: a.Id, Path: a.Path, Error: err.Error()}
+				states[i].ErrorTags = errtag.Of(err).Wire()
 			}
 			answered()
 		})

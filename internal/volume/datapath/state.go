@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
@@ -116,14 +117,18 @@ func EventOf(volume target.ID, e target.Event) *iodpb.Event {
 	p := &iodpb.Event{Volume: volume[:]}
 	switch e := e.(type) {
 	case target.PlexFailed:
-		failed := &iodpb.PlexFailed{Mirror: e.Mirror[:], Plex: e.Plex, Error: e.Err.Error()}
+		failed := &iodpb.PlexFailed{
+			Mirror: e.Mirror[:], Plex: e.Plex, Error: e.Err.Error(), ErrorTags: errtag.Of(e.Err).Wire(),
+		}
 		if e.Disk != (target.ID{}) {
 			failed.Disk = e.Disk[:]
 		}
 		p.Kind = &iodpb.Event_PlexFailed{PlexFailed: failed}
 	case target.MapFailed:
 		p.Kind = &iodpb.Event_MapFailed{
-			MapFailed: &iodpb.MapFailed{Mirror: e.Mirror[:], Plex: e.Plex, Error: e.Err.Error()},
+			MapFailed: &iodpb.MapFailed{
+				Mirror: e.Mirror[:], Plex: e.Plex, Error: e.Err.Error(), ErrorTags: errtag.Of(e.Err).Wire(),
+			},
 		}
 	case target.PlexReady:
 		p.Kind = &iodpb.Event_PlexReady{PlexReady: &iodpb.PlexReady{Mirror: e.Mirror[:], Plex: e.Plex}}
@@ -144,7 +149,9 @@ func EventOf(volume target.ID, e target.Event) *iodpb.Event {
 	case target.ReplicaNews:
 		p.Kind = &iodpb.Event_Replica{Replica: &replicapb.News{Code: e.Code, Text: e.Text}}
 	case target.DiskFailed:
-		p.Kind = &iodpb.Event_DiskFailed{DiskFailed: &iodpb.DiskFailed{Disk: e.Disk[:], Error: e.Err.Error()}}
+		p.Kind = &iodpb.Event_DiskFailed{
+			DiskFailed: &iodpb.DiskFailed{Disk: e.Disk[:], Error: e.Err.Error(), ErrorTags: errtag.Of(e.Err).Wire()},
+		}
 	}
 	return p
 }

@@ -5,12 +5,13 @@ import (
 	"fmt"
 	"regexp"
 
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // MaxLevel of the format that this release knows. docs/formats/volume-disk.md lists the levels.
-const MaxLevel = 2
+const MaxLevel = terms.MaxDiskGroupLevel
 
 const maxAction = 500
 

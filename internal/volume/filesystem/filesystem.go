@@ -122,7 +122,7 @@ func (f *FileSystem) Resize(size int64) error {
 	if size == f.Size {
 		return nil
 	}
-	room, err := deviceSize(f.number)
+	room, err := blockdev.Size(f.number)
 	if err != nil {
 		return err
 	}

@@ -2,8 +2,6 @@ package filesystem
 
 import (
 	"fmt"
-	"os"
-	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -14,15 +12,6 @@ import (
 
 func majorMinor(number uint64) string {
 	return fmt.Sprintf("%d:%d", unix.Major(number), unix.Minor(number))
-}
-
-func deviceSize(number uint64) (int64, error) {
-	text, err := os.ReadFile("/sys/dev/block/" + majorMinor(number) + "/size")
-	if err != nil {
-		return 0, err
-	}
-	sectors, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-	return sectors * 512, err
 }
 
 // mountOf a device, a writable one if there is any; "": none.

@@ -226,20 +226,37 @@ func (s *Session) settle() {
 // Resendable says whether the kernel would repeat requests to another server. The first request tells.
 func (s *Session) Resendable() bool { return s.resend }
 
-// SetDevice puts another device in the place of the one before; requests in service
-// stay with theirs. The kernel asks for the size anew when it needs it next.
+// SetDevice puts a larger device in the place of the one before; requests in service stay with theirs.
 func (s *Session) SetDevice(device block.Device) error {
 	if s.ended != nil {
 		return s.ended // the number of its descriptor may be another's by now
 	}
 	s.device, s.info = device, device.Info()
-	note := s.notice(notifyInvalInode, 24)
-	order.PutUint64(note[outHeaderSize:], s.file())
-	order.PutUint64(note[outHeaderSize+8:], ^uint64(0)) // attributes only
-	if _, err := s.conn.Write(note, nil); err != nil && !errors.Is(err, syscall.ENOENT) {
+	if err := s.announceSize(); err != nil && !errors.Is(err, syscall.ENOENT) {
 		return fmt.Errorf("fuse: announce the new size: %w", err)
 	}
 	return nil
+}
+
+// announceSize extends the file by storing its last byte in the kernel's cache, which direct I/O never reads.
+//
+// It is not enough that the kernel asks for the size anew. It forgets the answer if a write has ended meanwhile, and
+// reads beyond the former end then fail.
+func (s *Session) announceSize() error {
+	last := uint64(s.info.Size - 1)
+	store := s.notice(notifyStore, 24+1)
+	order.PutUint64(store[outHeaderSize:], s.file())
+	order.PutUint64(store[outHeaderSize+8:], last)
+	order.PutUint32(store[outHeaderSize+16:], 1)
+	if _, err := s.conn.Write(store, nil); err != nil {
+		return err
+	}
+	// Drop that byte again: each direct write has more to do while the file has a cached page.
+	drop := s.notice(notifyInvalInode, 24)
+	order.PutUint64(drop[outHeaderSize:], s.file())
+	order.PutUint64(drop[outHeaderSize+8:], last)
+	_, err := s.conn.Write(drop, nil)
+	return err
 }
 
 // Fail answers every further request with an error, so that whoever waits can end.

@@ -343,8 +343,13 @@ func TestResize(t *testing.T) {
 		t.Fatal(err)
 	}
 	l.settle()
-	if order.Uint32(k.answers[0][4:]) != notifyInvalInode || order.Uint64(k.answers[1][outHeaderSize+24:]) != 8<<20 || len(bigger.ops) != 1 || len(m.ops) != 0 {
-		t.Errorf("%x, asked %q and %q", k.answers[:2], m.ops, bigger.ops)
+	store, drop, attributes := k.answers[0], k.answers[1], k.answers[2]
+	if order.Uint32(store[4:]) != notifyStore || order.Uint64(store[outHeaderSize+8:]) != 8<<20-1 ||
+		order.Uint32(drop[4:]) != notifyInvalInode || order.Uint64(attributes[outHeaderSize+24:]) != 8<<20 {
+		t.Errorf("%x", k.answers[:3])
+	}
+	if len(bigger.ops) != 1 || len(m.ops) != 0 {
+		t.Errorf("asked %q and %q", m.ops, bigger.ops)
 	}
 }
 

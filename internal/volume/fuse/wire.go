@@ -51,6 +51,7 @@ const (
 // Notifications have a number where answers have an error, and no unique number.
 const (
 	notifyInvalInode = 2
+	notifyStore      = 4
 	notifyResend     = 7
 )
 

@@ -992,7 +992,9 @@ type DiskState struct {
 	Id    []byte                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Path  string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Empty: open.
-	Error         string    `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// See docs/formats/error-tags.md.
+	ErrorTags     uint32    `protobuf:"varint,7,opt,name=error_tags,json=errorTags,proto3" json:"error_tags,omitempty"`
 	Size          int64     `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`
 	BlockSize     uint32    `protobuf:"varint,5,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
 	Counters      *Counters `protobuf:"bytes,6,opt,name=counters,proto3" json:"counters,omitempty"`
@@ -1049,6 +1051,13 @@ func (x *DiskState) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *DiskState) GetErrorTags() uint32 {
+	if x != nil {
+		return x.ErrorTags
+	}
+	return 0
 }
 
 func (x *DiskState) GetSize() int64 {
@@ -2176,7 +2185,9 @@ type ShiftingState struct {
 	// Both places have the same.
 	Ready bool `protobuf:"varint,3,opt,name=ready,proto3" json:"ready,omitempty"`
 	// Why they never will.
-	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// See docs/formats/error-tags.md.
+	ErrorTags     uint32 `protobuf:"varint,5,opt,name=error_tags,json=errorTags,proto3" json:"error_tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2237,6 +2248,13 @@ func (x *ShiftingState) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *ShiftingState) GetErrorTags() uint32 {
+	if x != nil {
+		return x.ErrorTags
+	}
+	return 0
 }
 
 type HeatRequest struct {
@@ -3805,8 +3823,10 @@ type PlexFailed struct {
 	Mirror []byte                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
 	Plex   uint32                 `protobuf:"varint,2,opt,name=plex,proto3" json:"plex,omitempty"`
 	// 16 bytes; empty: not one disk's fault.
-	Disk          []byte `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
-	Error         string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	Disk  []byte `protobuf:"bytes,3,opt,name=disk,proto3" json:"disk,omitempty"`
+	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// See docs/formats/error-tags.md.
+	ErrorTags     uint32 `protobuf:"varint,5,opt,name=error_tags,json=errorTags,proto3" json:"error_tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3869,12 +3889,21 @@ func (x *PlexFailed) GetError() string {
 	return ""
 }
 
+func (x *PlexFailed) GetErrorTags() uint32 {
+	if x != nil {
+		return x.ErrorTags
+	}
+	return 0
+}
+
 // MapFailed: writes that need the map are held until it can be written, or until a table names none for this plex.
 type MapFailed struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mirror        []byte                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	Plex          uint32                 `protobuf:"varint,2,opt,name=plex,proto3" json:"plex,omitempty"`
-	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Mirror []byte                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Plex   uint32                 `protobuf:"varint,2,opt,name=plex,proto3" json:"plex,omitempty"`
+	Error  string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// See docs/formats/error-tags.md.
+	ErrorTags     uint32 `protobuf:"varint,4,opt,name=error_tags,json=errorTags,proto3" json:"error_tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3930,6 +3959,13 @@ func (x *MapFailed) GetError() string {
 	return ""
 }
 
+func (x *MapFailed) GetErrorTags() uint32 {
+	if x != nil {
+		return x.ErrorTags
+	}
+	return 0
+}
+
 type PlexReady struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Mirror        []byte                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
@@ -3983,9 +4019,11 @@ func (x *PlexReady) GetPlex() uint32 {
 }
 
 type DiskFailed struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Disk          []byte                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
-	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Disk  []byte                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Error string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
+	// See docs/formats/error-tags.md.
+	ErrorTags     uint32 `protobuf:"varint,3,opt,name=error_tags,json=errorTags,proto3" json:"error_tags,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4032,6 +4070,13 @@ func (x *DiskFailed) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *DiskFailed) GetErrorTags() uint32 {
+	if x != nil {
+		return x.ErrorTags
+	}
+	return 0
 }
 
 type Healed struct {
@@ -5164,11 +5209,13 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x10OpenDisksRequest\x12+\n" +
 	"\x05disks\x18\x01 \x03(\v2\x15.holdfast.iod.v1.DiskR\x05disks\"E\n" +
 	"\x11OpenDisksResponse\x120\n" +
-	"\x05disks\x18\x01 \x03(\v2\x1a.holdfast.iod.v1.DiskStateR\x05disks\"\xaf\x01\n" +
+	"\x05disks\x18\x01 \x03(\v2\x1a.holdfast.iod.v1.DiskStateR\x05disks\"\xce\x01\n" +
 	"\tDiskState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\x12\x12\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"error_tags\x18\a \x01(\rR\terrorTags\x12\x12\n" +
 	"\x04size\x18\x04 \x01(\x03R\x04size\x12\x1d\n" +
 	"\n" +
 	"block_size\x18\x05 \x01(\rR\tblockSize\x125\n" +
@@ -5237,12 +5284,14 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x06copied\x18\x01 \x01(\x03R\x06copied\x12\x12\n" +
 	"\x04rate\x18\x02 \x01(\x03R\x04rate\x12\x14\n" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"g\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\"\x86\x01\n" +
 	"\rShiftingState\x12\x16\n" +
 	"\x06copied\x18\x01 \x01(\x03R\x06copied\x12\x12\n" +
 	"\x04rate\x18\x02 \x01(\x03R\x04rate\x12\x14\n" +
 	"\x05ready\x18\x03 \x01(\bR\x05ready\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"B\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"error_tags\x18\x05 \x01(\rR\terrorTags\"B\n" +
 	"\vHeatRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x1b\n" +
 	"\thalf_life\x18\x02 \x01(\x03R\bhalfLife\"p\n" +
@@ -5364,24 +5413,30 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x11snapshots_changed\x18( \x01(\v2!.holdfast.iod.v1.SnapshotsChangedH\x00R\x10snapshotsChanged\x125\n" +
 	"\areplica\x18Z \x01(\v2\x19.holdfast.replica.v1.NewsH\x00R\areplica\x12\x16\n" +
 	"\x06volume\x18\x0e \x01(\fR\x06volumeB\x06\n" +
-	"\x04kind\"b\n" +
+	"\x04kind\"\x81\x01\n" +
 	"\n" +
 	"PlexFailed\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\fR\x06mirror\x12\x12\n" +
 	"\x04plex\x18\x02 \x01(\rR\x04plex\x12\x12\n" +
 	"\x04disk\x18\x03 \x01(\fR\x04disk\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\"M\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"error_tags\x18\x05 \x01(\rR\terrorTags\"l\n" +
 	"\tMapFailed\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\fR\x06mirror\x12\x12\n" +
 	"\x04plex\x18\x02 \x01(\rR\x04plex\x12\x14\n" +
-	"\x05error\x18\x03 \x01(\tR\x05error\"7\n" +
+	"\x05error\x18\x03 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"error_tags\x18\x04 \x01(\rR\terrorTags\"7\n" +
 	"\tPlexReady\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\fR\x06mirror\x12\x12\n" +
-	"\x04plex\x18\x02 \x01(\rR\x04plex\"6\n" +
+	"\x04plex\x18\x02 \x01(\rR\x04plex\"U\n" +
 	"\n" +
 	"DiskFailed\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x14\n" +
-	"\x05error\x18\x02 \x01(\tR\x05error\"d\n" +
+	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"error_tags\x18\x03 \x01(\rR\terrorTags\"d\n" +
 	"\x06Healed\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\fR\x06mirror\x12\x12\n" +
 	"\x04plex\x18\x02 \x01(\rR\x04plex\x12\x16\n" +

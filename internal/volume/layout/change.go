@@ -115,7 +115,7 @@ func (s *space) resize(g *recordpb.Group, whole, part *recordpb.Volume, delta in
 
 // near are the disks on which a plex may grow: its own first, never those that fail together with another plex's.
 func (s *space) near(g *recordpb.Group, whole, part *recordpb.Volume, p *recordpb.Plex) ([]*disk, error) {
-	allowed, err := s.eligible(g, whole.Rules.Disks)
+	allowed, err := s.eligible(g, liveRules(g, whole.Rules.Disks))
 	if err != nil {
 		return nil, err
 	}
@@ -237,6 +237,7 @@ func (s *space) addMirror(g *recordpb.Group, name string, disks, apart []string)
 		return nil, err
 	}
 	v = proto.CloneOf(v)
+	v.Rules = withLiveDisks(g, v.Rules)
 	if len(disks) > 0 {
 		v.Rules.Disks = disks
 	}

@@ -186,16 +186,31 @@ func (e Evacuation) follow(g *recordpb.Group, rules *recordpb.Rules, to *recordp
 	}
 }
 
-// pruneRules of the disks and domains that a group no longer has: they would refuse every later allocation.
-func pruneRules(g *recordpb.Group) {
+// liveRules are stored rules without the disks and domains that the group no longer has. Only a new wish is refused for
+// such a name.
+func liveRules(g *recordpb.Group, stored []string) []string {
 	unknown := func(rule string) bool {
 		name := strings.TrimPrefix(rule, "!")
 		return !slices.ContainsFunc(g.Disks, func(d *recordpb.Disk) bool { return among(d, name) })
 	}
+	return slices.DeleteFunc(slices.Clone(stored), unknown)
+}
+
+// withLiveDisks copies stored rules, which may be nil, with only their [liveRules].
+func withLiveDisks(g *recordpb.Group, stored *recordpb.Rules) *recordpb.Rules {
+	rules := proto.CloneOf(stored)
+	if rules != nil {
+		rules.Disks = liveRules(g, rules.Disks)
+	}
+	return rules
+}
+
+// pruneRules of the disks and domains that a group no longer has.
+func pruneRules(g *recordpb.Group) {
 	for _, v := range g.Volumes {
 		for _, part := range below(v) {
 			if r := rulesFor(v, part); r != nil {
-				r.Disks = slices.DeleteFunc(r.Disks, unknown)
+				r.Disks = liveRules(g, r.Disks)
 			}
 		}
 	}

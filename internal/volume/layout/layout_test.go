@@ -468,3 +468,21 @@ func TestCopiesThatShareADomainDoNotGrow(t *testing.T) {
 		t.Errorf("grown: %v", err)
 	}
 }
+
+func TestRulesForDisksThatAreGoneBlockNothing(t *testing.T) {
+	g := group("a:10:n1", "b:10:n2", "c:10:n3", "d:10:n4", "e:10:n1")
+	create(t, g, "v", gib, &recordpb.Rules{Mirrors: 2, Disks: []string{"host=n1", "host=n2", "host=n3"}})
+	Find(g, "v").Rules.Disks = []string{"host=n1", "host=n2", "host=n3", "host=n9", "!gone"}
+	if _, err := Resize(g, "v", 2*gib); err != nil {
+		t.Error("resize:", err)
+	}
+	if _, err := Evacuate(g, "b", func([]byte) bool { return true }); err != nil {
+		t.Error("evacuate:", err)
+	}
+	if v, err := AddMirror(g, "v", nil, nil); err != nil || UsesDisk(v, g.Disks[3].Id) {
+		t.Error("another mirror within the other rules:", err)
+	}
+	if _, err := AddMirror(g, "v", []string{"host=n9"}, nil); !errors.Is(err, ErrInvalid) {
+		t.Error("a new wish for an unknown host:", err)
+	}
+}

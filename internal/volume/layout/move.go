@@ -117,7 +117,7 @@ func (s *space) empty(g *recordpb.Group, old, first *recordpb.Disk, here func(di
 	leaves := func(d *recordpb.Disk) bool { return d == old }
 	takes := func(disk []byte) bool { return here(disk) || string(disk) == string(first.GetId()) }
 	for _, v := range g.Volumes {
-		others, err := s.allowed(g, v.Rules.GetDisks())
+		others, err := s.allowed(g, liveRules(g, v.Rules.GetDisks()))
 		if err != nil {
 			return err
 		}

@@ -36,7 +36,7 @@ func (s *space) relayout(
 	if step < 0 || step%4096 != 0 {
 		return nil, fmt.Errorf("%w: a step of %d bytes; use a multiple of 4 KiB", ErrInvalid, step)
 	}
-	rules, err := Complete(inherit(v.Rules, wish))
+	rules, err := Complete(inherit(withLiveDisks(g, v.Rules), wish))
 	if err != nil {
 		return nil, err
 	}

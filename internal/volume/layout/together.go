@@ -37,3 +37,13 @@ func domainsOf(g *recordpb.Group, p *recordpb.Plex, kinds []string) (domains []s
 	}
 	return domains
 }
+
+// HostOf returns the node with which a disk fails; empty: none.
+func HostOf(d *recordpb.Disk) string {
+	for _, domain := range d.Domains {
+		if node, ok := strings.CutPrefix(domain, "host="); ok {
+			return node
+		}
+	}
+	return ""
+}

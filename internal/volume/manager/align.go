@@ -7,6 +7,10 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -19,7 +23,7 @@ func (g *group) align(ctx context.Context) error {
 		return err
 	}
 	iod := g.m.iod
-	state, err := iod.state(ctx)
+	state, err := iod.State(ctx)
 	if err != nil {
 		return err
 	}
@@ -28,7 +32,7 @@ func (g *group) align(ctx context.Context) error {
 	faults := []error{g.answerEvents(ctx, state)}
 	patience := time.Duration(0)
 	if g.unserved(state) {
-		patience = iodTimeout
+		patience = calls.IodTimeout
 	}
 	g.openDisks(ctx, g.Config(), patience)
 	if iod.incarnation != life || !iod.up {
@@ -36,13 +40,13 @@ func (g *group) align(ctx context.Context) error {
 	}
 	if g.knowsCuts(g.Config()) {
 		faults = append(faults, g.distrustCut(ctx, state))
-		if state, err = iod.state(ctx); err != nil {
+		if state, err = iod.State(ctx); err != nil {
 			return err
 		}
 	}
 	faults = append(faults, g.detachUnusable(ctx, state), g.dismissDeparted(ctx, state))
 	if g.Config().Generation != generation {
-		if state, err = iod.state(ctx); err != nil {
+		if state, err = iod.State(ctx); err != nil {
 			return err
 		}
 	}
@@ -59,14 +63,14 @@ func (g *group) align(ctx context.Context) error {
 
 // runs reports whether the volume is to be served, and nothing is known to prevent that.
 func (g *group) runs(v *recordpb.Volume) bool {
-	return !v.Stopped && startable(v) && g.unservable[string(v.Id)] == ""
+	return !v.Stopped && records.Startable(v) && g.unservable[string(v.Id)] == nil
 }
 
 // unserved reports whether iod has no volume of the group, or lacks one that is not known to be unservable.
 func (g *group) unserved(state *iodpb.StateResponse) bool {
 	some := false
 	for _, v := range g.Config().Volumes {
-		served := volumeState(state, v.Id) != nil
+		served := state.Volume(v.Id) != nil
 		if !served && g.runs(v) {
 			return true
 		}
@@ -82,13 +86,14 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	if err != nil {
 		return err
 	}
-	idle := map[string]string{}
+	idle := map[string]error{}
 	var first, late []*tablepb.Table // what somebody uses waits for no others
 	for _, t := range want {
-		now := volumeState(state, t.Volume)
-		v := volumeByID(config, t.Volume)
-		if len(now.GetExports()) > 0 && replacesContent(v, now.Table) { // decided after its command had given up: V15
-			if err := g.evict(ctx, v.Id, true); err != nil {
+		now := state.Volume(t.Volume)
+		v := layout.ByID(config, t.Volume)
+		// Decided after its command had given up: V15.
+		if len(now.GetExports()) > 0 && records.ReplacesContent(v, now.Table) {
+			if err := g.Evict(ctx, v.Id, true); err != nil {
 				return err
 			}
 		}
@@ -97,12 +102,12 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 		}
 		switch {
 		case now != nil && sameTable(now.Table, t):
-		case now == nil && g.lostToCut(config, v):
-			idle[string(v.Id)] = cutAdvice(config, v)
+		case now == nil && g.LostToCut(config, v):
+			idle[string(v.Id)] = errors.New(records.CutAdvice(config, v))
 		case now == nil && g.blockingDisk(config, v.Id) != "":
-			idle[string(v.Id)] = g.whyMissing(g.blockingDisk(config, v.Id))
+			idle[string(v.Id)] = errors.New(g.WhyMissing(g.blockingDisk(config, v.Id)))
 		case v.Attached || len(v.Users) > 0,
-			v.Tracking != nil || v.Binding != nil || checkUsable(config, v) != nil: // or may read through
+			v.Tracking != nil || v.Binding != nil || records.CheckUsable(config, v) != nil: // or may read through
 			first = append(first, t)
 		default:
 			late = append(late, t)
@@ -110,7 +115,7 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	}
 	var gone [][]byte
 	for _, v := range config.Volumes {
-		if (v.Stopped || !startable(v)) && volumeState(state, v.Id) != nil {
+		if (v.Stopped || !records.Startable(v)) && state.Volume(v.Id) != nil {
 			gone = append(gone, v.Id)
 		}
 	}
@@ -118,20 +123,20 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 	if len(first) > 0 && len(late) > 0 {
 		_ = g.present(ctx) // the caller does it again
 	}
-	for some := range slices.Chunk(late, atOnce) {
+	for some := range slices.Chunk(late, calls.AtOnce) {
 		faults = append(faults, g.load(ctx, some, idle))
 	}
 	err = errors.Join(faults...)
 	unanswered := slices.ContainsFunc(faults, func(err error) bool { return err != nil && KindOf(err) != Refused })
 	keepsOld := func(t *tablepb.Table) bool {
-		return volumeState(state, t.Volume) != nil && (unanswered || idle[string(t.Volume)] != "")
+		return state.Volume(t.Volume) != nil && (unanswered || idle[string(t.Volume)] != nil)
 	}
 	g.staleTables = nil
 	if slices.ContainsFunc(append(first, late...), keepsOld) {
 		g.staleTables = errBehind
 	}
 	for _, v := range config.Volumes {
-		if why := idle[string(v.Id)]; why != "" && why != g.unservable[string(v.Id)] {
+		if why := idle[string(v.Id)]; why != nil && why.Error() != calls.TextOr(g.unservable[string(v.Id)], "") {
 			g.m.Log.Error("a volume can't be served", "volume", config.Name+"/"+v.Name, "reason", why)
 			g.tendWakeups++
 		}
@@ -141,7 +146,7 @@ func (g *group) serve(ctx context.Context, state *iodpb.StateResponse) error {
 }
 
 // load tables, all at once; if one is refused each on its own, and idle has those that were.
-func (g *group) load(ctx context.Context, tables []*tablepb.Table, idle map[string]string) error {
+func (g *group) load(ctx context.Context, tables []*tablepb.Table, idle map[string]error) error {
 	if len(tables) == 0 {
 		return nil
 	}
@@ -154,7 +159,7 @@ func (g *group) load(ctx context.Context, tables []*tablepb.Table, idle map[stri
 		return err
 	case len(tables) == 1:
 		g.noteRejectedPlex(err)
-		idle[string(tables[0].Volume)] = err.Error()
+		idle[string(tables[0].Volume)] = err
 		return err
 	}
 	var faults []error
@@ -170,9 +175,11 @@ func (g *group) dismissDeparted(ctx context.Context, state *iodpb.StateResponse)
 	if !g.Shared() || !departed(g.Config(), view) {
 		return nil
 	}
-	return g.amend(ctx, cause{"vold", "nodes have left the cluster"}, state, func(next *recordpb.Group) {
+	return g.amend(ctx, records.ByVold("nodes have left the cluster"), state, func(next *recordpb.Group) {
 		for _, v := range next.Volumes {
-			v.Users = slices.DeleteFunc(v.Users, func(u *recordpb.User) bool { return memberOf(view, u.Node) == nil })
+			v.Users = slices.DeleteFunc(v.Users, func(u *recordpb.User) bool {
+				return core.MemberOf(view, u.Node) == nil
+			})
 		}
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -28,11 +30,12 @@ func (m *Manager) keepImporting() {
 	owed := func() bool { return m.cluster.view != nil && !m.surveyed || now().leaseForAwaited }
 	var last news
 	again := false
-	keep(m.life, m, lookEvery, now, func() error {
+	calls.Keep(m.life, m.Scheduler, calls.LookEvery, now, func() error {
 		if seen := now(); again || owed() || seen != last || m.Machine.Changed() {
 			last = seen
 			again = m.autoimport(m.life)
 		}
+		_ = m.storeExpected() // the next round tries again
 		if owed() {
 			return errAwaited
 		}
@@ -53,9 +56,12 @@ func (m *Manager) autoimport(ctx context.Context) (again bool) {
 			continue
 		}
 		mine, _ := f.Autoimport(m.Host)
+		if !mine && f.Config != nil {
+			delete(m.expected.names, f.Group.String())
+		}
 		switch shared := len(f.Lock.GetCluster()) > 0; {
 		case !shared && mine:
-			again = isTransient(m.reimport(ctx, f.Group, f.Name)) || again
+			again = calls.IsTransient(m.reimport(ctx, f.Group, f.Name)) || again
 		case shared && !m.surveyed && f.Config != nil && m.stillOwns(f.Group, f.Lock) &&
 			m.awaits(f.Group.String()) == nil:
 			m.awaited = append(m.awaited, &session.SharedGroup{ID: f.Group, Lock: f.Lock, Config: f.Config.Group})
@@ -78,7 +84,7 @@ func (m *Manager) survey(ctx context.Context) {
 	}
 	var state *iodpb.StateResponse
 	if m.iod.up {
-		state, _ = m.iod.state(ctx)
+		state, _ = m.iod.State(ctx)
 	}
 	if groups, err := m.set.Shared(ctx); err == nil {
 		m.await(groups, state)
@@ -89,7 +95,7 @@ func (m *Manager) survey(ctx context.Context) {
 // gives such records, and they may name a former master.
 func outdated(g *session.SharedGroup, state *iodpb.StateResponse) bool {
 	return slices.ContainsFunc(g.Config.Volumes, func(v *recordpb.Volume) bool {
-		return volumeState(state, v.Id).GetTable().GetGeneration() > g.Config.Generation
+		return state.Volume(v.Id).GetTable().GetGeneration() > g.Config.Generation
 	})
 }
 
@@ -141,7 +147,7 @@ func (m *Manager) stopAwaiting(id ondisk.ID) {
 func (m *Manager) reimport(ctx context.Context, id ondisk.ID, name string) error {
 	err := m.importAs(ctx, id, func(f *diskgroup.Finding) (diskgroup.ImportOptions, error) {
 		o := diskgroup.ImportOptions{
-			Cause: m.causeRecord(cause{"vold", "import at start"}), Shared: len(f.Lock.GetCluster()) > 0,
+			Cause: m.causeRecord(records.ByVold("import at start")), Shared: len(f.Lock.GetCluster()) > 0,
 			After: f.Lock, Temporary: f.Lock.GetTemporary(), Rename: f.Lock.GetAs(),
 		}
 		switch mine, why := f.Autoimport(m.Host); {
@@ -160,7 +166,7 @@ func (m *Manager) reimport(ctx context.Context, id ondisk.ID, name string) error
 }
 
 // importShared imports a shared group, unless somebody has taken it after that lock.
-func (m *Manager) importShared(ctx context.Context, id ondisk.ID, after *recordpb.Lock, why cause) error {
+func (m *Manager) importShared(ctx context.Context, id ondisk.ID, after *recordpb.Lock, why records.Cause) error {
 	return m.importAs(ctx, id, func(*diskgroup.Finding) (diskgroup.ImportOptions, error) {
 		return diskgroup.ImportOptions{Shared: true, After: after, Cause: m.causeRecord(why)}, nil
 	})
@@ -216,7 +222,7 @@ func (m *Manager) revokeBeforeImport(ctx context.Context, f *diskgroup.Finding) 
 
 // disown a group that is not this host's: whoever uses its volumes here must neither wait for ever, nor write.
 func (m *Manager) disown(ctx context.Context, id ondisk.ID, config *recordpb.Group) error {
-	state, err := m.iod.state(ctx)
+	state, err := m.iod.State(ctx)
 	if err == nil && serves(state, config) {
 		defer m.Lock(&m.admin)()
 		if m.lookup(id.String()) == nil && m.awaits(id.String()) == nil {
@@ -229,6 +235,6 @@ func (m *Manager) disown(ctx context.Context, id ondisk.ID, config *recordpb.Gro
 // serves reports whether iod has a volume of a group, or a block device that waits for one.
 func serves(state *iodpb.StateResponse, config *recordpb.Group) bool {
 	return slices.ContainsFunc(config.Volumes, func(v *recordpb.Volume) bool {
-		return volumeState(state, v.Id) != nil || containsID(state.GetLeft(), v.Id)
+		return state.Volume(v.Id) != nil || records.ContainsID(state.GetLeft(), v.Id)
 	})
 }

@@ -2,15 +2,14 @@ package manager
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -22,8 +21,8 @@ const (
 	forgiveAfter = 10 * time.Minute
 )
 
-// pauses before a disk is tried again, by the number of its recent failures. Each try that fails holds I/O.
-var pauses = []time.Duration{time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second}
+// probePauses come before a disk is tried again, by the number of its recent failures. Each try that fails holds I/O.
+var probePauses = []time.Duration{time.Second, 5 * time.Second, 10 * time.Second, 20 * time.Second}
 
 // suspicion is what a disk has done wrong since it was last away.
 type suspicion struct {
@@ -47,7 +46,7 @@ type suspicion struct {
 }
 
 // suspect a disk: it is looked for and tried. All that fails on it before that counts once, and only if strike.
-func (g *group) suspect(id []byte, why string, strike bool) *disk {
+func (g *group) suspect(id []byte, why error, strike bool) *disk {
 	d := g.disk(id)
 	if d.failed {
 		return d
@@ -58,7 +57,7 @@ func (g *group) suspect(id []byte, why string, strike bool) *disk {
 	d.failed = true
 	d.confirmed = false
 	d.at = g.m.Now()
-	d.why = why
+	d.why = fmt.Sprint(why)
 	d.failures++
 	if strike && mediumError(why) {
 		d.strikes++
@@ -77,20 +76,20 @@ type waitingFailure struct {
 
 // suspectPlex suspects the disks of a plex that has failed in service.
 func (g *group) suspectPlex(k *iodpb.PlexFailed, strike bool) {
-	if _, p := findPlex(g.Config(), k.Mirror, k.Plex); inUse(p.GetState()) {
+	if _, p := records.FindPlex(g.Config(), k.Mirror, k.Plex); records.InUse(p.GetState()) {
 		if len(k.Disk) == 0 {
-			all := g.suspectAll(p, k.Error, strike)
+			all := g.suspectAll(p, errtag.In(k), strike)
 			for _, d := range all {
 				d.ambiguous = len(all) > 1
 			}
-		} else if diskByID(g.Config(), k.Disk) != nil {
-			g.suspect(k.Disk, k.Error, strike).ambiguous = false
+		} else if records.DiskByID(g.Config(), k.Disk) != nil {
+			g.suspect(k.Disk, errtag.In(k), strike).ambiguous = false
 		}
 	}
 }
 
 // suspectAll disks of a plex that has failed, when iod does not know which one it was.
-func (g *group) suspectAll(p *recordpb.Plex, why string, strike bool) (all []*disk) {
+func (g *group) suspectAll(p *recordpb.Plex, why error, strike bool) (all []*disk) {
 	var ids [][]byte
 	for _, r := range g.Config().Disks {
 		if layout.PlexUses(p, r.Id) {
@@ -118,25 +117,17 @@ func (g *group) acquit(away *disk) {
 	}
 }
 
-// transportError reports whether the way to a disk has failed, which says nothing about the disk. iod reports errors as
-// text.
-func transportError(text string) bool { return mentions(text, block.ErrGone, block.ErrFenced) }
+// transportError reports whether the way to a disk has failed, which says nothing about the disk.
+func transportError(err error) bool { return errtag.Of(err).Has(errtag.Gone | errtag.Fenced) }
 
 // mediumError reports whether the disk itself has answered with an error.
-func mediumError(text string) bool {
-	return mentions(text, block.ErrIO, block.ErrReadOnly, block.ErrNoSpace, errNotPermitted) && !transportError(text)
+func mediumError(err error) bool {
+	return errtag.Of(err).Has(errtag.IO|errtag.ReadOnly|errtag.NoSpace) && !transportError(err)
 }
-
-func mentions(text string, errs ...error) bool {
-	return slices.ContainsFunc(errs, func(err error) bool { return strings.Contains(text, err.Error()) })
-}
-
-// errNotPermitted is what Linux says of a write to a block device that was set read-only.
-var errNotPermitted = errors.New("operation not permitted")
 
 // rested reports whether the pause after the disk's last failure is over.
 func (d *disk) rested(now time.Duration) bool {
-	return d.failures == 0 || now-d.at >= pauses[min(d.failures, len(pauses))-1]
+	return d.failures == 0 || now-d.at >= probePauses[min(d.failures, len(probePauses))-1]
 }
 
 // probeDisks tests disks that have failed, or have plexes that wait to return. It returns those that took a write.
@@ -158,7 +149,7 @@ func (g *group) probeDisks(ctx context.Context) (proven map[string]bool) {
 		case s.Err != nil:
 			d.failed = false
 			d.ambiguous = false
-			g.suspect(r.Id, s.Err.Error(), true)
+			g.suspect(r.Id, s.Err, true)
 		default:
 			d.failed, proven[string(r.Id)] = false, true
 		}
@@ -170,9 +161,9 @@ func (g *group) probeDisks(ctx context.Context) (proven map[string]bool) {
 func (g *group) awaitedByPlex(d *recordpb.Disk) bool {
 	c := g.Config()
 	waits := func(p *recordpb.Plex) bool {
-		return p.State == plexStale && layout.PlexUses(p, d.Id) && g.missingDiskOf(c, p) == ""
+		return p.State == records.PlexStale && layout.PlexUses(p, d.Id) && g.missingDiskOf(c, p) == ""
 	}
-	for v, part := range partsOf(c) {
+	for v, part := range records.PartsOf(c) {
 		if g.runs(v) && slices.ContainsFunc(part.Plexes, waits) {
 			return true
 		}
@@ -188,15 +179,15 @@ func (g *group) blame(ctx context.Context) error {
 		if !d.failed || !d.confirmed || !out && !d.usersGotErrors {
 			continue
 		}
-		why := cause{"vold", fmt.Sprintf("disk %s has failed: %s", r.Name, d.why)}
-		err := g.edit(ctx, why, false, func(next *recordpb.Group) error {
-			if x := diskByID(next, r.Id); x != nil && !d.ambiguous {
+		why := records.ByVold(fmt.Sprintf("disk %s has failed: %s", r.Name, d.why))
+		err := g.Edit(ctx, why, false, func(next *recordpb.Group) error {
+			if x := records.DiskByID(next, r.Id); x != nil && !d.ambiguous {
 				x.Failing = true
 			}
-			for _, part := range partsOf(next) {
+			for _, part := range records.PartsOf(next) {
 				for _, p := range part.Plexes {
-					if out && p.State == plexStale && layout.PlexUses(p, r.Id) {
-						p.State = plexIOFail
+					if out && p.State == records.PlexStale && layout.PlexUses(p, r.Id) {
+						p.State = records.PlexIOFail
 						p.Reason = d.why
 					}
 				}

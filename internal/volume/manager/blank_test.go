@@ -126,7 +126,7 @@ func TestSecondaryOnSlowDisks(t *testing.T) {
 			c.runFor(time.Second, nil)
 			east.do(&v1.ResizeVolumeRequest{Volume: "data/db", Size: 72 * mib})
 			west.cut = false
-			c.eventually("the Secondary has grown", func() bool { return west.replica().bound()[0].Length == 72*mib })
+			c.eventually("the Secondary has grown", func() bool { return west.replica().Bound()[0].Length == 72*mib })
 			east.cut = true // the Primary has not copied the new space yet
 			west.has("db", ".a"+zeroes(70))
 		})

@@ -9,79 +9,83 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/zeroing"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// cause of a change, for the group's history.
-type cause struct{ actor, action string }
-
-// progress is the action of changes that histories leave out.
-const progress = "progress"
-
-func (m *Manager) causeRecord(why cause) *recordpb.Cause {
+func (m *Manager) causeRecord(why records.Cause) *recordpb.Cause {
 	return &recordpb.Cause{
-		Time: timestamppb.New(m.Date()), Actor: why.actor, Action: why.action, Progress: why.action == progress,
+		Time: timestamppb.New(m.Date()), Actor: why.Actor, Action: why.Action, Progress: why.Action == records.Progress,
 	}
 }
 
 var errBehind = stale("the data path still uses space that an earlier change has freed: try again")
 
-// An edit changes a copy of a group's records.
-type edit func(next *recordpb.Group) error
+// mostSurprises is how often one edit may find a failed plex that nobody knew of.
+const mostSurprises = 8
 
-// edit the group for a command. Volumes that it stops or deletes must not be in use, unless force. An edit that gives
-// a volume space may be called again, when that is zeroed.
-func (g *group) edit(ctx context.Context, why cause, force bool, f edit) error {
-	for {
-		err := g.editOnce(ctx, why, force, f)
-		slow, ok := errors.AsType[*unzeroed](err)
+// Edit the group for a command. Volumes that it stops or deletes must not be in use, unless force. An edit may be
+// called again: when the space that it gives a volume is zeroed, and when its tables have met a failed plex.
+func (g *group) Edit(ctx context.Context, why records.Cause, force bool, f records.Edit) error {
+	for surprises := 0; ; {
+		err := g.EditOnce(ctx, why, force, f)
+		// An idle volume has not noticed that its disk is gone. The next try begins by taking that plex out.
+		if e, ok := errors.AsType[*Error](err); ok && e.Plex != nil && surprises < mostSurprises {
+			surprises++
+			continue
+		}
+		slow, ok := errors.AsType[*zeroing.Pending](err)
 		if !ok {
 			return err
 		}
-		if err := g.zeroSlowly(ctx, slow); err != nil {
+		if err := g.zeroes.Slowly(ctx, slow); err != nil {
 			return err
 		}
 	}
 }
 
-func (g *group) editOnce(ctx context.Context, why cause, force bool, f edit) error {
+func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f records.Edit) error {
 	defer g.m.Lock(&g.change)()
-	unaligned := g.align(forUpkeep(ctx)) // V2
-	g.m.Within(ctx, iodTimeout, func() bool { return !slices.ContainsFunc(g.Config().Disks, g.unconfirmed) })
-	c, err := g.draft(f)
-	if c == nil && err == nil && rehearses(ctx) {
-		return errRehearsed
+	unaligned := g.align(rehearsal.ForUpkeep(ctx)) // V2
+	g.m.Within(ctx, calls.IodTimeout, func() bool { return !slices.ContainsFunc(g.Config().Disks, g.unconfirmed) })
+	c, err := g.Draft(f)
+	if c == nil && err == nil && rehearsal.Active(ctx) {
+		return rehearsal.ErrEnded
 	}
 	if c == nil {
 		return err
 	}
-	if len(c.tables)+len(c.gone) > 0 && KindOf(unaligned) == Unavailable {
+	if len(c.Tables)+len(c.Gone) > 0 && KindOf(unaligned) == Unavailable {
 		return unaligned
 	}
-	if g.staleTables != nil && layout.Allocates(c.old, c.next) {
+	if g.staleTables != nil && layout.Allocates(c.Old, c.Next) {
 		return g.staleTables
 	}
-	if rehearses(ctx) {
-		return rehearsalOf(ctx).end(c)
+	if rehearsal.Active(ctx) {
+		return rehearsal.Of(ctx).End(c)
 	}
-	if slices.ContainsFunc(c.next.Disks, func(d *recordpb.Disk) bool { return diskByID(c.old, d.Id) == nil }) {
-		g.applyScan(ctx, g.m.set.Scan(ctx), c.next) // iod needs the new ones open for the tables
-		g.openDisks(ctx, c.next, iodTimeout)
+	if slices.ContainsFunc(c.Next.Disks, func(d *recordpb.Disk) bool { return records.DiskByID(c.Old, d.Id) == nil }) {
+		g.applyScan(ctx, g.m.set.Scan(ctx), c.Next) // iod needs the new ones open for the tables
+		g.openDisks(ctx, c.Next, calls.IodTimeout)
 	}
 	// What is not served because disks are missing, and still could not be, does not hinder a change.
-	c.tables = slices.DeleteFunc(c.tables, func(t *tablepb.Table) bool {
-		return g.unservable[string(t.Volume)] != "" && g.blockingDisk(c.next, t.Volume) != ""
+	c.Tables = slices.DeleteFunc(c.Tables, func(t *tablepb.Table) bool {
+		return g.unservable[string(t.Volume)] != nil && g.blockingDisk(c.Next, t.Volume) != ""
 	})
-	err = g.m.iod.remove(ctx, c.gone, force)
+	err = g.m.iod.remove(ctx, c.Gone, force)
 	kept := func(id []byte) bool {
-		return volumeByID(c.next, id) != nil || volumeByID(c.next.Transfer.GetCargo(), id) != nil
+		return layout.ByID(c.Next, id) != nil || layout.ByID(c.Next.Transfer.GetCargo(), id) != nil
 	}
-	if KindOf(err) == Lost && !slices.ContainsFunc(c.gone, kept) {
+	if KindOf(err) == Lost && !slices.ContainsFunc(c.Gone, kept) {
 		err = nil // nobody misses the last writes of a volume that is deleted
 	}
 	if err == nil {
@@ -91,8 +95,8 @@ func (g *group) editOnce(ctx context.Context, why cause, force bool, f edit) err
 		g.realign(ctx)
 		return err
 	}
-	if err := g.m.iod.closeDisks(ctx, removedDisks(c.old, c.next)); err != nil {
-		g.m.Log.Warn("the data path still has disks that are out of the group", "group", c.next.Name, "error", err)
+	if err := g.m.iod.closeDisks(ctx, removedDisks(c.Old, c.Next)); err != nil {
+		g.m.Log.Warn("the data path still has disks that are out of the group", "group", c.Next.Name, "error", err)
 	}
 	if g.present(ctx) != nil {
 		g.alignWakeups++
@@ -102,28 +106,21 @@ func (g *group) editOnce(ctx context.Context, why cause, force bool, f edit) err
 
 // amend the states of copies, by the manager's own decision. It starts no volume that iod does not serve. The caller
 // has g.change.
-func (g *group) amend(ctx context.Context, why cause, state *iodpb.StateResponse, f func(next *recordpb.Group)) error {
-	c, err := g.draft(func(next *recordpb.Group) error { f(next); g.leaveSites(next, state); return nil })
+func (g *group) amend(
+	ctx context.Context, why records.Cause, state *iodpb.StateResponse, f func(next *recordpb.Group),
+) error {
+	c, err := g.Draft(func(next *recordpb.Group) error { f(next); g.leaveSites(next, state); return nil })
 	if c == nil {
 		return err
 	}
 	g.checkAmendment(c)
-	c.tables = slices.DeleteFunc(c.tables, func(t *tablepb.Table) bool { return volumeState(state, t.Volume) == nil })
+	c.Tables = slices.DeleteFunc(c.Tables, func(t *tablepb.Table) bool { return state.Volume(t.Volume) == nil })
 	return g.decide(ctx, why, c)
 }
 
-// A draft is a change that is valid and not decided yet.
-type draft struct {
-	old, next *recordpb.Group
-	// tables are those that are new or have changed.
-	tables []*tablepb.Table
-	// gone are the identities of volumes that are no longer served.
-	gone [][]byte
-}
-
-// draft applies an edit to a copy of the records, and checks the result. It returns nil if the edit changes nothing or
+// Draft applies an edit to a copy of the records, and checks the result. It returns nil if the edit changes nothing or
 // is refused.
-func (g *group) draft(f edit) (*draft, error) {
+func (g *group) Draft(f records.Edit) (*records.Draft, error) {
 	if err := context.Cause(g.life); err != nil {
 		return nil, err
 	}
@@ -145,61 +142,63 @@ func (g *group) draft(f edit) (*draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &draft{old, next, tables, gone}, nil
+	return &records.Draft{Old: old, Next: next, Tables: tables, Gone: gone}, nil
 }
 
 // decide a draft: V1.
-func (g *group) decide(ctx context.Context, why cause, c *draft) error {
-	if rehearses(ctx) { // no rehearsal gets here, and none ever may
-		return rehearsalOf(ctx).end(c)
+func (g *group) decide(ctx context.Context, why records.Cause, c *records.Draft) error {
+	if rehearsal.Active(ctx) { // no rehearsal gets here, and none ever may
+		return rehearsal.Of(ctx).End(c)
 	}
 	checkDraft(c)
-	if err := g.expire(ctx, spaceNeeded, displaced(g.Config(), c.next), nil); err != nil { // new tables write maps
+	// New tables write maps.
+	if err := g.expire(ctx, spaceNeeded, records.Displaced(g.Config(), c.Next), nil); err != nil {
 		return err
 	}
-	g.forgetZeroed(c.next)
+	g.zeroes.Forget(c.Next)
 	iod := g.m.iod
-	err := iod.prepare(ctx, c.old, c.tables, layout.NewMoments(c.old, c.next)...)
+	err := iod.prepare(ctx, c.Old, c.Tables, layout.NewMoments(c.Old, c.Next)...)
 	g.noteRejectedPlex(err)
 	if err == nil {
 		err = g.mapsWritten(ctx, c)
 	}
 	if err == nil {
-		err = g.commit(ctx, c.next, why)
+		err = g.commit(ctx, c.Next, why)
 	}
 	if err != nil {
 		if iod.up {
-			_ = iod.resume(ctx, c.tables, true) // else the hold ends at its limit
+			_ = iod.resume(ctx, c.Tables, true) // else the hold ends at its limit
 		}
 		return err
 	}
-	if err := iod.resume(ctx, c.tables, false); err != nil {
-		g.m.Log.Warn("the data path does not have the new tables yet", "group", c.next.Name, "error", err)
+	if err := iod.resume(ctx, c.Tables, false); err != nil {
+		g.m.Log.Warn("the data path does not have the new tables yet", "group", c.Next.Name, "error", err)
 		g.staleTables = errBehind
 		g.alignWakeups++
 		return nil
 	}
-	for _, t := range c.tables {
+	for _, t := range c.Tables {
 		delete(g.unservable, string(t.Volume))
 	}
 	return nil
 }
 
 // commit until it is known whether the change is decided. A caller that has gone ends nothing halfway.
-func (g *group) commit(ctx context.Context, next *recordpb.Group, why cause) error {
+func (g *group) commit(ctx context.Context, next *recordpb.Group, why records.Cause) error {
 	g.checkCommit(next)
 	next.Deleted = g.stillDeleted(next)
-	g.forgetZeroed(next)
-	ctx, cancel := g.m.WithTimeout(context.WithoutCancel(ctx), holdLimit)
+	g.zeroes.Forget(next)
+	ctx, cancel := g.m.WithTimeout(context.WithoutCancel(ctx), calls.HoldLimit)
 	defer cancel()
-	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
+	pauses := backoff.Doubling(calls.RetryFirst, calls.RetryMost)
+	for {
 		err := g.Commit(ctx, next, g.m.causeRecord(why))
 		g.noticeFailures()
 		if errors.Is(err, ondisk.ErrFull) && len(next.Deleted) > 0 { // their records take room, too
 			next.Deleted = next.Deleted[1:]
 			continue
 		}
-		if !errors.Is(err, diskgroup.ErrUnknown) || !g.m.Sleep(ctx, pause) {
+		if !errors.Is(err, diskgroup.ErrUnknown) || !g.m.Sleep(ctx, pauses.Next()) {
 			return err
 		}
 	}
@@ -212,35 +211,19 @@ func (g *group) realign(ctx context.Context) {
 	}
 }
 
-// editEach returns an edit that calls f for each of some volumes. It fails if one of them has been deleted.
-func editEach(volumes []*recordpb.Volume, f func(next *recordpb.Group, v *recordpb.Volume) error) edit {
-	return func(next *recordpb.Group) error {
-		for _, was := range volumes {
-			v := volumeByID(next, was.Id)
-			if v == nil {
-				return notFound("volume %s was deleted meanwhile", was.Name)
-			}
-			if err := f(next, v); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-}
-
-// upkeep is an edit by the manager's own decision. Most change nothing, and those do not disturb iod.
-func (g *group) upkeep(ctx context.Context, action string, f edit) error {
-	if c, err := g.draft(f); c == nil {
+// Upkeep is an edit by the manager's own decision. Most change nothing, and those do not disturb iod.
+func (g *group) Upkeep(ctx context.Context, action string, f records.Edit) error {
+	if c, err := g.Draft(f); c == nil {
 		return err
 	}
-	return g.edit(ctx, cause{"vold", action}, false, f)
+	return g.Edit(ctx, records.ByVold(action), false, f)
 }
 
-// awaitChange that is under way. The records show its snapshots before iod serves them.
-func (g *group) awaitChange() { g.m.Lock(&g.change)() }
+// AwaitChange that is under way. The records show its snapshots before iod serves them.
+func (g *group) AwaitChange() { g.m.Lock(&g.change)() }
 
-// abandon volumes whose disks have failed: iod ends them, although it can't flush them.
-func (g *group) abandon(ctx context.Context, volumes []*recordpb.Volume) error {
+// Abandon volumes whose disks have failed: iod ends them, although it can't flush them.
+func (g *group) Abandon(ctx context.Context, volumes []*recordpb.Volume) error {
 	for _, v := range volumes {
 		g.alignWakeups++ // if the change fails, they are served again
 		if err := g.m.iod.remove(ctx, [][]byte{v.Id}, true); err != nil && KindOf(err) != Lost {

@@ -17,13 +17,12 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 )
-
-// peerTimeout is how long another node may take for a quick request, such as a look at its disks.
-const peerTimeout = 2 * time.Second
 
 // replayLasts is how long a restarted clusterd may show older records, while it reads its log again.
 const replayLasts = 10 * time.Second
@@ -76,7 +75,7 @@ func (m *Manager) View(view *v1.ClusterView, first bool) {
 	}
 	c.memberships++
 	for _, x := range old.GetMembers() {
-		if memberOf(view, x.Node) == nil {
+		if core.MemberOf(view, x.Node) == nil {
 			m.Log.Info("a node has left the view: its disks are given up", "node", x.Node, "epoch", view.Epoch)
 		}
 	}
@@ -101,23 +100,23 @@ func nodeOf(path string) string {
 
 // left reports whether the path is that of a disk whose node is out of the view.
 func (c *cluster) left(path string) bool {
-	return nodeOf(path) != "" && memberOf(c.view, nodeOf(path)) == nil
+	return nodeOf(path) != "" && core.MemberOf(c.view, nodeOf(path)) == nil
 }
 
 // keepAbandoning what is on its way to disks of nodes that have gone: their plexes fail now, not after a time-out.
 func (c *cluster) keepAbandoning() {
 	m := c.m
-	keep(m.life, m, time.Hour, func() uint64 { return c.memberships }, func() error {
+	calls.Keep(m.life, m.Scheduler, time.Hour, func() uint64 { return c.memberships }, func() error {
 		if c.view == nil {
 			return nil
 		}
-		state, err := m.iod.state(m.life) // it alone knows all: a vold before this one may have opened them
+		state, err := m.iod.State(m.life) // it alone knows all: a vold before this one may have opened them
 		for _, d := range state.GetDisks() {
 			if c.left(d.Path) {
 				q := &iodpb.AbandonRequest{
 					Disks: [][]byte{d.Id}, Why: "node " + nodeOf(d.Path) + " has left the cluster",
 				}
-				err = errors.Join(err, tell(m.life, m.iod, q))
+				err = errors.Join(err, calls.Tell(m.life, m.iod, q))
 			}
 		}
 		return err
@@ -127,13 +126,13 @@ func (c *cluster) keepAbandoning() {
 // whileMember is ctx, for a limited time and as long as a node is in the view: nobody waits for one that has gone.
 func (c *cluster) whileMember(ctx context.Context, node string, limit time.Duration) (context.Context, func()) {
 	ctx, stop := c.m.WithTimeout(ctx, limit)
-	ctx, cancel := c.m.While(ctx, func() bool { return memberOf(c.view, node) != nil })
+	ctx, cancel := c.m.While(ctx, func() bool { return core.MemberOf(c.view, node) != nil })
 	return ctx, func() { cancel(); stop() }
 }
 
 // addressesOf returns the addresses of the node that serves a disk, or nil if no other member does.
 func (c *cluster) addressesOf(path string) []string {
-	if node := memberOf(c.view, nodeOf(path)); node != nil {
+	if node := core.MemberOf(c.view, nodeOf(path)); node != nil {
 		return c.m.Peers.DiskAddresses(node)
 	}
 	return nil
@@ -162,7 +161,7 @@ func (c *cluster) Disks(ctx context.Context) []string {
 		if node.Node == c.Node() {
 			return
 		}
-		ctx, cancel := c.whileMember(ctx, node.Node, peerTimeout)
+		ctx, cancel := c.whileMember(ctx, node.Node, calls.PeerTimeout)
 		defer cancel()
 		list, _ := c.m.Peers.Disks(ctx, node) // its disks are missing then
 		for _, d := range list {
@@ -200,11 +199,11 @@ func (c *cluster) Shield(path string, disk ondisk.ID, several bool) error {
 }
 
 func (c *cluster) open(ctx context.Context, path, name string) (session.Medium, error) {
-	node := memberOf(c.view, nodeOf(path))
+	node := core.MemberOf(c.view, nodeOf(path))
 	if node == nil {
 		return nil, fmt.Errorf("node %s is not in the cluster now", nodeOf(path))
 	}
-	ctx, cancel := c.whileMember(ctx, node.Node, peerTimeout)
+	ctx, cancel := c.whileMember(ctx, node.Node, calls.PeerTimeout)
 	defer cancel()
 	medium, err := c.m.Peers.Open(ctx, node, name)
 	if err != nil {
@@ -218,9 +217,9 @@ func (c *cluster) Records(ctx context.Context) (map[ondisk.ID]*session.Record, e
 	if c.ID().IsZero() {
 		return nil, nil
 	}
-	r, err := ask[*v1.ListRecordsResponse](ctx, c.m.Monitor, &v1.ListRecordsRequest{})
+	r, err := calls.Ask[*v1.ListRecordsResponse](ctx, c.m.Monitor, &v1.ListRecordsRequest{})
 	if err != nil {
-		return nil, transient{refused("clusterd does not answer: %v; holdfast status says more", err)}
+		return nil, calls.Transient(refused("clusterd does not answer: %v; holdfast status says more", err))
 	}
 	list := map[ondisk.ID]*session.Record{}
 	versions := uint64(0)
@@ -241,7 +240,7 @@ func (c *cluster) Records(ctx context.Context) (map[ondisk.ID]*session.Record, e
 
 // WriteRecord implements [session.Cluster].
 func (c *cluster) WriteRecord(ctx context.Context, group ondisk.ID, version uint64, pages map[int64][]byte) error {
-	err := tell(ctx, c.m.Monitor, &v1.WriteRecordRequest{Group: group.String(), Version: version, Pages: pages})
+	err := calls.Tell(ctx, c.m.Monitor, &v1.WriteRecordRequest{Group: group.String(), Version: version, Pages: pages})
 	if KindOf(err) == Stale {
 		return fmt.Errorf("%w: %w", session.ErrStale, err)
 	}
@@ -250,11 +249,11 @@ func (c *cluster) WriteRecord(ctx context.Context, group ondisk.ID, version uint
 
 // forgetDestroyed groups: once no disk names them any more, nobody can have them back.
 func (c *cluster) forgetDestroyed(ctx context.Context, scan *session.Scan) (err error) {
-	ctx, cancel := c.m.WithTimeout(ctx, holdLimit)
+	ctx, cancel := c.m.WithTimeout(ctx, calls.HoldLimit)
 	defer cancel()
 	for id, version := range scan.Forgotten {
 		q := &v1.WriteRecordRequest{Group: id.String(), Version: version, Delete: true}
-		err = errors.Join(err, tell(ctx, c.m.Monitor, q))
+		err = errors.Join(err, calls.Tell(ctx, c.m.Monitor, q))
 	}
 	return err
 }
@@ -271,7 +270,7 @@ func (c *cluster) checkNameIsFree(ctx context.Context, name string) error {
 // giveUp a shared group whose disks are all gone, so that its name is free. For any other group it returns notHere.
 func (c *cluster) giveUp(ctx context.Context, name string, notHere error) error {
 	g, _ := c.sharedGroup(ctx, name)
-	if g == nil || c.otherMaster(g) != nil {
+	if g == nil || c.OtherMaster(g) != nil {
 		return notHere
 	}
 	version, only := c.m.set.Scan(ctx).OnlyRecord(g.ID)
@@ -281,13 +280,13 @@ func (c *cluster) giveUp(ctx context.Context, name string, notHere error) error 
 	if err := c.checkNoClusterFS(ctx, g.Config.Name, g.Config.Volumes); err != nil {
 		return err
 	}
-	return tell(ctx, c.m.Monitor, &v1.WriteRecordRequest{Group: g.ID.String(), Version: version, Delete: true})
+	return calls.Tell(ctx, c.m.Monitor, &v1.WriteRecordRequest{Group: g.ID.String(), Version: version, Delete: true})
 }
 
-func (c *cluster) sharedGroups(ctx context.Context) ([]*session.SharedGroup, error) {
+func (c *cluster) SharedGroups(ctx context.Context) ([]*session.SharedGroup, error) {
 	switch {
 	case c.ID().IsZero() && c.m.InCluster:
-		return nil, transient{errNoCluster}
+		return nil, calls.Transient(errNoCluster)
 	case c.ID().IsZero():
 		return nil, errNoCluster
 	}
@@ -310,22 +309,13 @@ func (c *cluster) master(g *session.SharedGroup) *v1.ClusterMember {
 	if g == nil || g.Lock.GetState() != recordpb.LockState_LOCK_STATE_HELD {
 		return nil
 	}
-	return memberOf(c.view, g.Lock.GetHostName())
+	return core.MemberOf(c.view, g.Lock.GetHostName())
 }
 
-// otherMaster is the master of a group, unless that is this node.
-func (c *cluster) otherMaster(g *session.SharedGroup) *v1.ClusterMember {
+// OtherMaster is the master of a group, unless that is this node.
+func (c *cluster) OtherMaster(g *session.SharedGroup) *v1.ClusterMember {
 	if node := c.master(g); node.GetNode() != c.Node() {
 		return node
-	}
-	return nil
-}
-
-func memberOf(view *v1.ClusterView, node string) *v1.ClusterMember {
-	for _, m := range view.GetMembers() {
-		if m.Node == node {
-			return m
-		}
 	}
 	return nil
 }

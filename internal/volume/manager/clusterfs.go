@@ -6,6 +6,8 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -20,7 +22,7 @@ func (c *cluster) isClusterFS(group string, v *recordpb.Volume) bool {
 	return slices.Contains(c.view.GetFileSystems(), group+"/"+v.Name)
 }
 
-func (g *group) isClusterFS(v *recordpb.Volume) bool {
+func (g *group) IsClusterFS(v *recordpb.Volume) bool {
 	return g.Shared() && g.m.cluster.isClusterFS(g.Config().Name, v)
 }
 
@@ -28,17 +30,17 @@ func (g *group) isClusterFS(v *recordpb.Volume) bool {
 func (g *group) checkSetting(ctx context.Context, v *recordpb.Volume, q *v1.SetVolumeRequest) error {
 	switch {
 	case q.NewName != nil:
-		return g.checkNoClusterFS(ctx, v)
-	case q.GetReadOnly() && v.Snapshot == nil && g.isClusterFS(v):
+		return g.CheckNoClusterFS(ctx, v)
+	case q.GetReadOnly() && v.Snapshot == nil && g.IsClusterFS(v):
 		return refused("volume %s holds a cluster file system, whose programs would wait: run "+
 			"holdfast fs mount %s --options ro instead", v.Name, q.Volume)
 	}
 	return nil
 }
 
-// checkNoClusterFS refuses a command that takes their names from volumes of the group.
-func (g *group) checkNoClusterFS(ctx context.Context, volumes ...*recordpb.Volume) error {
-	if !g.Shared() {
+// CheckNoClusterFS refuses a command that takes their names from volumes of the group.
+func (g *group) CheckNoClusterFS(ctx context.Context, volumes ...*recordpb.Volume) error {
+	if !g.Shared() || rehearsal.Active(ctx) && rehearsal.Of(ctx).Unmounted {
 		return nil
 	}
 	return g.m.cluster.checkNoClusterFS(ctx, g.Config().Name, volumes)
@@ -57,4 +59,15 @@ func (c *cluster) checkNoClusterFS(ctx context.Context, group string, volumes []
 			"holdfast fs delete %[1]s/%[2]s, with --keep-volume if you need the volume", group, volumes[i].Name)
 	}
 	return nil
+}
+
+// OtherUsers are the members of the cluster, aside from this node, that have a block device of a volume.
+func (g *group) OtherUsers(v *recordpb.Volume) (nodes []string) {
+	c := g.m.cluster
+	for _, u := range v.Users {
+		if u.Node != c.Node() && core.MemberOf(c.view, u.Node) != nil {
+			nodes = append(nodes, u.Node)
+		}
+	}
+	return nodes
 }

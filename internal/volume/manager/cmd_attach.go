@@ -7,6 +7,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -25,14 +27,14 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 				return nil, refused("node %s has volume %s as a block device of its own: with --here this node can, "+
 					"too, if they agree", v.Users[0].Node, q.Volume)
 			}
-			if v.Stopped || !startable(v) {
+			if v.Stopped || !records.Startable(v) {
 				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
 			}
-			if err := checkUsable(g.Config(), v); err != nil {
+			if err := records.CheckUsable(g.Config(), v); err != nil {
 				return nil, err
 			}
 			readOnly := q.ReadOnly || v.ReadOnly
-			state, _ := s.iod.state(ctx) // the export says why iod does not answer
+			state, _ := s.iod.State(ctx) // the export says why iod does not answer
 			if has := exportAt(state, v.Id, s.linkOf(g.Config(), v)); has != nil && has.ReadOnly != readOnly {
 				if !v.ReadOnly {
 					return nil, refused("volume %s is attached already, with another choice of --read-only: run "+
@@ -41,9 +43,10 @@ func (s volumeService) Attach(ctx context.Context, q *v1.AttachVolumeRequest) (*
 				readOnly = has.ReadOnly // the volume refuses writes either way
 			}
 			var err error
-			e, err = s.iod.exportDevice(ctx, v.Id, s.deviceOf(g.Config(), v), readOnly)
+			e, err = s.iod.ExportDevice(ctx, v.Id, s.deviceOf(g.Config(), v), readOnly)
 			if KindOf(err) == NotFound {
-				err = transient{refused("volume %s is not served yet: holdfast volume show %[1]s says why", q.Volume)}
+				err = calls.Transient(refused("volume %s is not served yet: holdfast volume show %[1]s says why",
+					q.Volume))
 			}
 			if err != nil {
 				return nil, err
@@ -64,12 +67,12 @@ func (s volumeService) Detach(ctx context.Context, q *v1.DetachVolumeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	_ = g.replicas.protectHere(ctx) // a Secondary refuses the flush of a device that the kernel takes for writable
+	_ = g.replicas.ProtectHere(ctx) // a Secondary refuses the flush of a device that the kernel takes for writable
 	_, err = s.change(ctx, q.Volume, "detach", false,
 		func(_ *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			v.Attached = false
 			v.AttachedReadOnly = false
-			return v, g.withdraw(ctx, v, s.linkOf(g.Config(), v), q.Force)
+			return v, g.Withdraw(ctx, v, s.linkOf(g.Config(), v), q.Force)
 		})
 	s.afterAttach(ctx, g.Config())
 	return &v1.DetachVolumeResponse{}, err
@@ -85,7 +88,7 @@ func (s volumeService) Export(ctx context.Context, q *v1.ExportVolumeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := checkUsable(g.Config(), v); err != nil {
+	if err := records.CheckUsable(g.Config(), v); err != nil {
 		return nil, err
 	}
 	l := &recordpb.Listener{
@@ -125,7 +128,7 @@ func (s volumeService) Unexport(ctx context.Context, q *v1.UnexportVolumeRequest
 			v.Listeners = slices.DeleteFunc(v.Listeners, func(l *recordpb.Listener) bool {
 				return l.Address == q.Address
 			})
-			return v, g.withdraw(ctx, v, q.Address, q.Force)
+			return v, g.Withdraw(ctx, v, q.Address, q.Force)
 		})
 	return &v1.UnexportVolumeResponse{}, err
 }

@@ -10,6 +10,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -49,11 +51,11 @@ func (s volumeService) ListDeleted(
 
 // deletedElsewhere are those of shared groups that other nodes have, as far as these answer.
 func (c *cluster) deletedElsewhere(ctx context.Context) (list []*v1.DeletedVolumeInfo) {
-	groups, _ := c.sharedGroups(ctx)
+	groups, _ := c.SharedGroups(ctx)
 	for _, g := range groups {
-		if to := c.otherMaster(g); to != nil {
+		if to := c.OtherMaster(g); to != nil {
 			q := &v1.ListDeletedVolumesRequest{Group: g.Config.Name}
-			if r, err := c.forward(ctx, to, q, peerTimeout); err == nil {
+			if r, err := c.Forward(ctx, to, q, calls.PeerTimeout); err == nil {
 				list = append(list, r.(*v1.ListDeletedVolumesResponse).Volumes...)
 			}
 		}
@@ -71,7 +73,7 @@ func (m *Manager) findDeleted(full string) (*group, []*recordpb.DeletedVolume, e
 	if err != nil {
 		return nil, nil, err
 	}
-	found := deletedWhere(g.Config(), func(d *recordpb.DeletedVolume) bool {
+	found := records.DeletedWhere(g.Config(), func(d *recordpb.DeletedVolume) bool {
 		return d.Volume.Name == name || hex.EncodeToString(d.Volume.Id) == name
 	})
 	if len(found) == 0 {
@@ -100,7 +102,7 @@ func (s volumeService) Undelete(ctx context.Context, q *v1.UndeleteVolumeRequest
 	if err := layout.CheckName("volume", name); err != nil {
 		return nil, err
 	}
-	err = g.edit(ctx, byCaller(ctx, "volume undelete "+name), false, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, records.ByCaller(ctx, "volume undelete "+name), false, func(next *recordpb.Group) error {
 		d := deletedByID(g.stillDeleted(next), was.Id)
 		if d == nil {
 			return notKept(next, was.Name)
@@ -111,7 +113,7 @@ func (s volumeService) Undelete(ctx context.Context, q *v1.UndeleteVolumeRequest
 		d.Volume.Name = name
 		d.Volume.Stopped = true
 		next.Volumes = append(next.Volumes, d.Volume)
-		next.Deleted = deletedWhere(next, func(other *recordpb.DeletedVolume) bool { return other != d })
+		next.Deleted = records.DeletedWhere(next, func(other *recordpb.DeletedVolume) bool { return other != d })
 		return nil
 	})
 	if err != nil {
@@ -119,12 +121,13 @@ func (s volumeService) Undelete(ctx context.Context, q *v1.UndeleteVolumeRequest
 	}
 	if !was.Stopped {
 		full := g.Config().Name + "/" + name
-		err = s.retryTransient(ctx, func() error {
+		err = calls.RetryTransient(ctx, s.Scheduler, func() error {
 			_, err := s.Start(ctx, &v1.StartVolumeRequest{Volume: full})
 			return err
 		})
 		if err != nil {
-			return nil, refused("volume %s is back, and needs holdfast volume start %[1]s: %v", full, forCaller(err))
+			return nil, refused("volume %s is back, and needs holdfast volume start %[1]s: %v", full,
+				calls.ForCaller(err))
 		}
 	}
 	return &v1.UndeleteVolumeResponse{Volume: s.info(ctx, g, name)}, nil
@@ -139,7 +142,7 @@ func (s volumeService) Purge(ctx context.Context, q *v1.PurgeVolumeRequest) (*v1
 		return nil, err
 	}
 	for _, d := range found {
-		g.reclaimFreed(ctx, d.Volume)
+		g.ReclaimFreed(ctx, d.Volume)
 	}
 	return &v1.PurgeVolumeResponse{}, nil
 }
@@ -147,5 +150,5 @@ func (s volumeService) Purge(ctx context.Context, q *v1.PurgeVolumeRequest) (*v1
 // purge deleted volumes for a command.
 func (g *group) purge(ctx context.Context, action string, list []*recordpb.DeletedVolume) error {
 	defer g.m.Lock(&g.change)()
-	return g.giveUp(ctx, byCaller(ctx, action), list)
+	return g.giveUp(ctx, records.ByCaller(ctx, action), list)
 }

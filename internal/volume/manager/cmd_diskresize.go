@@ -10,6 +10,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -31,15 +33,15 @@ func (s diskService) Resize(ctx context.Context, q *v1.ResizeDiskRequest) (*v1.R
 		return nil, err
 	}
 	if !g.isHealthy(disk) {
-		return nil, transient{refused("%s, so it can't be resized: holdfast disk list", g.diskProblem(disk))}
+		return nil, calls.Transient(refused("%s, so it can't be resized: holdfast disk list", g.diskProblem(disk)))
 	}
 	size, err := g.agreedSize(ctx, disk)
 	if err != nil {
 		return nil, err
 	}
 	m := &v1.ResizeDiskResponse{}
-	err = g.edit(ctx, byCaller(ctx, "disk resize "+disk.Name), false, func(next *recordpb.Group) error {
-		d := diskByID(next, disk.Id)
+	err = g.Edit(ctx, records.ByCaller(ctx, "disk resize "+disk.Name), false, func(next *recordpb.Group) error {
+		d := records.DiskByID(next, disk.Id)
 		if d == nil || d.Removed {
 			return notFound("disk %s was removed meanwhile", disk.Name)
 		}
@@ -83,8 +85,8 @@ func (g *group) agreedSize(ctx context.Context, disk *recordpb.Disk) (int64, err
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
 		usable := byNode[node].Usable
 		if usable != 0 && usable < ondisk.PublicRegion(disk.PublicOffset, size).End() {
-			return 0, transient{refused("disk %s has %s, but the data path of %s finds only %s: try again",
-				disk.Name, layout.Bytes(size), describeNode(node), layout.Bytes(usable))}
+			return 0, calls.Transient(refused("disk %s has %s, but the data path of %s finds only %s: try again",
+				disk.Name, layout.Bytes(size), describeNode(node), layout.Bytes(usable)))
 		}
 	}
 	return size, nil
@@ -114,12 +116,12 @@ func (g *group) measureEverywhere(ctx context.Context, disk []byte) (map[string]
 		if !g.Shared() || node.Node == c.Node() {
 			continue
 		}
-		answer, err := c.forward(ctx, node, q, 2*iodTimeout)
+		answer, err := c.Forward(ctx, node, q, 2*calls.IodTimeout)
 		switch {
-		case unknownThere(err):
+		case calls.UnknownThere(err):
 			return nil, refused("node %s runs a release that can't resize disks: upgrade it first", node.Node)
 		case err != nil:
-			return nil, transient{refused("node %s can't measure the disk: %v", node.Node, err)}
+			return nil, calls.Transient(refused("node %s can't measure the disk: %v", node.Node, err))
 		}
 		byNode[node.Node] = answer.(*v1.MeasureDiskResponse)
 	}
@@ -144,8 +146,8 @@ func (s diskService) Measure(ctx context.Context, q *v1.MeasureDiskRequest) (*v1
 			m.Sizes[d.Path] = d.Size
 		}
 	}
-	measured, err := ask[*iodpb.MeasureResponse](ctx, s.iod, &iodpb.MeasureRequest{Disk: q.Disk})
-	if unknownThere(err) {
+	measured, err := calls.Ask[*iodpb.MeasureResponse](ctx, s.iod, &iodpb.MeasureRequest{Disk: q.Disk})
+	if calls.UnknownThere(err) {
 		return nil, refused("the data path runs a release that can't resize disks: finish the upgrade first")
 	}
 	m.Usable = measured.GetSize()

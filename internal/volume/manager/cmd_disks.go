@@ -12,6 +12,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
@@ -71,7 +73,7 @@ func (m *Manager) diskInfos(scan *session.Scan) (list []*v1.DiskInfo) {
 				x.State = v1.DiskState_DISK_STATE_REMOVED
 			}
 			if g.full(d) && x.Fault == "" {
-				x.Fault = "is full: " + fullAdvice
+				x.Fault = "is full: " + records.FullAdvice
 			}
 			if d.Leaving && x.Fault == "" {
 				x.Fault = "leaves the group as soon as all of it is copied"
@@ -143,8 +145,12 @@ func (m *Manager) prepare(
 		return nil, badPath(path)
 	}
 	d, err := m.cluster.alter(ctx, path, func() (*session.Device, error) {
-		if r := rehearsalOf(ctx); r != nil {
-			return r.prepare(m.Tools, path, private)
+		if r := rehearsal.Of(ctx); r != nil {
+			d, err := m.Tools.RehearseInit(path, private)
+			if err != nil {
+				return nil, err
+			}
+			return r.Prepare(path, d), nil
 		}
 		return m.Tools.Init(path, force, create, private)
 	})
@@ -153,7 +159,7 @@ func (m *Manager) prepare(
 		return nil, refused("%s does not exist; holdfast disk init --create SIZE %[1]s creates it as a file", path)
 	case err != nil:
 		return nil, cmp.Or(KindOf(err), Refused).Errorf("%v", err)
-	case rehearses(ctx):
+	case rehearsal.Active(ctx):
 		return d, nil
 	}
 	m.cluster.offered = nil // a shared path may have another identity now

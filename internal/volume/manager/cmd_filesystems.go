@@ -8,30 +8,17 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // longTimeout is how long another node may take for work that depends on the amount of data.
 const longTimeout = 24 * time.Hour
-
-// FileSystems are those on this machine's block devices.
-type FileSystems interface {
-	// Fit the file system to a size, or only check that it can be done. The error is [Stale] while the device is
-	// too small.
-	Fit(device string, size int64, check bool) (*v1.FileSystemInfo, error)
-	// RehearseFit is the check of Fit without its repairs. It writes nothing.
-	RehearseFit(device string, size int64) (*v1.FileSystemInfo, error)
-	// Freeze file systems and applications. If it fails, nothing stays frozen. Snapshots of the volumes in unreplayed
-	// need Replay before they mount read-only.
-	Freeze(ctx context.Context, f Freezing) (_ Thaw, unreplayed []string, _ error)
-	// Replay the log of the XFS on a snapshot's device.
-	Replay(ctx context.Context, device string) error
-	// Protect makes a device read-only for the kernel, or ends that and drops what the kernel has cached.
-	Protect(ctx context.Context, device string, readOnly bool) error
-	// Prefer has UUIDs and labels lead to these devices, in place of the earlier ones of their directory.
-	Prefer(ctx context.Context, dir string, devices []string) error
-}
 
 type fileSystemService struct{ *Manager }
 
@@ -49,11 +36,11 @@ func (s fileSystemService) Resize(
 	if slices.Contains(g.resizing, id) {
 		return nil, refused("volume %s is being resized: repeat the command when that has ended", name)
 	}
-	if !rehearses(ctx) {
+	if !rehearsal.Active(ctx) {
 		g.resizing = append(g.resizing, id)
 		defer func() { g.resizing = slices.DeleteFunc(g.resizing, func(x string) bool { return x == id }) }()
 	}
-	planned, err := layout.Resize(g.allocatable(g.Config(), v), v.Name, q.Size)
+	planned, err := layout.Resize(g.Allocatable(g.Config(), v), v.Name, q.Size)
 	if err != nil {
 		return nil, err
 	}
@@ -65,9 +52,9 @@ func (s fileSystemService) Resize(
 	}
 	resize := &v1.ResizeVolumeRequest{Volume: name, Size: size, Force: shrinks, NoZero: q.NoZero}
 	fs, err := fit(true)
-	if errors.Is(err, errRehearsed) {
+	if errors.Is(err, rehearsal.ErrEnded) {
 		_, err = volumeService(s).Resize(ctx, resize)
-		return nil, cmp.Or(err, errRehearsed)
+		return nil, cmp.Or(err, rehearsal.ErrEnded)
 	}
 	if err == nil && shrinks {
 		if fs, err = fit(false); err == nil && fs.Size > size {
@@ -99,7 +86,7 @@ func (s fileSystemService) fitter(
 ) (func(check bool) (*v1.FileSystemInfo, error), error) {
 	name := g.Config().Name + "/" + v.Name
 	switch {
-	case v.Stopped || !startable(v):
+	case v.Stopped || !records.Startable(v):
 		return nil, refused("volume %s is not served: holdfast volume start %[1]s", name)
 	case len(v.Users) > 1:
 		return nil, refused("nodes %s and %s both use volume %s: detach it on all nodes but one, or leave --fs out",
@@ -114,12 +101,12 @@ func (s fileSystemService) fitter(
 		if v.Attached || v.Users[0].Node == s.cluster.Node() {
 			return s.fitHere(ctx, s.linkOf(g.Config(), v), q)
 		}
-		node := memberOf(s.cluster.view, v.Users[0].Node)
+		node := core.MemberOf(s.cluster.view, v.Users[0].Node)
 		if node == nil {
 			return nil, refused("node %s has left the cluster: attach the volume on another one", v.Users[0].Node)
 		}
 		answer, err := s.cluster.relay(ctx, node, q, longTimeout)
-		if errors.Is(err, errRehearsed) {
+		if errors.Is(err, rehearsal.ErrEnded) {
 			return nil, err
 		}
 		if err != nil {
@@ -130,14 +117,14 @@ func (s fileSystemService) fitter(
 }
 
 func (s fileSystemService) Fit(ctx context.Context, q *v1.FitFileSystemRequest) (*v1.FitFileSystemResponse, error) {
-	if !requestOf(ctx).Peer || q.Size <= 0 {
+	if !calls.RequestOf(ctx).Peer || q.Size <= 0 {
 		return nil, invalid("only a disk group's master asks for this step: use holdfast volume resize --fs")
 	}
 	g, v, err := s.cluster.findShared(ctx, q.Volume)
 	if err != nil {
 		return nil, err
 	}
-	if u := userOf(v, s.cluster.Node()); u == nil || u.ReadOnly {
+	if u := records.UserOf(v, s.cluster.Node()); u == nil || u.ReadOnly {
 		return nil, refused("volume %s is not attached here for writing", q.Volume)
 	}
 	fs, err := s.fitHere(ctx, s.linkOf(g.Config, v), q)
@@ -148,21 +135,22 @@ func (s fileSystemService) Fit(ctx context.Context, q *v1.FitFileSystemRequest) 
 func (s fileSystemService) fitHere(
 	ctx context.Context, device string, q *v1.FitFileSystemRequest,
 ) (*v1.FileSystemInfo, error) {
-	if r := rehearsalOf(ctx); r != nil {
+	if r := rehearsal.Of(ctx); r != nil {
 		fs, err := s.FileSystems.RehearseFit(device, q.Size)
 		if err != nil {
 			return nil, err
 		}
-		r.say("The %s of %s would get the size of its volume. It has %s now.", fs.Type, q.Volume, layout.Bytes(fs.Size))
-		return nil, errRehearsed
+		r.Say("The %s of %s would get the size of its volume. It has %s now.", fs.Type, q.Volume, layout.Bytes(fs.Size))
+		return nil, rehearsal.ErrEnded
 	}
-	end := s.Now() + iodTimeout
-	for pause := retryFirst; ; pause = min(2*pause, retryMost) {
+	end := s.Now() + calls.IodTimeout
+	pauses := backoff.Doubling(calls.RetryFirst, calls.RetryMost)
+	for {
 		fs, err := s.FileSystems.Fit(device, q.Size, q.Check)
 		if err == nil {
 			fs.Node = s.cluster.Node()
 		}
-		if KindOf(err) != Stale || s.Now() > end || !s.Sleep(ctx, pause) {
+		if KindOf(err) != Stale || s.Now() > end || !s.Sleep(ctx, pauses.Next()) {
 			return fs, err
 		}
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -30,6 +33,7 @@ func (s groupService) List(ctx context.Context, q *v1.ListDiskGroupsRequest) (*v
 			x = groupInfo(f.Config.Group)
 		}
 		if f.Lock.GetState() == recordpb.LockState_LOCK_STATE_DESTROYED {
+			x.Destroyed = true
 			x.Conditions = append(x.Conditions, "was destroyed; holdfast dg import "+x.Id+" brings it back")
 		} else if _, err := f.Plan(s.cluster.host(f), diskgroup.ImportOptions{}, s.NewID); err != nil {
 			x.Conditions = append(x.Conditions, err.Error())
@@ -56,7 +60,7 @@ const monitorTimeout = 100 * time.Millisecond
 // listImported groups, for monitors. An awaited group counts, unless its volumes have ended with the lease.
 func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsResponse, error) {
 	s.awaitEnded(ctx)
-	s.Within(ctx, min(defaultTimeout, requestOf(ctx).until-s.Now()), func() bool {
+	s.Within(ctx, min(calls.DefaultTimeout, calls.RequestOf(ctx).Until-s.Now()), func() bool {
 		return len(s.awaited) == 0 || !s.cluster.view.GetLease()
 	})
 	glance, cancel := s.WithTimeout(ctx, monitorTimeout)
@@ -67,12 +71,12 @@ func (s groupService) listImported(ctx context.Context) (*v1.ListDiskGroupsRespo
 	}
 	var state *iodpb.StateResponse
 	if len(s.awaited) > 0 {
-		state = s.observe(ctx).state
+		state = observe[*group](ctx, s.Manager).state
 		if state == nil {
 			return nil, errAwaited
 		}
 	}
-	m := &v1.ListDiskGroupsResponse{}
+	m := &v1.ListDiskGroupsResponse{Absent: s.absentGroups()}
 	for _, g := range s.groups {
 		m.Groups = append(m.Groups, g.info())
 	}
@@ -152,10 +156,11 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 		}
 	}
 	config.Disks = members
-	if r := rehearsalOf(ctx); r != nil {
-		return nil, r.create(s.Manager, config, q.Shared)
+	if r := rehearsal.Of(ctx); r != nil {
+		config.Id, config.Lineage = s.newID(), s.newID()
+		return nil, r.Create(config, q.Shared)
 	}
-	made, err := s.set.Create(ctx, config, q.Shared, s.causeRecord(byCaller(ctx, "dg create "+q.Name)))
+	made, err := s.set.Create(ctx, config, q.Shared, s.causeRecord(records.ByCaller(ctx, "dg create "+q.Name)))
 	if err != nil {
 		return nil, refused("%v", err)
 	}
@@ -177,10 +182,10 @@ func (m *Manager) rename(ctx context.Context, g *group, name string) error {
 	if _, err := m.group(name); err == nil {
 		return refused("there is a disk group %s already", name)
 	}
-	if err := g.checkNoClusterFS(ctx, g.Config().Volumes...); err != nil {
+	if err := g.CheckNoClusterFS(ctx, g.Config().Volumes...); err != nil {
 		return err
 	}
-	return g.edit(ctx, byCaller(ctx, "dg rename "+name), false, func(next *recordpb.Group) error {
+	return g.Edit(ctx, records.ByCaller(ctx, "dg rename "+name), false, func(next *recordpb.Group) error {
 		for _, x := range next.Volumes {
 			if x.Attached || len(x.Users) > 0 {
 				return refused("volume %s has a block device by the group's old name: holdfast volume detach %s/%s "+
@@ -206,7 +211,7 @@ func (s groupService) Set(ctx context.Context, q *v1.SetDiskGroupRequest) (*v1.S
 	if err != nil {
 		return nil, err
 	}
-	err = g.edit(ctx, byCaller(ctx, "dg set"), false, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, records.ByCaller(ctx, "dg set"), false, func(next *recordpb.Group) error {
 		if q.EvacuateFailing != nil {
 			next.EvacuateFailing = *q.EvacuateFailing
 			g.tendWakeups++

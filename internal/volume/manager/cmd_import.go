@@ -13,6 +13,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -22,14 +25,14 @@ func (s groupService) Import(ctx context.Context, q *v1.ImportDiskGroupRequest) 
 		return nil, err
 	}
 	s.awaitEnded(ctx)
-	if g := s.lookup(q.Group); g != nil && !requestOf(ctx).Peer {
+	if g := s.lookup(q.Group); g != nil && !calls.RequestOf(ctx).Peer {
 		return nil, g.errImported()
 	}
 	var g *group
-	err := s.retryTransient(ctx, func() (err error) {
+	err := calls.RetryTransient(ctx, s.Scheduler, func() (err error) {
 		g, err = s.obtain(ctx, q)
 		for end := s.Now() + recordTimeout; errors.As(err, new(lateRecord)) && s.Now() < end; {
-			if !s.Sleep(ctx, retryCalm) {
+			if !s.Sleep(ctx, calls.RetryCalm) {
 				break
 			}
 			g, err = s.obtain(ctx, q)
@@ -58,29 +61,29 @@ func (s groupService) obtain(ctx context.Context, q *v1.ImportDiskGroupRequest) 
 	case q.Shared && err != nil:
 		return nil, err
 	case q.Shared && c.view == nil && s.InCluster:
-		return nil, transient{errNoCluster}
+		return nil, calls.Transient(errNoCluster)
 	case shared == nil || q.Force || q.ClearLock:
 		return s.importFound(ctx, q, nil)
 	case !c.view.Lease:
 		return nil, errNoLease
-	case requestOf(ctx).Peer: // the master has released the group, though this node may not have read that yet
-		if x := c.otherMaster(shared); x != nil && !strings.HasSuffix(byCaller(ctx, "").actor, "@"+x.Node) {
+	case calls.RequestOf(ctx).Peer: // the master has released the group, though this node may not have read that yet
+		if x := c.OtherMaster(shared); x != nil && !strings.HasSuffix(records.ByCaller(ctx, "").Actor, "@"+x.Node) {
 			return nil, stale("node %s has imported disk group %s meanwhile", x.Node, shared.Config.Name)
 		}
 		return s.importFound(ctx, q, shared)
 	}
-	if master := c.otherMaster(shared); master != nil {
+	if master := c.OtherMaster(shared); master != nil {
 		handOver := &v1.SetMasterRequest{Group: shared.ID.String(), Node: c.Node()}
-		_, err := c.forward(ctx, master, handOver, forwardTimeout)
+		_, err := c.Forward(ctx, master, handOver, calls.ForwardTimeout)
 		switch {
 		case err == nil, KindOf(err) == NotFound, s.lookup(q.Group) != nil:
-		case memberOf(c.view, master.Node) == nil:
+		case core.MemberOf(c.view, master.Node) == nil:
 			s.Log.Warn("the node that has a disk group has left the cluster: it is taken from it",
 				"group", q.Group, "node", master.Node)
 		case KindOf(err) == Unavailable:
-			return nil, transient{refused("node %s has disk group %s, and its vold does not answer: %v. If nothing "+
-				"uses "+
-				"the group there, --clear-lock takes it", master.Node, q.Group, err)}
+			return nil, calls.Transient(refused("node %s has disk group %s, and its vold does not answer: %v. If "+
+				"nothing uses "+
+				"the group there, --clear-lock takes it", master.Node, q.Group, err))
 		default:
 			return nil, err
 		}
@@ -108,8 +111,8 @@ func (s groupService) importFound(
 	case errors.Is(err, session.ErrNoGroup) && withheld != "" && after == nil:
 		return nil, refused("disk group %s can't be imported yet: %s", q.Group, withheld)
 	case errors.Is(err, session.ErrNoGroup) && after != nil:
-		return nil, transient{notFound("%v: %s; holdfast disk list shows what this node sees",
-			session.ErrNoGroup, q.Group)}
+		return nil, calls.Transient(notFound("%v: %s; holdfast disk list shows what this node sees",
+			session.ErrNoGroup, q.Group))
 	case errors.Is(err, session.ErrNoGroup):
 		return nil, notFound("%v; files and NBD servers are named the first time: holdfast dg import %s PATH..., or "+
 			"for a shared group holdfast disk share PATH on the node of each disk", err, q.Group)
@@ -126,17 +129,17 @@ func (s groupService) importFound(
 		return nil, err
 	}
 	if shared == nil && !q.Force && !q.ClearLock && !s.cluster.host(found).Cluster.IsZero() {
-		if g, err := s.cluster.sharedGroup(ctx, found.Group.String()); err != nil || s.cluster.otherMaster(g) != nil {
+		if g, err := s.cluster.sharedGroup(ctx, found.Group.String()); err != nil || s.cluster.OtherMaster(g) != nil {
 			return nil, stale("another node may have disk group %s, and has not been asked: try again", found.Name)
 		}
 	}
 	o.After = after
 	imported, err := s.set.Import(ctx, scan, found.Group.String(), o)
 	switch {
-	case after != nil && requestOf(ctx).Peer && errors.Is(err, diskgroup.ErrInUse):
-		return nil, lateRecord{transient{refused("%v", err)}}
+	case after != nil && calls.RequestOf(ctx).Peer && errors.Is(err, diskgroup.ErrInUse):
+		return nil, lateRecord{calls.Transient(refused("%v", err))}
 	case err != nil && after != nil && importMayHeal(err):
-		return nil, transient{refused("%v", err)}
+		return nil, calls.Transient(refused("%v", err))
 	case errors.Is(err, diskgroup.ErrMissing) && withheld != "":
 		return nil, refused("disk group %s can't be imported yet: %s", q.Group, withheld)
 	case err != nil:
@@ -151,9 +154,9 @@ func (s groupService) importFound(
 		next := proto.CloneOf(g.Config())
 		for _, v := range next.Volumes {
 			replicaNeeds := v.Binding != nil || v.Snapshot.GetMark() != "" && v.Snapshot.Use != 0
-			v.Stopped = checkUsable(next, v) == nil && !replicaNeeds
+			v.Stopped = records.CheckUsable(next, v) == nil && !replicaNeeds
 		}
-		if err := g.commit(ctx, next, byCaller(ctx, "dg import --no-start")); err != nil {
+		if err := g.commit(ctx, next, records.ByCaller(ctx, "dg import --no-start")); err != nil {
 			return nil, refused("disk group %s is imported, and its volumes are not recorded as stopped: %v",
 				next.Name, err)
 		}
@@ -163,7 +166,7 @@ func (s groupService) importFound(
 
 // importMayHeal reports whether the import of a shared group has failed for a reason that needs no person.
 func importMayHeal(err error) bool {
-	return isTransient(err) || errors.Is(err, diskgroup.ErrInUse) || errors.Is(err, session.ErrNoGroup)
+	return calls.IsTransient(err) || errors.Is(err, diskgroup.ErrInUse) || errors.Is(err, session.ErrNoGroup)
 }
 
 func (s groupService) importOptions(
@@ -171,7 +174,7 @@ func (s groupService) importOptions(
 ) (o diskgroup.ImportOptions, err error) {
 	ours := !s.cluster.host(found).Cluster.IsZero()
 	o = diskgroup.ImportOptions{
-		Cause: s.causeRecord(byCaller(ctx, "dg import "+q.Group)), Clear: q.ClearLock, Force: q.Force,
+		Cause: s.causeRecord(records.ByCaller(ctx, "dg import "+q.Group)), Clear: q.ClearLock, Force: q.Force,
 		Temporary: q.Temporary, Rename: q.NewName, Adopt: q.Adopt,
 		Shared:    q.Shared || ours || s.cluster.inherits(found),
 		Destroyed: q.Group == found.Group.String(), // who names a destroyed group by its identity means it
@@ -179,7 +182,7 @@ func (s groupService) importOptions(
 	if name := cmp.Or(o.Rename, found.Name); s.lookup(name) != nil {
 		return o, refused("a disk group %s is imported here already: give this one another name with --as", name)
 	}
-	if requestOf(ctx).Peer && !ours {
+	if calls.RequestOf(ctx).Peer && !ours {
 		return o, refused("disk group %s is not the cluster's: its own node has to import it first", found.Name)
 	}
 	if q.Side != "" {
@@ -199,7 +202,11 @@ func (s groupService) Deport(ctx context.Context, q *v1.DeportDiskGroupRequest) 
 		s.stopAwaiting(g.ID)
 		return &v1.DeportDiskGroupResponse{}, s.cutOff(ctx, g.Config)
 	}
-	o := session.DeportOptions{Cause: s.causeRecord(byCaller(ctx, "dg deport "+q.Name))}
+	if q.Force && s.forgetAbsent(q.Name) {
+		defer unlock()
+		return &v1.DeportDiskGroupResponse{}, s.storeExpected()
+	}
+	o := session.DeportOptions{Cause: s.causeRecord(records.ByCaller(ctx, "dg deport "+q.Name))}
 	g, err := s.group(q.Name)
 	if err == nil && q.ToHost != "" {
 		if o.To.ID, err = ondisk.ParseID(q.ToHost); err != nil {
@@ -213,7 +220,7 @@ func (s groupService) Deport(ctx context.Context, q *v1.DeportDiskGroupRequest) 
 	if err != nil {
 		return nil, err
 	}
-	_ = s.retryTransient(ctx, func() error {
+	_ = calls.RetryTransient(ctx, s.Scheduler, func() error {
 		defer s.Lock(&s.admin)()
 		defer s.Lock(&g.change)()
 		err = g.release(ctx, q.Force, o)
@@ -238,7 +245,7 @@ func (s groupService) Destroy(
 	if err != nil {
 		return nil, err
 	}
-	if err := g.checkNoClusterFS(ctx, g.Config().Volumes...); err != nil {
+	if err := g.CheckNoClusterFS(ctx, g.Config().Volumes...); err != nil {
 		return nil, err
 	}
 	defer s.Lock(&g.change)()
@@ -248,7 +255,7 @@ func (s groupService) Destroy(
 	if n := len(g.Config().Volumes); n > 0 && !q.Force {
 		return nil, refused("disk group %s has %d volumes: delete them first, or --force", q.Name, n)
 	}
-	o := session.DeportOptions{Cause: s.causeRecord(byCaller(ctx, "dg destroy "+q.Name)), Destroy: true}
+	o := session.DeportOptions{Cause: s.causeRecord(records.ByCaller(ctx, "dg destroy "+q.Name)), Destroy: true}
 	return &v1.DestroyDiskGroupResponse{}, g.release(ctx, false, o)
 }
 
@@ -259,40 +266,41 @@ func (s groupService) SetMaster(ctx context.Context, q *v1.SetMasterRequest) (*v
 		return nil, err
 	}
 	name := g.Config().Name
-	to := memberOf(s.cluster.view, q.Node)
+	to := core.MemberOf(s.cluster.view, q.Node)
 	switch {
 	case !g.Shared():
 		return nil, refused("disk group %s belongs to this machine alone", name)
 	case to == nil:
-		return nil, transient{refused("node %q is not a member of the cluster: holdfast volume cluster show", q.Node)}
+		return nil, calls.Transient(refused("node %q is not a member of the cluster: holdfast volume cluster show",
+			q.Node))
 	case to.Node == s.cluster.Node():
 		return &v1.SetMasterResponse{}, nil
 	}
-	if err := g.handOver(ctx, byCaller(ctx, "dg master "+name+" --to "+to.Node)); err != nil {
+	if err := g.handOver(ctx, records.ByCaller(ctx, "dg master "+name+" --to "+to.Node)); err != nil {
 		return nil, err
 	}
 	takeOver := &v1.ImportDiskGroupRequest{Group: g.ID().String(), Shared: true}
-	_, err = s.cluster.forward(ctx, to, takeOver, forwardTimeout)
+	_, err = s.cluster.Forward(ctx, to, takeOver, calls.ForwardTimeout)
 	if err == nil {
 		return &v1.SetMasterResponse{}, nil
 	}
 	text := fmt.Sprintf("node %s could not import disk group %s: %v", to.Node, name, err)
 	given := &recordpb.Lock{Epoch: g.Config().Epoch}
-	if s.importShared(s.life, g.ID(), given, cause{"vold", "node " + to.Node + " could not import it"}) == nil {
+	if s.importShared(s.life, g.ID(), given, records.ByVold("node "+to.Node+" could not import it")) == nil {
 		text += "; this node has it again"
 	}
-	if isTransient(err) {
-		return nil, transient{refused("%s", text)}
+	if calls.IsTransient(err) {
+		return nil, calls.Transient(refused("%s", text))
 	}
 	return nil, refused("%s", text)
 }
 
 // handOver releases a group although other nodes use its volumes: they go on with the next master.
-func (g *group) handOver(ctx context.Context, why cause) error {
+func (g *group) handOver(ctx context.Context, why records.Cause) error {
 	m := g.m
 	defer m.Lock(&m.admin)()
 	defer m.Lock(&g.change)()
-	state, err := m.iod.state(ctx)
+	state, err := m.iod.State(ctx)
 	for _, v := range g.Config().Volumes {
 		if err == nil && g.life.Err() == nil {
 			err = m.iod.unexport(ctx, v.Id, exportAt(state, v.Id, lentAddress), true)
@@ -303,7 +311,7 @@ func (g *group) handOver(ctx context.Context, why cause) error {
 		return err
 	}
 	if err = g.release(ctx, false, session.DeportOptions{Cause: m.causeRecord(why)}); KindOf(err) == Lost {
-		return transient{err} // a disk has failed just now, and the volumes are served here again
+		return calls.Transient(err) // a disk has failed just now, and the volumes are served here again
 	}
 	return err
 }

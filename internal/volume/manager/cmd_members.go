@@ -12,6 +12,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -38,7 +40,7 @@ func (m *Manager) newDiskRecords(
 		path = m.Machine.Resolve(path)
 		i := slices.IndexFunc(scan.Devices, func(d *session.Device) bool { return d.Path == path })
 		var device *session.Device
-		record := rehearsalOf(ctx).diskAt(path)
+		record := rehearsal.Of(ctx).DiskAt(path)
 		switch {
 		case record != nil:
 		case i >= 0 && scan.Devices[i].Err == nil:
@@ -107,7 +109,7 @@ func (s groupService) AddDisk(ctx context.Context, q *v1.AddDiskRequest) (*v1.Ad
 			return nil, err
 		}
 	}
-	err = g.edit(ctx, byCaller(ctx, "dg add-disk"), false, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, records.ByCaller(ctx, "dg add-disk"), false, func(next *recordpb.Group) error {
 		for _, d := range members {
 			d.Domains = slices.Compact(slices.Sorted(slices.Values(append(d.Domains, q.Domains...))))
 		}
@@ -155,7 +157,7 @@ func (s groupService) SetDisk(ctx context.Context, q *v1.SetDiskRequest) (*v1.Se
 		return nil, err
 	}
 	name := q.Disk
-	err = g.edit(ctx, byCaller(ctx, "dg set-disk "+name), false, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, records.ByCaller(ctx, "dg set-disk "+name), false, func(next *recordpb.Group) error {
 		d, err := diskNamed(next, name)
 		if err != nil {
 			return err
@@ -202,7 +204,7 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 	if err != nil {
 		return nil, err
 	}
-	err = g.edit(ctx, byCaller(ctx, "dg remove-disk "+q.Disk), false, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, records.ByCaller(ctx, "dg remove-disk "+q.Disk), false, func(next *recordpb.Group) error {
 		d, err := diskNamed(next, q.Disk)
 		if err != nil {
 			return err
@@ -222,7 +224,7 @@ func (s groupService) RemoveDisk(ctx context.Context, q *v1.RemoveDiskRequest) (
 			}
 			if q.KeepName && slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool {
 				return slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool {
-					return p.State == plexActive && layout.PlexUses(p, d.Id)
+					return p.State == records.PlexActive && layout.PlexUses(p, d.Id)
 				})
 			}) {
 				return refused("volume %s has its last complete copy on disk %s", v.Name, d.Name)
@@ -308,20 +310,20 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 		}
 		if len(gone) > 0 && !q.Force {
 			return refused("these volumes have no other complete copy: %s. Bring the old disk back, or give them up "+
-				"with --force%s", strings.Join(gone, ", "), g.replicas.repairAdvice(old))
+				"with --force%s", strings.Join(gone, ", "), g.replicas.RepairAdvice(old))
 		}
 		lost = gone
 		next.Disks = changed.Disks
 		next.Volumes = changed.Volumes
 		return nil
 	}
-	notes, err := g.replicas.replaceDisk(ctx, byCaller(ctx, "dg replace-disk "+q.Disk), old, exchange)
+	notes, err := g.replicas.ReplaceDisk(ctx, records.ByCaller(ctx, "dg replace-disk "+q.Disk), old, exchange)
 	if err != nil {
 		return nil, err
 	}
-	notes = append(notes, copiesBroughtTogether(before, g.Config(), "has")...)
+	notes = append(notes, rehearsal.CopiesBroughtTogether(before, g.Config(), "has")...)
 	m := &v1.ReplaceDiskResponse{Disk: s.diskInfo(ctx, g, q.Disk), Lost: lost, Notes: notes}
-	if d := diskByID(g.Config(), old.Id); d.GetLeaving() {
+	if d := records.DiskByID(g.Config(), old.Id); d.GetLeaving() {
 		m.Former = d.Name
 	}
 	return m, nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 	"github.com/holdfast-ha/holdfast/internal/volume/multipath"
 )
 
@@ -88,7 +89,8 @@ func (s pathService) SetPath(ctx context.Context, q *v1.SetPathRequest) (*v1.Set
 		return path().GetState() == string(multipath.Checking) || q.Disabled && path().GetInFlight() > 0
 	}
 	d, err = s.disk(ctx, d.Id, device)
-	for end := s.Now() + defaultTimeout; err == nil && unsettled() && s.Now() < end && s.Sleep(ctx, retryCalm); {
+	for end := s.Now() + calls.DefaultTimeout; err == nil && unsettled() && s.Now() < end &&
+		s.Sleep(ctx, calls.RetryCalm); {
 		d, err = s.disk(ctx, d.Id, "")
 	}
 	return &v1.SetPathResponse{Disk: d}, err

@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -24,22 +25,6 @@ func (s volumeService) ListSets(_ context.Context, q *v1.ListVolumeSetsRequest) 
 
 func setInfo(g *recordpb.Group, set *recordpb.VolumeSet) *v1.VolumeSetInfo {
 	return &v1.VolumeSetInfo{Group: g.Name, Name: set.GetName(), Volumes: set.GetVolumes()}
-}
-
-func findSet(g *recordpb.Group, name string) *recordpb.VolumeSet {
-	i := slices.IndexFunc(g.VolumeSets, func(s *recordpb.VolumeSet) bool { return s.Name == name })
-	if i < 0 {
-		return nil
-	}
-	return g.VolumeSets[i]
-}
-
-// addSet without volumes.
-func (m *Manager) addSet(next *recordpb.Group, name string) *recordpb.VolumeSet {
-	set := &recordpb.VolumeSet{Name: name, Id: m.newID()}
-	next.VolumeSets = append(next.VolumeSets, set)
-	slices.SortFunc(next.VolumeSets, func(a, b *recordpb.VolumeSet) int { return strings.Compare(a.Name, b.Name) })
-	return set
 }
 
 // groupOfSet splits GROUP/SET.
@@ -60,8 +45,9 @@ func (s volumeService) ChangeSet(
 		return nil, err
 	}
 	info := &v1.VolumeSetInfo{}
-	err = g.replicas.changeSet(ctx, byCaller(ctx, "volume set "+name), name, q.Add, func(next *recordpb.Group) error {
-		set := findSet(next, name)
+	why := records.ByCaller(ctx, "volume set "+name)
+	err = g.replicas.ChangeSet(ctx, why, name, q.Add, func(next *recordpb.Group) error {
+		set := records.FindSet(next, name)
 		if set == nil {
 			if err := layout.CheckName("volume set", name); err != nil {
 				return err
@@ -69,7 +55,7 @@ func (s volumeService) ChangeSet(
 			if len(q.Add) == 0 {
 				return notFound("group %s has no volume set %s; holdfast volset list shows them", next.Name, name)
 			}
-			set = s.addSet(next, name)
+			set = records.AddSet(next, name, s.newID())
 		}
 		for _, v := range q.Add {
 			if layout.Find(next, v) == nil {
@@ -108,8 +94,8 @@ func (s volumeService) RunSet(ctx context.Context, q *v1.RunVolumeSetRequest) (*
 	if q.Stop {
 		action = "volume set stop "
 	}
-	err = g.edit(ctx, byCaller(ctx, action+name), q.Force, func(next *recordpb.Group) error {
-		set := findSet(next, name)
+	err = g.Edit(ctx, records.ByCaller(ctx, action+name), q.Force, func(next *recordpb.Group) error {
+		set := records.FindSet(next, name)
 		if set == nil {
 			return notFound("group %s has no volume set %s; holdfast volset list shows them", next.Name, name)
 		}
@@ -117,7 +103,7 @@ func (s volumeService) RunSet(ctx context.Context, q *v1.RunVolumeSetRequest) (*
 			x := layout.Find(next, v)
 			if q.Stop {
 				x.Stopped = true
-			} else if err := g.startVolume(next, x, false); err != nil {
+			} else if err := g.StartVolume(next, x, false); err != nil {
 				return err
 			}
 		}
@@ -127,17 +113,8 @@ func (s volumeService) RunSet(ctx context.Context, q *v1.RunVolumeSetRequest) (*
 		return nil, err
 	}
 	m := &v1.RunVolumeSetResponse{}
-	for _, v := range findSet(g.Config(), name).GetVolumes() {
+	for _, v := range records.FindSet(g.Config(), name).GetVolumes() {
 		m.Volumes = append(m.Volumes, s.info(ctx, g, v))
 	}
 	return m, nil
-}
-
-func checkNotInSet(c *recordpb.Group, v *recordpb.Volume) error {
-	for _, set := range c.VolumeSets {
-		if slices.Contains(set.Volumes, v.Name) {
-			return refused("volume %s belongs to volume set %s: take it out first", v.Name, set.Name)
-		}
-	}
-	return nil
 }

@@ -13,6 +13,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/scrub"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/snapshotting"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -20,7 +23,7 @@ import (
 // be done. Scrubs are in the records.
 func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []*v1.TaskInfo {
 	var list []*v1.TaskInfo
-	live := volumeState(state, v.Id)
+	live := state.Volume(v.Id)
 	add := func(kind, of string, done, total, rate int64) *v1.TaskInfo {
 		t := &v1.TaskInfo{
 			Id: kind + ":" + g.Name + "/" + of, Kind: kind, Volume: g.Name + "/" + v.Name,
@@ -31,12 +34,12 @@ func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []
 		return t
 	}
 	for _, part := range layout.Parts(v) {
-		m := mirrorState(live, part.Id)
+		m := live.Mirror(part.Id)
 		rate := int64(0)
 		for _, p := range m.GetPlexes() {
 			rate = max(rate, p.Rate)
-			_, q := findPlex(g, part.Id, p.Number)
-			if filling(q.GetState()) || q.GetState() == plexActive && p.Missing > 0 {
+			_, q := records.FindPlex(g, part.Id, p.Number)
+			if records.Filling(q.GetState()) || q.GetState() == records.PlexActive && p.Missing > 0 {
 				t := add("copy", part.Name, part.Length-p.Missing, part.Length, p.Rate)
 				t.Id += fmt.Sprintf(":%d", p.Number)
 				t.Plex = p.Number
@@ -53,16 +56,16 @@ func tasks(g *recordpb.Group, v *recordpb.Volume, state *iodpb.StateResponse) []
 		list = append(list, t)
 	}
 	if v.Tracking.GetFill().GetFrom() != nil && v.Snapshot.GetBroken() == "" {
-		left, total := fillProgress(v, live)
-		add(fillKind(v), v.Name, total-left, total, 0).Obstacle = fillTaskObstacle(g, v, live)
+		left, total := records.FillProgress(v, live)
+		add(records.FillKind(v), v.Name, total-left, total, 0).Obstacle = snapshotting.FillObstacle(g, v, live)
 	}
-	if t := scrubOf(g, v.Name); t != nil {
-		s := scrubState(v, live)
+	if t := scrub.TaskOf(g, v.Name); t != nil {
+		s := scrub.ProgressOf(v, live)
 		if t.Paused {
-			s.done = 0 // it will go on from where it was when that was noted
+			s.Done = 0 // it will go on from where it was when that was noted
 		}
-		if !s.ended {
-			info := add("scrub", v.Name, max(s.done, t.Checkpoint*int64(len(layout.Parts(v)))), v.Length, s.rate)
+		if !s.Ended {
+			info := add("scrub", v.Name, max(s.Done, t.Checkpoint*int64(len(layout.Parts(v)))), v.Length, s.Rate)
 			info.Started = t.Started
 			info.Paused = t.Paused
 			info.Scheduled = t.Scheduled
@@ -80,7 +83,7 @@ func timeLeft(t *v1.TaskInfo) *durationpb.Duration {
 }
 
 func (s taskService) all(ctx context.Context, volume string) (*v1.ListTasksResponse, error) {
-	state, err := s.iod.state(ctx)
+	state, err := s.iod.State(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +144,7 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 			if t.Kind == "relayout" {
 				return v, setDirection(v, true)
 			}
-			if t.Kind == fillKind(v) {
+			if t.Kind == records.FillKind(v) {
 				return nil, refused("an aborted %s would leave a mix of two states: you can only pause it", t.Kind)
 			}
 			if t.Kind != "copy" {
@@ -152,7 +155,7 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 			for _, x := range layout.Parts(v) {
 				for _, p := range x.Plexes {
 					if x.Name == part && p.Number == t.Plex {
-						p.State = plexOffline
+						p.State = records.PlexOffline
 						p.Reason = "its copy was given up by hand"
 					}
 				}
@@ -160,11 +163,4 @@ func (s taskService) Set(ctx context.Context, q *v1.SetTaskRequest) (*v1.SetTask
 			return v, nil
 		})
 	return &v1.SetTaskResponse{}, err
-}
-
-func fillProgress(v *recordpb.Volume, live *iodpb.VolumeState) (left, total int64) {
-	if f := live.GetSnapshots().GetFill(); f.GetId() == v.Tracking.Fill.Id {
-		return f.Left, f.Total
-	}
-	return v.Length, v.Length
 }

@@ -11,12 +11,12 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/tiering"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 const (
-	// usualHalfLife lets the load of a day decide what moves in the night.
-	usualHalfLife = 12 * time.Hour
 	mostHalfLife  = 90 * 24 * time.Hour
 	usualTierRate = 64 << 20
 	// leastTierRate keeps the pause between two pieces of a copy short.
@@ -48,7 +48,7 @@ func (m *Manager) findPool(volume, set string) (n poolName, err error) {
 // in some records the name stands for a pool. policy is the place of the named object's own policy.
 func (n poolName) in(c *recordpb.Group) (_ layout.Pool, policy **recordpb.TierPolicy, _ error) {
 	if n.set != "" {
-		set := findSet(c, n.set)
+		set := records.FindSet(c, n.set)
 		if set == nil {
 			return layout.Pool{}, nil, notFound("group %s has no volume set %s; holdfast volset list shows them",
 				c.Name, n.set)
@@ -60,7 +60,7 @@ func (n poolName) in(c *recordpb.Group) (_ layout.Pool, policy **recordpb.TierPo
 		return layout.Pool{}, nil, notFound("volume %s was deleted meanwhile", n.volume)
 	case !layout.Tierable(v):
 		return layout.Pool{}, nil, refused("%s is a %s, which has no tiers of its own: holdfast volume move puts logs "+
-			"and caches on other disks", v.Name, roleOf(v))
+			"and caches on other disks", v.Name, records.RoleOf(v))
 	default:
 		return layout.PoolOf(c, v), &v.TierPolicy, nil
 	}
@@ -84,7 +84,7 @@ func (s tierService) SetPolicy(ctx context.Context, q *v1.SetTierPolicyRequest) 
 	if name.set != "" {
 		action = "volset set-tiers " + name.set
 	}
-	err = g.edit(ctx, byCaller(ctx, action), false, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, records.ByCaller(ctx, action), false, func(next *recordpb.Group) error {
 		before, policy, err := name.in(next)
 		if err != nil {
 			return err
@@ -95,14 +95,13 @@ func (s tierService) SetPolicy(ctx context.Context, q *v1.SetTierPolicyRequest) 
 		}
 		*policy = changed
 		for _, v := range before.Volumes { // what is under way may no longer be wanted
-			if !vacating(v) {
+			if !tiering.Vacating(v) {
 				layout.DropShifting(next, v.Id)
 			}
 		}
 		pool, _, _ := name.in(next)
-		delete(g.tiers.nextLook, poolKey(pool))
-		delete(g.tiers.quietUntil, poolKey(pool))
-		why := layout.Tiering{Group: next, Pool: pool, Usable: g.takesShifts}.Plan().Impossible
+		g.tiers.PolicyChanged(pool)
+		why := layout.Tiering{Group: next, Pool: pool, Usable: tieredGroup{g}.TakesShifts}.Plan().Impossible
 		if q.FastLimit != nil && len(why) > 0 {
 			return refused("this policy can't be met: %s", strings.Join(why, "; "))
 		}
@@ -116,7 +115,7 @@ func (s tierService) SetPolicy(ctx context.Context, q *v1.SetTierPolicyRequest) 
 }
 
 func newPolicy() *recordpb.TierPolicy {
-	return &recordpb.TierPolicy{Rate: usualTierRate, HalfLife: int64(usualHalfLife.Seconds())}
+	return &recordpb.TierPolicy{Rate: usualTierRate, HalfLife: int64(tiering.UsualHalfLife.Seconds())}
 }
 
 func checkFastLimit(limit int64) error {
@@ -166,20 +165,12 @@ func parseWindow(text string) (start, end uint32, _ error) {
 		return 0, 0, nil
 	}
 	first, last, _ := strings.Cut(text, "-")
-	start, early := minuteOf(first)
-	end, late := minuteOf(last)
+	start, early := records.MinuteOf(first)
+	end, late := records.MinuteOf(last)
 	if early != nil || late != nil || start == end {
 		return 0, 0, invalid("window %q: write two different times of day, such as 22:00-06:00, or %s", text, always)
 	}
 	return start, end, nil
-}
-
-func inWindow(p *recordpb.TierPolicy, now time.Time) bool {
-	minute := uint32(60*now.Hour() + now.Minute())
-	if p.WindowStart < p.WindowEnd {
-		return p.WindowStart <= minute && minute < p.WindowEnd
-	}
-	return minute >= p.WindowStart || minute < p.WindowEnd
 }
 
 // setTier of a disk by hand, or leave it to the device.

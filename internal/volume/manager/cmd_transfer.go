@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -31,9 +32,10 @@ func (s moveService) Transfer(ctx context.Context, q *v1.TransferRequest) (*v1.T
 	if err != nil || q.DryRun {
 		return manifest(t.GetCargo()), err
 	}
-	why := byCaller(ctx, strings.Join(append([]string{transferVerbs[q.Kind], q.Group, q.Target}, q.Objects...), " "))
+	why := records.ByCaller(ctx, strings.Join(append([]string{transferVerbs[q.Kind], q.Group, q.Target}, q.Objects...),
+		" "))
 	if target != nil { // T1
-		err = target.edit(ctx, why, false, func(next *recordpb.Group) error {
+		err = target.Edit(ctx, why, false, func(next *recordpb.Group) error {
 			next.Transfer = proto.CloneOf(t)
 			return nil
 		})
@@ -41,7 +43,7 @@ func (s moveService) Transfer(ctx context.Context, q *v1.TransferRequest) (*v1.T
 			return nil, err
 		}
 	}
-	refusal := source.edit(ctx, why, false, func(next *recordpb.Group) error { // T2
+	refusal := source.Edit(ctx, why, false, func(next *recordpb.Group) error { // T2
 		if source.staleTables != nil { // the target would not know that free space is still in use
 			return source.staleTables
 		}
@@ -76,7 +78,7 @@ func (s moveService) planTransfer(
 	if t.Cargo, err = source.unload(proto.CloneOf(c), q); err != nil {
 		return nil, nil, err
 	}
-	if err := source.checkNoClusterFS(ctx, t.Cargo.Volumes...); err != nil {
+	if err := source.CheckNoClusterFS(ctx, t.Cargo.Volumes...); err != nil {
 		return nil, nil, err
 	}
 	shared, _ := s.cluster.sharedGroup(ctx, q.Target) // without clusterd no shared group changes
@@ -88,7 +90,7 @@ func (s moveService) planTransfer(
 				q.Target)
 		}
 		return t, nil, layout.CheckName("group", q.Target)
-	case target == nil && s.cluster.otherMaster(shared) != nil:
+	case target == nil && s.cluster.OtherMaster(shared) != nil:
 		return nil, nil, refused("one node must have both groups: holdfast dg master %s --to %s",
 			q.Target, s.cluster.Node())
 	case target == nil:
@@ -101,13 +103,13 @@ func (s moveService) planTransfer(
 	to := target.Config()
 	t.Target = to.Id
 	t.TargetName = to.Name
-	return t, target, cmp.Or(checkNoTransfer(to), needLevel(to, c.Level, transferVerbs[q.Kind]),
+	return t, target, cmp.Or(checkNoTransfer(to), records.NeedLevel(to, c.Level, transferVerbs[q.Kind]),
 		layout.Fits(to, t.Cargo))
 }
 
 // unload from a copy of the group's records what a request names.
 func (g *group) unload(next *recordpb.Group, q *v1.TransferRequest) (cargo *recordpb.Group, err error) {
-	if err := cmp.Or(checkNoTransfer(next), needLevel(next, 2, transferVerbs[q.Kind])); err != nil {
+	if err := cmp.Or(checkNoTransfer(next), records.NeedLevel(next, 2, transferVerbs[q.Kind])); err != nil {
 		return nil, err
 	}
 	if q.Kind == v1.TransferKind_TRANSFER_KIND_JOIN {
@@ -123,7 +125,7 @@ func (g *group) unload(next *recordpb.Group, q *v1.TransferRequest) (cargo *reco
 		return cargo, err
 	}
 	for _, d := range cargo.Disks {
-		if d.Removed || g.missing(d.Id) || g.Standing(ondisk.IDOf(d.Id)).Err != nil {
+		if d.Removed || g.Missing(d.Id) || g.Standing(ondisk.IDOf(d.Id)).Err != nil {
 			return nil, refused("%s: bring it back, or replace it with holdfast dg replace-disk", g.diskProblem(d))
 		}
 	}
@@ -175,9 +177,9 @@ func (s moveService) RecoverTransfer(
 	if err != nil {
 		return nil, err
 	}
-	why := byCaller(ctx, "dg recover "+q.Group)
+	why := records.ByCaller(ctx, "dg recover "+q.Group)
 	if q.Force {
-		why.action += " --force"
+		why.Action += " --force"
 	}
 	if err := g.resumeTransfer(why, q.Force); err != nil {
 		return nil, fmt.Errorf("the transfer can't go on: %w", err)

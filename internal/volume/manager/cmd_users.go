@@ -10,6 +10,10 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/snapshotting"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -26,25 +30,25 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 	if err != nil {
 		return nil, err
 	}
-	if !g.Shared() || memberOf(s.cluster.view, u.Node) == nil && !q.Remove {
-		return nil, transient{refused("volume %s is not a shared volume, or node %q is not a member: holdfast "+
-			"volume cluster show", q.Volume, u.Node)}
+	if !g.Shared() || core.MemberOf(s.cluster.view, u.Node) == nil && !q.Remove {
+		return nil, calls.Transient(refused("volume %s is not a shared volume, or node %q is not a member: holdfast "+
+			"volume cluster show", q.Volume, u.Node))
 	}
 	_, err = s.change(ctx, q.Volume, "user "+u.Node, false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			view := s.cluster.view
 			others := slices.DeleteFunc(slices.Clone(v.Users), func(x *recordpb.User) bool {
-				return x.Node == u.Node || memberOf(view, x.Node) == nil
+				return x.Node == u.Node || core.MemberOf(view, x.Node) == nil
 			})
 			if q.Remove {
 				v.Users = others
 				return v, nil
 			}
-			if err := checkUsable(g.Config(), v); err != nil {
+			if err := records.CheckUsable(g.Config(), v); err != nil {
 				return nil, err
 			}
 			switch {
-			case v.Stopped || !startable(v):
+			case v.Stopped || !records.Startable(v):
 				return nil, refused("volume %s is not served: holdfast volume start %s", q.Volume, q.Volume)
 			case v.Attached:
 				return nil, refused("volume %s is attached wherever its group is imported: holdfast volume detach "+
@@ -52,16 +56,16 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 					q.Volume, q.Volume)
 			}
 			if u.Standby {
-				if err := needLevel(next, 2, "live migration"); err != nil {
+				if err := records.NeedLevel(next, 2, "live migration"); err != nil {
 					return nil, err
 				}
 			}
-			takesOver := userOf(v, u.Node).GetStandby() && !u.Shared && !u.ReadOnly
+			takesOver := records.UserOf(v, u.Node).GetStandby() && !u.Shared && !u.ReadOnly
 			if takesOver { // F9
 				others = slices.DeleteFunc(others, func(x *recordpb.User) bool { return x.Node == q.TakeFrom })
 			}
 			// What it holds back for itself would go over what others write.
-			if x := userOf(v, u.Node); x != nil && modeOf(x) != modeOf(u) && !takesOver {
+			if x := records.UserOf(v, u.Node); x != nil && modeOf(x) != modeOf(u) && !takesOver {
 				return nil, refused("node %s has volume %s for %s: detach it there first (holdfast volume detach %s "+
 					"--here)", u.Node, q.Volume, modeOf(x), q.Volume)
 			}
@@ -76,7 +80,7 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 			})
 			return v, nil
 		})
-	if err == nil && u.Shared && !u.ReadOnly && userOf(before, u.Node) != nil {
+	if err == nil && u.Shared && !u.ReadOnly && records.UserOf(before, u.Node) != nil {
 		err = g.confirmUsers(ctx, before.Id)
 	}
 	return &v1.SetVolumeUserResponse{}, err
@@ -86,12 +90,12 @@ func (s volumeService) SetUser(ctx context.Context, q *v1.SetVolumeUserRequest) 
 // learn that, before it replays the journal of a lost one.
 func (g *group) confirmUsers(ctx context.Context, id []byte) error {
 	defer g.m.Lock(&g.change)()
-	v := volumeByID(g.Config(), id)
+	v := layout.ByID(g.Config(), id)
 	if v == nil {
 		return notFound("the volume was deleted meanwhile")
 	}
 	if err := g.lend(ctx, v); err != nil {
-		return transient{refused("the data path does not know the users of volume %s yet: %v", v.Name, err)}
+		return calls.Transient(refused("the data path does not know the users of volume %s yet: %v", v.Name, err))
 	}
 	return nil
 }
@@ -132,12 +136,12 @@ func (s volumeService) attachHere(ctx context.Context, q *v1.AttachVolumeRequest
 	if now, _, err := c.findShared(ctx, q.Volume); err == nil {
 		s.afterAttach(ctx, now.Config)
 	}
-	state, err := s.iod.state(ctx)
+	state, err := s.iod.State(ctx)
 	if e := exportAt(state, proxyID(v.Id), s.linkOf(g.Config, v)); e != nil {
 		return &v1.AttachVolumeResponse{Device: e.Address, Kind: e.Kind}, nil
 	}
-	return nil, transient{refused("volume %s/%s is assigned to this node, but has no block device yet: %v",
-		g.Config.Name, v.Name, cmp.Or(late, err, errors.New("this node has not read the master's record")))}
+	return nil, calls.Transient(refused("volume %s/%s is assigned to this node, but has no block device yet: %v",
+		g.Config.Name, v.Name, cmp.Or(late, err, errors.New("this node has not read the master's record"))))
 }
 
 // tellMaster of a volume's group how this node uses the volume. A group that has none is taken.
@@ -146,13 +150,13 @@ func (c *cluster) tellMaster(
 ) error {
 	q.User.Node = c.Node()
 	q.Volume = g.Config.Name + "/" + v.Name
-	if master := c.otherMaster(g); master != nil {
-		_, err := c.forward(ctx, master, q, iodTimeout)
+	if master := c.OtherMaster(g); master != nil {
+		_, err := c.Forward(ctx, master, q, calls.IodTimeout)
 		if KindOf(err) != NotFound {
 			return err
 		}
 		// It lacks the volume or the group. Only the second is a reason to take the group.
-		_, err = c.forward(ctx, master, &v1.ListVolumeSetsRequest{Group: g.ID.String()}, iodTimeout)
+		_, err = c.Forward(ctx, master, &v1.ListVolumeSetsRequest{Group: g.ID.String()}, calls.IodTimeout)
 		if KindOf(err) != NotFound {
 			return stale("volume %s has changed meanwhile: try again", q.Volume)
 		}
@@ -160,16 +164,16 @@ func (c *cluster) tellMaster(
 	if !c.view.Lease {
 		return errNoLease
 	}
-	if err := c.m.importShared(ctx, g.ID, g.Lock, cause{"vold", "node " + c.Node() + " uses it"}); err != nil {
+	if err := c.m.importShared(ctx, g.ID, g.Lock, records.ByVold("node "+c.Node()+" uses it")); err != nil {
 		refusal := refused("no node has disk group %s imported, and this one can't: %v", g.Config.Name, err)
 		if importMayHeal(err) {
-			return transient{refusal}
+			return calls.Transient(refusal)
 		}
 		return refusal
 	}
 	_, err := volumeService{c.m}.SetUser(ctx, q)
 	if KindOf(err) == NotFound {
-		return transient{err} // the group has gone again
+		return calls.Transient(err) // the group has gone again
 	}
 	return err
 }
@@ -215,7 +219,7 @@ func countDown(counts map[string]int, key string) {
 
 // findShared volume by "GROUP/VOLUME", or by its name where only one shared group has it.
 func (c *cluster) findShared(ctx context.Context, name string) (*session.SharedGroup, *recordpb.Volume, error) {
-	groups, err := c.sharedGroups(ctx)
+	groups, err := c.SharedGroups(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -241,7 +245,7 @@ func (c *cluster) findShared(ctx context.Context, name string) (*session.SharedG
 				"here, run holdfast dg import %[2]s", name, group)
 		}
 		if c.m.Now() < c.replayEnds {
-			err = transient{err}
+			err = calls.Transient(err)
 		}
 		return nil, nil, err
 	}
@@ -259,19 +263,20 @@ func (s groupService) ShowCluster(
 	for _, x := range view.Members {
 		m.Nodes = append(m.Nodes, x.Node)
 	}
-	groups, err := s.cluster.sharedGroups(ctx)
+	groups, err := s.cluster.SharedGroups(ctx)
 	if err != nil {
 		return nil, err
 	}
-	state := s.observe(ctx).state
+	state := observe[*group](ctx, s.Manager).state
 	for _, g := range groups {
 		x := &v1.SharedGroup{
 			Name: g.Config.Name, Id: g.ID.String(), Master: s.cluster.master(g).GetNode(), Epoch: g.Config.Epoch,
+			Free: freeByNode(g.Config), Schedules: snapshotting.SchedulesOf(g.Config),
 		}
 		for _, v := range g.Config.Volumes {
-			one := &v1.SharedVolume{Name: v.Name, Size: v.Length, Users: usersOf(v)}
+			one := sharedVolume(g.Config, v)
 			if link := s.linkOf(g.Config, v); exportAt(state, proxyID(v.Id), link) != nil ||
-				containsID(state.GetLeft(), proxyID(v.Id)) {
+				records.ContainsID(state.GetLeft(), proxyID(v.Id)) {
 				one.Device = link
 			}
 			x.Volumes = append(x.Volumes, one)

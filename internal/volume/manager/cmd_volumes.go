@@ -3,16 +3,16 @@ package manager
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/scrub"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -48,19 +48,12 @@ func (s volumeService) Show(ctx context.Context, q *v1.ShowVolumeRequest) (*v1.S
 	return &v1.ShowVolumeResponse{Volume: info}, nil
 }
 
-func rulesOf(r *v1.VolumeRules) *recordpb.Rules {
-	return &recordpb.Rules{
-		Layout: r.GetLayout(), Mirrors: r.GetMirrors(), Columns: r.GetColumns(), StripeUnit: r.GetStripeUnit(),
-		Disks: r.GetDisks(), Apart: r.GetApart(),
-	}
-}
-
-// allocatable returns a copy of the records in which missing disks count as removed, so that nothing new is put there.
+// Allocatable returns a copy of the records in which missing disks count as removed, so that nothing new is put there.
 // The disks of v stay, unless v is nil.
-func (g *group) allocatable(c *recordpb.Group, v *recordpb.Volume) *recordpb.Group {
+func (g *group) Allocatable(c *recordpb.Group, v *recordpb.Volume) *recordpb.Group {
 	c = proto.CloneOf(c)
 	for _, d := range c.Disks {
-		d.Removed = d.Removed || g.missing(d.Id) && (v == nil || !layout.UsesDisk(v, d.Id))
+		d.Removed = d.Removed || g.Missing(d.Id) && (v == nil || !layout.UsesDisk(v, d.Id))
 	}
 	return c
 }
@@ -71,11 +64,12 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		return nil, err
 	}
 	spec := layout.Spec{
-		Name: q.Name, Length: q.Size, Rules: rulesOf(q.Rules), NoChecksums: q.NoChecksums, ReadPolicy: q.ReadPolicy,
-		Comment: q.Comment, Tags: q.Tags,
+		Name: q.Name, Length: q.Size, Rules: records.RulesOf(q.Rules), NoChecksums: q.NoChecksums,
+		ReadPolicy: q.ReadPolicy,
+		Comment:    q.Comment, Tags: q.Tags,
 	}
 	create := func(next *recordpb.Group) (*recordpb.Volume, error) {
-		next = g.allocatable(next, nil)
+		next = g.Allocatable(next, nil)
 		if q.Size == 0 {
 			most, err := layout.Largest(next, spec.Rules, !spec.NoChecksums)
 			if err != nil {
@@ -89,11 +83,11 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		}
 		v, err := layout.Create(next, spec, s.newID)
 		if err == nil {
-			err = cmp.Or(checkReadPolicy(v, spec.ReadPolicy), checkAnnotations(spec.Comment, spec.Tags))
+			err = cmp.Or(checkReadPolicy(v, spec.ReadPolicy), records.CheckAnnotations(spec.Comment, spec.Tags))
 		}
 		if err == nil {
-			v.ScrubSchedule = s.usualScrubs()
-			err = s.setScrubSchedule(v, q.ScrubEvery)
+			v.ScrubSchedule = scrub.UsualSchedule(s.Date())
+			err = scrub.SetSchedule(v, q.ScrubEvery, s.Date())
 		}
 		return v, err
 	}
@@ -107,7 +101,7 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		info.Conditions = []string{"nothing was made: --dry-run"}
 		return &v1.CreateVolumeResponse{Volume: info}, nil
 	}
-	err = g.edit(ctx, byCaller(ctx, "volume create "+spec.Name), false, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, records.ByCaller(ctx, "volume create "+spec.Name), false, func(next *recordpb.Group) error {
 		v, err := create(next)
 		if err != nil {
 			return err
@@ -116,7 +110,7 @@ func (s volumeService) Create(ctx context.Context, q *v1.CreateVolumeRequest) (*
 		if q.NoZero {
 			return g.blankQuickly(ctx, next, nil, v)
 		}
-		return g.blank(ctx, next, nil, v)
+		return g.Blank(ctx, next, nil, v)
 	})
 	if err != nil {
 		return nil, err
@@ -129,7 +123,7 @@ func (s volumeService) Largest(_ context.Context, q *v1.LargestVolumeRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	most, err := layout.Largest(g.allocatable(g.Config(), nil), rulesOf(q.Rules), !q.NoChecksums)
+	most, err := layout.Largest(g.Allocatable(g.Config(), nil), records.RulesOf(q.Rules), !q.NoChecksums)
 	return &v1.LargestVolumeResponse{Size: most}, err
 }
 
@@ -145,7 +139,7 @@ func (s volumeService) change(
 		return nil, err
 	}
 	now := v.Name
-	err = g.edit(ctx, byCaller(ctx, "volume "+action+" "+v.Name), force, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, records.ByCaller(ctx, "volume "+action+" "+v.Name), force, func(next *recordpb.Group) error {
 		i := slices.IndexFunc(next.Volumes, func(x *recordpb.Volume) bool { return string(x.Id) == string(v.Id) })
 		if i < 0 {
 			return notFound("volume %s was deleted meanwhile", name)
@@ -173,23 +167,23 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 		return nil, err
 	}
 	if v.Snapshot != nil {
-		return &v1.DeleteVolumeResponse{}, g.snapshots.delete(ctx, v, q.Force)
+		return &v1.DeleteVolumeResponse{}, g.snapshots.Delete(ctx, v, q.Force)
 	}
-	if err := g.checkNoClusterFS(ctx, v); err != nil {
+	if err := g.CheckNoClusterFS(ctx, v); err != nil {
 		return nil, err
 	}
 	if !q.Purge { // the log of its last snapshot may still have writes, and is about to go
-		g.m.Within(ctx, lookEvery+deleteTimeout, func() bool { return !g.drainsLog(v.Id) })
+		g.m.Within(ctx, calls.LookEvery+deleteTimeout, func() bool { return !g.drainsLog(v.Id) })
 	}
-	defer g.reclaimDeleted(ctx, v)
+	defer g.ReclaimDeleted(ctx, v)
 	_, err = s.change(ctx, q.Volume, "delete", q.Force,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			if err := checkNotInSet(next, v); err != nil {
+			if err := records.CheckNotInSet(next, v); err != nil {
 				return nil, err
 			}
-			endScrub(next, v.Name)
+			scrub.End(next, v.Name)
 			if !q.Purge {
-				g.keepForUndelete(next, v, byCaller(ctx, ""))
+				g.keepForUndelete(next, v, records.ByCaller(ctx, ""))
 			}
 			return nil, nil
 		})
@@ -199,7 +193,7 @@ func (s volumeService) Delete(ctx context.Context, q *v1.DeleteVolumeRequest) (*
 
 // drainsLog reports whether a volume that is served has a log which no snapshot needs.
 func (g *group) drainsLog(id []byte) bool {
-	v := volumeByID(g.Config(), id)
+	v := layout.ByID(g.Config(), id)
 	return v.GetTracking() != nil && g.runs(v) && len(layout.Moments(g.Config(), v)) == 0
 }
 
@@ -212,39 +206,40 @@ func (s volumeService) Start(ctx context.Context, q *v1.StartVolumeRequest) (*v1
 	info, err := s.change(ctx, q.Volume, "start", false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
 			warning = g.leftoverWarning(next, v)
-			return v, g.snapshots.startVolume(ctx, next, v, q.Force)
+			return v, g.snapshots.StartVolume(ctx, next, v, q.Force)
 		})
 	if info != nil && warning != "" {
 		info.Conditions = append(info.Conditions, warning)
 	}
 	// A volume that was not stopped gets no new table, so iod has had no chance to refuse it.
 	if why := g.unservable[string(found.Id)]; err == nil && info.GetState() == v1.VolumeState_VOLUME_STATE_FAILED &&
-		why != "" && q.Force {
+		why != nil && q.Force {
 		return nil, refused("volume %s still fails: %s", found.Name, why)
 	}
 	return &v1.StartVolumeResponse{Volume: info}, err
 }
 
-// startVolume: each of its parts needs a complete copy whose disks are here; force makes one where there is none.
-func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool) error {
+// StartVolume: each of its parts needs a complete copy whose disks are here; force makes one where there is none.
+func (g *group) StartVolume(next *recordpb.Group, v *recordpb.Volume, force bool) error {
 	v.Stopped = false
-	away := func(p *recordpb.Plex) bool { return g.unopenedDiskOf(next, p) != "" }
+	away := func(p *recordpb.Plex) bool { return g.UnopenedDiskOf(next, p) != "" }
 	for _, part := range layout.Parts(v) {
 		if err := acceptCut(next, v, part, force); err != nil {
 			return err
 		}
 		switch {
-		case slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return p.State == plexActive && !away(p) }):
+		case slices.ContainsFunc(part.Plexes,
+			func(p *recordpb.Plex) bool { return p.State == records.PlexActive && !away(p) }):
 		case !slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return !away(p) }):
 			return refused("the disks of volume %s are missing: %s; holdfast disk list shows where they were",
-				v.Name, g.unopenedDiskOf(next, part.Plexes[0]))
+				v.Name, g.UnopenedDiskOf(next, part.Plexes[0]))
 		case !force:
 			return refused("volume %s has no complete copy here: the remaining copies may lack acknowledged writes. "+
 				"Bring back the disks that are missing (holdfast disk list), or start from an incomplete copy "+
 				"with --force; %s", v.Name, g.leftoverWarning(next, v))
 		default:
-			halfCopied := takeNewest(part, away) == plexReturning
-			v.Torn = v.Torn || halfCopied && checkUsable(next, v) == nil
+			halfCopied := takeNewest(part, away) == records.PlexReturning
+			v.Torn = v.Torn || halfCopied && records.CheckUsable(next, v) == nil
 		}
 	}
 	return nil
@@ -254,11 +249,11 @@ func (g *group) startVolume(next *recordpb.Group, v *recordpb.Volume, force bool
 // start is the last resort, so it zeroes nothing: the records can't tell for certain which places hold no data.
 func (g *group) leftoverWarning(c *recordpb.Group, v *recordpb.Volume) (warning string) {
 	const leftovers = "what its disks held before, which may be a deleted volume's data"
-	away := func(p *recordpb.Plex) bool { return g.unopenedDiskOf(c, p) != "" }
+	away := func(p *recordpb.Plex) bool { return g.UnopenedDiskOf(c, p) != "" }
 	for _, part := range layout.Parts(v) {
 		switch best := newest(part, away); {
-		case best == nil, best.State == plexActive:
-		case best.State == plexTemp:
+		case best == nil, best.State == records.PlexActive:
+		case best.State == records.PlexTemp:
 			return "the best copy was never complete: where nothing was copied, it shows " + leftovers
 		default: // a plex that is out of service has no record of how far it had come
 			warning = "the best copy may never have been complete, or may have missed a growth: " +
@@ -275,7 +270,8 @@ func newest(part *recordpb.Volume, away func(*recordpb.Plex) bool) *recordpb.Ple
 	if len(here) == 0 {
 		return nil
 	}
-	order := []recordpb.PlexState{plexActive, plexReturning, plexIOFail, plexStale, plexOffline, plexTemp}
+	order := []recordpb.PlexState{records.PlexActive, records.PlexReturning, records.PlexIOFail, records.PlexStale,
+		records.PlexOffline, records.PlexTemp}
 	return slices.MinFunc(here, func(a, b *recordpb.Plex) int {
 		return slices.Index(order, a.State) - slices.Index(order, b.State)
 	})
@@ -286,21 +282,21 @@ func newest(part *recordpb.Volume, away func(*recordpb.Plex) bool) *recordpb.Ple
 func takeNewest(part *recordpb.Volume, away func(*recordpb.Plex) bool) recordpb.PlexState {
 	best := newest(part, away)
 	was := best.State
-	best.State = plexActive
+	best.State = records.PlexActive
 	best.Reason = ""
 	best.BeginAgain = false
 	for _, p := range part.Plexes {
 		const reason = "the volume was started by force from another copy"
 		switch {
 		case p == best:
-		case away(p) && inUse(p.State):
-			p.State = plexStale
+		case away(p) && records.InUse(p.State):
+			p.State = records.PlexStale
 			p.Reason = reason
 			p.BeginAgain = true
-		case away(p), p.State == plexOffline:
+		case away(p), p.State == records.PlexOffline:
 			p.BeginAgain = true
 		default:
-			p.State = plexTemp
+			p.State = records.PlexTemp
 			p.Reason = reason
 			p.BeginAgain = false
 		}
@@ -323,7 +319,7 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 		return nil, err
 	}
 	if v.Cache != nil && q.Size < v.Length {
-		if err := g.snapshots.shrinkCache(ctx, v, q.Size); err != nil {
+		if err := g.snapshots.ShrinkCache(ctx, v, q.Size); err != nil {
 			return nil, err
 		}
 		return &v1.ResizeVolumeResponse{Volume: s.info(ctx, g, v.Name)}, nil
@@ -333,7 +329,7 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 			return nil, refused("volume %s is replicated, and all its sites zero new space: leave --no-zero out",
 				v.Name)
 		}
-		if err := g.replicas.growVolume(ctx, v, q.Size); err != nil {
+		if err := g.replicas.GrowVolume(ctx, v, q.Size); err != nil {
 			return nil, err
 		}
 		return &v1.ResizeVolumeResponse{Volume: s.info(ctx, g, v.Name)}, nil
@@ -343,8 +339,8 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 			if v.Binding != nil {
 				return nil, stale("volume %s has joined a replica meanwhile: try again", v.Name)
 			}
-			changed, err := layout.Resize(g.allocatable(next, v), v.Name, q.Size)
-			if err == nil && changed.Length < v.Length && g.isClusterFS(v) {
+			changed, err := layout.Resize(g.Allocatable(next, v), v.Name, q.Size)
+			if err == nil && changed.Length < v.Length && g.IsClusterFS(v) {
 				return nil, refused("volume %s holds a cluster file system, which never shrinks: copy its files to a "+
 					"smaller one", v.Name)
 			}
@@ -363,10 +359,10 @@ func (s volumeService) Resize(ctx context.Context, q *v1.ResizeVolumeRequest) (*
 			if q.NoZero {
 				return changed, g.blankQuickly(ctx, next, v, changed)
 			}
-			if err := g.blank(ctx, next, v, changed); err != nil {
+			if err := g.Blank(ctx, next, v, changed); err != nil {
 				return nil, err
 			}
-			g.snapshots.trackGrowth(ctx, v, changed)
+			g.snapshots.TrackGrowth(ctx, v, changed)
 			return changed, nil
 		})
 	return &v1.ResizeVolumeResponse{Volume: info}, err
@@ -394,7 +390,7 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 						set.Volumes[i] = *q.NewName
 					}
 				}
-				if t := scrubOf(next, v.Name); t != nil {
+				if t := scrub.TaskOf(next, v.Name); t != nil {
 					t.Volume = *q.NewName
 				}
 				v.Name = *q.NewName
@@ -402,7 +398,7 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 					v.Snapshot.Schedule = ""
 				}
 			}
-			if err := checkAnnotations(q.GetComment(), q.Tags); err != nil {
+			if err := records.CheckAnnotations(q.GetComment(), q.Tags); err != nil {
 				return nil, err
 			}
 			if q.Comment != nil {
@@ -426,7 +422,7 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 			if v.DirtyLimit < 0 {
 				return nil, invalid("the dirty limit must be 0 (none) or more")
 			}
-			if err := cmp.Or(setLimits(v, q), s.setScrubSchedule(v, q.ScrubEvery)); err != nil {
+			if err := cmp.Or(setLimits(v, q), scrub.SetSchedule(v, q.ScrubEvery, s.Date())); err != nil {
 				return nil, err
 			}
 			for k, value := range q.Tags {
@@ -455,29 +451,6 @@ func checkReadPolicy(v *recordpb.Volume, policy string) error {
 		}
 	}
 	return invalid("read policy %s: volume %s has no plex %d", policy, v.Name, number)
-}
-
-// maxAnnotation is the length of a comment or of a tag's value in bytes: they have their place in each copy of the
-// configuration, and in its history.
-const maxAnnotation = 500
-
-// checkAnnotations checks a comment and tags, which go into tables and onto terminals as they are.
-func checkAnnotations(comment string, tags map[string]string) error {
-	check := func(what, text string) error {
-		if len(text) > maxAnnotation || strings.ContainsFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) {
-			return invalid("%s must be one line of printable characters, of at most %d bytes", what, maxAnnotation)
-		}
-		return nil
-	}
-	if err := check("comment", comment); err != nil {
-		return err
-	}
-	for _, name := range slices.Sorted(maps.Keys(tags)) {
-		if err := cmp.Or(layout.CheckName("tag", name), check("tag "+name, tags[name])); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // setLimits changes the I/O limits of a volume, as far as the request names them.
@@ -515,7 +488,7 @@ func (s volumeService) AddMirror(ctx context.Context, q *v1.AddMirrorRequest) (*
 	}
 	info, err := s.change(ctx, q.Volume, "add mirror", false,
 		func(next *recordpb.Group, v *recordpb.Volume) (*recordpb.Volume, error) {
-			return layout.AddMirror(g.allocatable(next, v), v.Name, q.Disks, q.Apart)
+			return layout.AddMirror(g.Allocatable(next, v), v.Name, q.Disks, q.Apart)
 		})
 	return &v1.AddMirrorResponse{Volume: info}, err
 }
@@ -546,8 +519,8 @@ func (s volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.S
 						return nil, err
 					}
 					// The last complete copy stays that while its disk is away, or the volume would need force.
-					if name := g.unopenedDiskOf(next, p); name != "" && otherActive(part, p) {
-						detachPlex(p, plexStale, g.whyMissing(name))
+					if name := g.UnopenedDiskOf(next, p); name != "" && otherActive(part, p) {
+						records.DetachPlex(p, records.PlexStale, g.WhyMissing(name))
 					}
 				}
 			}
@@ -562,14 +535,14 @@ func (s volumeService) SetPlex(ctx context.Context, q *v1.SetPlexRequest) (*v1.S
 
 func setPlex(part *recordpb.Volume, p *recordpb.Plex, online, running bool) error {
 	switch {
-	case online && inUse(p.State):
+	case online && records.InUse(p.State):
 		p.MapFailed = p.MapFailed && !running // it is tried again: now, or after the volume's start
 	case online:
-		returnPlex(p)
-	case p.State == plexActive && !otherActive(part, p):
+		records.ReturnPlex(p)
+	case p.State == records.PlexActive && !otherActive(part, p):
 		return refused("plex %d is the last complete copy of %s: it stays in service", p.Number, part.Name)
 	default:
-		p.State = plexOffline
+		p.State = records.PlexOffline
 		p.Reason = "taken out by hand"
 	}
 	return nil

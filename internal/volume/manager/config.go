@@ -2,15 +2,15 @@ package manager
 
 import (
 	"context"
-	"crypto/ed25519"
-
-	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/ports"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/writeload"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
@@ -25,6 +25,8 @@ type Config struct {
 	InCluster bool
 	// Shared are the paths of the disks that other nodes may use.
 	Shared []string
+	// Expected are the names, by identity, of the private groups that this host imports at a boot.
+	Expected map[string]string
 	// StateDir has the node's certificate, RunDir the sockets of volumes, DeviceDir the links of block devices.
 	StateDir, RunDir, DeviceDir string
 
@@ -33,7 +35,7 @@ type Config struct {
 	// Paths is nil where no disk can have several.
 	Paths Paths
 	// LoadFiles is nil where write loads are not recorded.
-	LoadFiles LoadFiles
+	LoadFiles writeload.Files
 
 	Machine Machine
 	Tools   Tools
@@ -46,11 +48,6 @@ type Config struct {
 	Sites Sites
 	// Event reports to the cluster what people should act on. Package eventcode lists the codes.
 	Event func(code, message string)
-}
-
-// A Service answers a request of its protocol. Its errors are of type [*Error].
-type Service interface {
-	Call(ctx context.Context, q proto.Message) (proto.Message, error)
 }
 
 // Iod is the data path of this machine.
@@ -88,6 +85,8 @@ type Machine interface {
 	Resolve(path string) string
 	// KeepShared stores Config.Shared for the next manager.
 	KeepShared(paths []string) error
+	// KeepExpected stores Config.Expected for the next manager.
+	KeepExpected(groups map[string]string) error
 	// CountUsers of the block devices among the exports of volumes.
 	CountUsers(volumes []*v1.VolumeInfo)
 	// Shield is that of [session.Cluster]. Reserve then keeps other nodes away from a disk to which they have
@@ -113,48 +112,15 @@ type Tools interface {
 	Saved(group ondisk.ID) []*recordpb.Group
 }
 
-// ask a service for an answer of type R.
-func ask[R proto.Message](ctx context.Context, s Service, q proto.Message) (none R, _ error) {
-	r, err := s.Call(ctx, q)
-	if err != nil {
-		return none, err
-	}
-	return r.(R), nil
-}
-
-// tell a service something whose answer is empty.
-func tell(ctx context.Context, s Service, q proto.Message) error {
-	_, err := s.Call(ctx, q)
-	return err
-}
-
 // SitePort is where a site's volume manager listens unless it is told otherwise. Its data path takes the next port.
 const SitePort = ports.Site
 
-// Sites carries the commands of package sitepb between sites. Both ends of a connection prove their site's key.
-type Sites interface {
-	// Listen as exactly these sites from now on. Several may have one address: a caller says whose key it expects.
-	// Each call goes to [Manager.DoForSite], whatever the caller's key is. Listen returns for each site why it does not
-	// listen, or nil. The manager repeats it every few seconds.
-	Listen(sites []LocalSite) []error
-	// Site is another site, called with the key of one here. A call goes to the first of the addresses (host:port) at
-	// which somebody proves its keys. If nobody does, its error is of the kind [Unavailable]. Other errors keep the
-	// kind and the words that the other manager gave them.
-	Site(as LocalSite, to OtherSite) Service
-}
-
-// A LocalSite is a disk group of this machine that is a site.
-type LocalSite struct {
-	// Key is its first, and Later has the seeds of those that have replaced it.
-	Key   ed25519.PrivateKey
-	Later [][]byte
-	// Address is host:port. An empty host stands for all interfaces.
-	Address string
-}
-
-// An OtherSite is one to call.
-type OtherSite struct {
-	// Key is its first. It must also prove Newest, unless that is nil.
-	Key, Newest ed25519.PublicKey
-	Addresses   []string
-}
+// Whoever makes a Config need not know the manager's parts.
+type (
+	FileSystems = core.FileSystems
+	Freezing    = core.Freezing
+	Thaw        = core.Thaw
+	Sites       = replication.Sites
+	LocalSite   = replication.LocalSite
+	OtherSite   = replication.OtherSite
+)

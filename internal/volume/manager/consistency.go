@@ -5,14 +5,12 @@ import (
 	"strings"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // In a site-consistent group, the copies at a site leave service in one transaction, and return together. So those
 // that are out of service show all volumes as one power cut would have left them: R 11.06.
-
-// leftWithSite begins the reason of a plex that has left service only because another at its site has.
-const leftWithSite = "it left service with "
 
 // consistentSites are the domains whose copies stay together.
 func consistentSites(c *recordpb.Group) (sites []string) {
@@ -36,11 +34,11 @@ func setSiteConsistent(next *recordpb.Group, on bool) error {
 		return refused("the disks of group %s are not at two sites: name each one's with "+
 			"holdfast dg set-disk %[1]s DISK --domain site=NAME", next.Name)
 	}
-	return needLevel(next, 2, "site consistency")
+	return records.NeedLevel(next, 2, "site consistency")
 }
 
 func liesAt(c *recordpb.Group, p *recordpb.Plex, site string) bool {
-	return diskOf(c, p, func(d *recordpb.Disk) bool { return slices.Contains(d.Domains, site) }) != nil
+	return records.DiskOf(c, p, func(d *recordpb.Disk) bool { return slices.Contains(d.Domains, site) }) != nil
 }
 
 // hasAt reports whether a part has such a plex at a site.
@@ -74,13 +72,13 @@ func lacksSecondSite(c *recordpb.Group, part *recordpb.Volume) bool {
 // leaveSites at which a change takes the last copy of some volume out of service.
 func (g *group) leaveSites(next *recordpb.Group, state *iodpb.StateResponse) {
 	old := g.Config()
-	serves := func(p *recordpb.Plex) bool { return inUse(p.State) }
+	serves := func(p *recordpb.Plex) bool { return records.InUse(p.State) }
 	for _, site := range consistentSites(next) {
 		before := map[string]bool{}
-		for _, part := range partsOf(old) {
+		for _, part := range records.PartsOf(old) {
 			before[string(part.Id)] = hasAt(old, part, site, serves)
 		}
-		for v, part := range partsOf(next) {
+		for v, part := range records.PartsOf(next) {
 			if before[string(part.Id)] && !hasAt(next, part, site, serves) {
 				g.leaveSite(next, state, site, leftWithSite+site+", where volume "+v.Name+" has lost its copy")
 				break
@@ -91,17 +89,17 @@ func (g *group) leaveSites(next *recordpb.Group, state *iodpb.StateResponse) {
 
 // leaveSite spares each part's last complete copy: no volume stops for the sake of a site.
 func (g *group) leaveSite(c *recordpb.Group, state *iodpb.StateResponse, site, reason string) {
-	for v, part := range partsOf(c) {
-		live := mirrorState(volumeState(state, v.Id), part.Id)
+	for v, part := range records.PartsOf(c) {
+		live := state.Volume(v.Id).Mirror(part.Id)
 		stays := func(p *recordpb.Plex) bool {
 			lacks := func(x *iodpb.PlexProgress) bool { return x.Number == p.Number && !whole(x) }
-			return p.State == plexActive && !liesAt(c, p, site) && g.unopenedDiskOf(c, p) == "" &&
+			return p.State == records.PlexActive && !liesAt(c, p, site) && g.UnopenedDiskOf(c, p) == "" &&
 				g.missingDiskOf(c, p) == "" &&
 				!slices.ContainsFunc(live.GetPlexes(), lacks)
 		}
 		for i := 0; slices.ContainsFunc(part.Plexes, stays) && i < len(part.Plexes); i++ {
 			if liesAt(c, part.Plexes[i], site) {
-				detachPlex(part.Plexes[i], plexStale, reason)
+				records.DetachPlex(part.Plexes[i], records.PlexStale, reason)
 			}
 		}
 	}
@@ -112,13 +110,13 @@ func (g *group) leaveSite(c *recordpb.Group, state *iodpb.StateResponse, site, r
 func waitsForSite(
 	c *recordpb.Group, state *iodpb.StateResponse, unproven func(*recordpb.Disk) bool,
 ) func(*recordpb.Plex) bool {
-	failed := func(p *recordpb.Plex) bool { return p.State == plexStale || p.State == plexIOFail }
+	failed := func(p *recordpb.Plex) bool { return p.State == records.PlexStale || p.State == records.PlexIOFail }
 	fit := func(p *recordpb.Plex) bool {
-		return inUse(p.State) || p.State == plexStale && diskOf(c, p, unproven) == nil
+		return records.InUse(p.State) || p.State == records.PlexStale && records.DiskOf(c, p, unproven) == nil
 	}
 	lacking := slices.DeleteFunc(consistentSites(c), func(site string) bool {
-		for v, part := range partsOf(c) {
-			if volumeState(state, v.Id) != nil && hasAt(c, part, site, failed) && !hasAt(c, part, site, fit) {
+		for v, part := range records.PartsOf(c) {
+			if state.Volume(v.Id) != nil && hasAt(c, part, site, failed) && !hasAt(c, part, site, fit) {
 				return false
 			}
 		}
@@ -131,5 +129,5 @@ func waitsForSite(
 
 // onlyWaits reports whether nothing is wrong with a plex but its site, so it needs no spare.
 func (g *group) onlyWaits(c *recordpb.Group, p *recordpb.Plex) bool {
-	return p.State == plexStale && strings.HasPrefix(p.Reason, leftWithSite) && g.missingDiskOf(c, p) == ""
+	return p.State == records.PlexStale && leftForSite(p) && g.missingDiskOf(c, p) == ""
 }

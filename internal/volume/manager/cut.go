@@ -10,6 +10,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -63,27 +65,15 @@ func (g *group) isCut(c *recordpb.Group, p *recordpb.Plex) bool {
 	})
 }
 
-// lostToCut reports whether a cut has reached all complete copies of some part of a volume.
-func (g *group) lostToCut(c *recordpb.Group, v *recordpb.Volume) bool {
+// LostToCut reports whether a cut has reached all complete copies of some part of a volume.
+func (g *group) LostToCut(c *recordpb.Group, v *recordpb.Volume) bool {
 	cut := func(p *recordpb.Plex) bool { return g.isCut(c, p) }
-	activeAndCut := func(p *recordpb.Plex) bool { return p.State == plexActive && cut(p) }
-	complete := func(p *recordpb.Plex) bool { return p.State == plexActive && !cut(p) }
+	activeAndCut := func(p *recordpb.Plex) bool { return p.State == records.PlexActive && cut(p) }
+	complete := func(p *recordpb.Plex) bool { return p.State == records.PlexActive && !cut(p) }
 	return slices.ContainsFunc(layout.Borrowed(c, v), cut) ||
 		slices.ContainsFunc(layout.Parts(v), func(part *recordpb.Volume) bool {
 			return slices.ContainsFunc(part.Plexes, activeAndCut) && !slices.ContainsFunc(part.Plexes, complete)
 		})
-}
-
-// cutAdvice says why a volume that is lost to a cut has failed, and the way out.
-func cutAdvice(c *recordpb.Group, v *recordpb.Volume) string {
-	const cause = "its disks have shrunk, and it may have lost data"
-	if len(layout.Borrowed(c, v)) > 0 {
-		return cause + ": delete this snapshot, and give its source another copy with holdfast plex add"
-	}
-	if layout.LogOf(c, v) != nil { // a repair gives it new space
-		return cause + ": " + lastResort(c, v)
-	}
-	return cause + ". Give all of them their size back (holdfast disk list). Then " + lastResort(c, v)
 }
 
 // distrustCut records the cuts, and ends the volumes that are lost to them. The caller has g.change.
@@ -91,23 +81,23 @@ func (g *group) distrustCut(ctx context.Context, state *iodpb.StateResponse) err
 	c := g.Config()
 	var lost []*recordpb.Volume
 	for _, v := range c.Volumes {
-		if volumeState(state, v.Id) != nil && g.lostToCut(c, v) {
+		if state.Volume(v.Id) != nil && g.LostToCut(c, v) {
 			lost = append(lost, v)
 		}
 	}
-	g.replicas.rescueLogs(ctx, lost)
+	g.replicas.RescueLogs(ctx, lost)
 	// This comes before the record: the disks that have shrunk may be those that would take it.
 	if err := g.endUntouched(ctx, lost); err != nil {
 		return err
 	}
-	state, err := g.m.iod.state(ctx)
+	state, err := g.m.iod.State(ctx)
 	if err != nil {
 		return err
 	}
 	if err := g.markCut(ctx, state); err != nil {
 		return err
 	}
-	return g.amend(ctx, cause{"vold", "copies on disks that have shrunk begin again"}, state, g.detachCut)
+	return g.amend(ctx, records.ByVold("copies on disks that have shrunk begin again"), state, g.detachCut)
 }
 
 // endUntouched has iod end volumes without a last write. A disk may have its size back already, and new maps there
@@ -115,7 +105,7 @@ func (g *group) distrustCut(ctx context.Context, state *iodpb.StateResponse) err
 func (g *group) endUntouched(ctx context.Context, volumes []*recordpb.Volume) error {
 	for _, v := range volumes {
 		q := &iodpb.RemoveRequest{Volumes: [][]byte{v.Id}, Force: true, Untouched: true}
-		if err := tell(ctx, g.m.iod, q); err != nil && KindOf(err) != Lost {
+		if err := calls.Tell(ctx, g.m.iod, q); err != nil && KindOf(err) != Lost {
 			return err
 		}
 	}
@@ -123,7 +113,7 @@ func (g *group) endUntouched(ctx context.Context, volumes []*recordpb.Volume) er
 }
 
 func (g *group) knowsCuts(c *recordpb.Group) bool {
-	for _, part := range partsOf(c) {
+	for _, part := range records.PartsOf(c) {
 		if slices.ContainsFunc(part.Plexes, (*recordpb.Plex).GetCut) {
 			return true
 		}
@@ -134,12 +124,12 @@ func (g *group) knowsCuts(c *recordpb.Group) bool {
 // markCut plexes in the records. It changes no table, so iod can't refuse it.
 func (g *group) markCut(ctx context.Context, state *iodpb.StateResponse) error {
 	recorded := cuts{}
-	err := g.amend(ctx, cause{"vold", "a disk has shrunk"}, state, func(next *recordpb.Group) {
+	err := g.amend(ctx, records.ByVold("a disk has shrunk"), state, func(next *recordpb.Group) {
 		next.Deleted = g.stillDeleted(next)
 		for _, r := range next.Disks {
 			recorded[string(r.Id)] = g.m.cuts[string(r.Id)]
 		}
-		for _, part := range partsOf(next) {
+		for _, part := range records.PartsOf(next) {
 			for _, p := range part.Plexes {
 				p.Cut = g.isCut(next, p) && !p.BeginAgain // nothing counts on such a one anyway
 			}
@@ -155,16 +145,16 @@ func (g *group) markCut(ctx context.Context, state *iodpb.StateResponse) error {
 
 // detachCut plexes that a complete one can stand in for, so that they get everything when they return.
 func (g *group) detachCut(next *recordpb.Group) {
-	for v, part := range partsOf(next) {
+	for v, part := range records.PartsOf(next) {
 		stays := func(p *recordpb.Plex) bool { return g.canStandIn(next, p) }
 		for _, p := range part.Plexes {
 			if !p.Cut || layout.Lent(next, v, p) {
 				continue
 			}
 			if slices.ContainsFunc(part.Plexes, stays) {
-				detachPlex(p, plexStale, g.cutReason(next, p))
+				records.DetachPlex(p, records.PlexStale, g.cutReason(next, p))
 			}
-			if !inUse(p.State) {
+			if !records.InUse(p.State) {
 				p.Cut, p.BeginAgain = false, true
 			}
 		}
@@ -172,23 +162,23 @@ func (g *group) detachCut(next *recordpb.Group) {
 }
 
 func (g *group) cutReason(c *recordpb.Group, p *recordpb.Plex) string {
-	if d := diskOf(c, p, func(r *recordpb.Disk) bool { return g.disk(r.Id).shrunk }); d != nil {
-		return g.whyMissing(d.Name)
+	if d := records.DiskOf(c, p, func(r *recordpb.Disk) bool { return g.disk(r.Id).shrunk }); d != nil {
+		return g.WhyMissing(d.Name)
 	}
 	return "its disk has shrunk"
 }
 
 // acceptCut lets the ACTIVE plexes of a part count again. Their maps then show which of them has kept its content.
 func acceptCut(c *recordpb.Group, v, part *recordpb.Volume, force bool) error {
-	activeAndCut := func(p *recordpb.Plex) bool { return p.State == plexActive && p.Cut }
-	if !slices.ContainsFunc(part.Plexes, activeAndCut) || slices.ContainsFunc(part.Plexes, isComplete) {
+	activeAndCut := func(p *recordpb.Plex) bool { return p.State == records.PlexActive && p.Cut }
+	if !slices.ContainsFunc(part.Plexes, activeAndCut) || slices.ContainsFunc(part.Plexes, records.IsComplete) {
 		return nil
 	}
 	if !force {
-		return refused("volume %s does not start: %s", v.Name, cutAdvice(c, v))
+		return refused("volume %s does not start: %s", v.Name, records.CutAdvice(c, v))
 	}
 	for _, p := range part.Plexes {
-		p.Cut = p.Cut && p.State != plexActive
+		p.Cut = p.Cut && p.State != records.PlexActive
 	}
 	return nil
 }

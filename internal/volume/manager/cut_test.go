@@ -7,6 +7,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 )
 
 // shrink a disk to the beginning of its space for volumes, until the records have marked what it has of a volume.
@@ -14,7 +15,9 @@ func (s *rigSite) shrink(path, disk, volume string) {
 	record, _ := diskNamed(s.config(), disk)
 	s.media[path].size = record.PublicOffset
 	s.do(&v1.ShowDiskGroupRequest{Name: "data"})
-	s.c.eventually("the volume is lost to the cut", func() bool { return !startable(layout.Find(s.config(), volume)) })
+	s.c.eventually("the volume is lost to the cut", func() bool {
+		return !records.Startable(layout.Find(s.config(), volume))
+	})
 }
 
 func TestPrimaryOutlivesACutOfItsLog(t *testing.T) {
@@ -66,7 +69,7 @@ func cutAndDeport(t *testing.T, pause time.Duration) {
 	s.media["/d0"].size = size
 	s.do(&v1.ImportDiskGroupRequest{Group: "data"})
 	s.c.runFor(10*time.Second, nil)
-	if startable(layout.Find(s.config(), "db")) {
+	if records.Startable(layout.Find(s.config(), "db")) {
 		t.Error("UNSAFE: the volume is in use again after the import")
 	}
 }

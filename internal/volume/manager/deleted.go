@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -22,8 +23,8 @@ const (
 )
 
 // keepForUndelete notes a volume that an edit deletes, if its own disks have all of it.
-func (g *group) keepForUndelete(next *recordpb.Group, v *recordpb.Volume, why cause) {
-	if roleOf(v) != "" || v.Tracking != nil || v.Incomplete || !startable(v) || g.onFullDisk(v) {
+func (g *group) keepForUndelete(next *recordpb.Group, v *recordpb.Volume, why records.Cause) {
+	if records.RoleOf(v) != "" || v.Tracking != nil || v.Incomplete || !records.Startable(v) || g.onFullDisk(v) {
 		return
 	}
 	v.Users = nil
@@ -47,21 +48,9 @@ func deletedByID(list []*recordpb.DeletedVolume, id []byte) *recordpb.DeletedVol
 func (g *group) stillDeleted(next *recordpb.Group) []*recordpb.DeletedVolume {
 	now := g.Config()
 	return slices.DeleteFunc(layout.Intact(next, next.Deleted), func(d *recordpb.DeletedVolume) bool {
-		givenUp := deletedByID(now.Deleted, d.Volume.Id) == nil && volumeByID(now, d.Volume.Id) == nil
+		givenUp := deletedByID(now.Deleted, d.Volume.Id) == nil && layout.ByID(now, d.Volume.Id) == nil
 		return givenUp || g.onCutDisk(d.Volume)
 	})
-}
-
-// displaced are the deleted volumes whose space or disks a change takes.
-func displaced(old, next *recordpb.Group) []*recordpb.DeletedVolume {
-	intact := layout.Intact(next, old.Deleted)
-	return deletedWhere(old, func(d *recordpb.DeletedVolume) bool {
-		return !slices.Contains(intact, d) && volumeByID(next, d.Volume.Id) == nil
-	})
-}
-
-func deletedWhere(c *recordpb.Group, meant func(*recordpb.DeletedVolume) bool) []*recordpb.DeletedVolume {
-	return slices.DeleteFunc(slices.Clone(c.Deleted), func(d *recordpb.DeletedVolume) bool { return !meant(d) })
 }
 
 // onDisk reports whether a volume uses a disk of some kind.
@@ -75,12 +64,12 @@ func (g *group) onFullDisk(v *recordpb.Volume) bool { return g.onDisk(v, g.full)
 func (g *group) onCutDisk(v *recordpb.Volume) bool  { return g.onDisk(v, g.m.cuts.has) }
 
 // giveUp some deleted volumes in a change of its own. The caller has g.change.
-func (g *group) giveUp(ctx context.Context, why cause, list []*recordpb.DeletedVolume) error {
+func (g *group) giveUp(ctx context.Context, why records.Cause, list []*recordpb.DeletedVolume) error {
 	if len(list) == 0 {
 		return nil
 	}
 	next := proto.CloneOf(g.Config())
-	next.Deleted = deletedWhere(next, func(d *recordpb.DeletedVolume) bool {
+	next.Deleted = records.DeletedWhere(next, func(d *recordpb.DeletedVolume) bool {
 		return deletedByID(list, d.Volume.Id) == nil
 	})
 	return g.commit(ctx, next, why)
@@ -100,10 +89,11 @@ func (g *group) expire(
 		names = append(names, d.Volume.Name)
 		places = append(places, layout.Used(d.Volume)...)
 	}
-	if err := g.giveUp(ctx, cause{"vold", "purge of deleted " + shortList(names) + ": " + why}, list); err != nil {
+	if err := g.giveUp(ctx, records.ByVold("purge of deleted "+records.ShortList(names)+": "+why),
+		list); err != nil {
 		return err
 	}
-	g.m.Go(func() { g.reclaimOrWarn(shortList(names), layout.Except(places, taken)) })
+	g.m.Go(func() { g.reclaimOrWarn(records.ShortList(names), layout.Except(places, taken)) })
 	return nil
 }
 
@@ -112,7 +102,7 @@ const spaceNeeded = "the space is needed"
 // makeWay for writes to some free places. The caller has g.change.
 func (g *group) makeWay(ctx context.Context, places []*recordpb.Subdisk) error {
 	there := func(d *recordpb.DeletedVolume) bool { return layout.Touches(d.Volume, places) }
-	return g.expire(ctx, spaceNeeded, deletedWhere(g.Config(), there), places)
+	return g.expire(ctx, spaceNeeded, records.DeletedWhere(g.Config(), there), places)
 }
 
 // tendDeleted ends the deleted volumes that are too old or too many, and those on a thin disk that is full.
@@ -126,10 +116,10 @@ func (g *group) tendDeleted(ctx context.Context) error {
 		return nil
 	}
 	defer g.m.Lock(&g.change)()
-	if err := g.expire(ctx, "the time is up", deletedWhere(g.Config(), old), nil); err != nil {
+	if err := g.expire(ctx, "the time is up", records.DeletedWhere(g.Config(), old), nil); err != nil {
 		return err
 	}
-	return g.expire(ctx, "a disk is full", deletedWhere(g.Config(), full), nil)
+	return g.expire(ctx, "a disk is full", records.DeletedWhere(g.Config(), full), nil)
 }
 
 func keptUntil(d *recordpb.DeletedVolume) time.Time {

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 )
 
 func thinSite(t *testing.T, shared bool, disks int) *rigSite {
@@ -116,7 +117,7 @@ func TestDeletedVolumesEnd(t *testing.T) {
 			s := thinSite(t, false, 1)
 			s.fillAndDelete("a", 2)
 			s.c.skew = keepDeleted - time.Minute
-			s.c.runFor(2*lookEvery, nil)
+			s.c.runFor(2*calls.LookEvery, nil)
 			s.keeps("a")
 			end(s)
 			s.c.eventually("the space is discarded", func() bool {

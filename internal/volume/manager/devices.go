@@ -10,13 +10,12 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // deviceWork is what the manager keeps for the block devices of this machine. Losing it loses nothing: V3.
 type deviceWork struct {
-	// thaws end the freezes that other nodes have asked for, by the identity of the request.
-	thaws map[string]Thaw
 	// preferring is held while the links to originals are made.
 	preferring fiber.Lock
 	// preferred describes, by group, the snapshots for which these links were last made.
@@ -25,9 +24,9 @@ type deviceWork struct {
 
 // keepDevices of a group in step with its replicas and snapshots.
 func (g *group) keepDevices() {
-	news := func() [3]uint64 { return [3]uint64{g.replicas.wakeCount(), g.Config().Generation, g.alignedWith} }
-	keep(g.life, g.m, lookEvery, news, func() error {
-		err := errors.Join(g.replicas.protectAll(g.life), g.m.preferOriginals(g.life, g.Config()))
+	news := func() [3]uint64 { return [3]uint64{g.replicas.WakeCount(), g.Config().Generation, g.alignedWith} }
+	calls.Keep(g.life, g.m.Scheduler, calls.LookEvery, news, func() error {
+		err := errors.Join(g.replicas.ProtectAll(g.life), g.m.preferOriginals(g.life, g.Config()))
 		if g.life.Err() != nil {
 			return nil
 		}
@@ -54,7 +53,7 @@ func (m *Manager) preferOriginals(ctx context.Context, c *recordpb.Group) error 
 		return nil
 	}
 	defer m.Lock(&work.preferring)()
-	state, err := m.iod.state(ctx)
+	state, err := m.iod.State(ctx)
 	if err != nil {
 		return err
 	}
@@ -74,7 +73,7 @@ func (m *Manager) preferOriginals(ctx context.Context, c *recordpb.Group) error 
 		return nil
 	}
 	work.preferred[c.Name] = situation // also if it fails: each try would leave a process that waits for the volume
-	ctx, cancel := m.WithTimeout(ctx, defaultTimeout)
+	ctx, cancel := m.WithTimeout(ctx, calls.DefaultTimeout)
 	defer cancel()
 	slices.Sort(originals)
 	return m.FileSystems.Prefer(ctx, filepath.Join(m.DeviceDir, c.Name), slices.Compact(originals))

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -37,7 +38,7 @@ type disk struct {
 	// openFailedBy is the incarnation of iod that has failed to open it at the last try, or 0.
 	openFailedBy uint64
 	// openFault is the error of that try.
-	openFault string
+	openFault error
 	// noticed is true once the manager has reacted to the session's failure on the disk.
 	noticed bool
 	// excusedUntil is set when the whole device has failed. Until then, requests that have waited for it may still end
@@ -94,7 +95,7 @@ func (g *group) markMissing(d *disk) {
 	d.hangsAt = ""
 	d.obstacle = ""
 	d.openedBy = 0
-	d.openFailedBy, d.openFault = 0, ""
+	d.openFailedBy, d.openFault = 0, nil
 	d.suspicion = suspicion{failed: d.failed}
 	g.acquit(d)
 }
@@ -119,7 +120,7 @@ func (g *group) openDisks(ctx context.Context, config *recordpb.Group, patience 
 	for _, r := range config.Disks {
 		d := g.disk(r.Id)
 		standing := g.Standing(ondisk.IDOf(r.Id))
-		joins := diskByID(g.Config(), r.Id) == nil
+		joins := records.DiskByID(g.Config(), r.Id) == nil
 		if d.path == "" || d.opening || g.Shared() && !standing.Locked && !joins { // F2 of package remote
 			continue
 		}
@@ -160,9 +161,9 @@ func (g *group) openDisk(r *recordpb.Disk, d *disk) {
 		err = m.warnOnce(m.iod.open(g.life, q), "the data path can't use a disk", "group", g.Config().Name, "disk",
 			r.Name)
 	}
-	d.openFailedBy, d.openFault = 0, ""
+	d.openFailedBy, d.openFault = 0, nil
 	if err != nil {
-		d.openFailedBy, d.openFault = life, err.Error()
+		d.openFailedBy, d.openFault = life, err
 	}
 	if err != nil || d.path != q.Path {
 		life = 0
@@ -174,8 +175,8 @@ func (g *group) openDisk(r *recordpb.Disk, d *disk) {
 	}
 }
 
-// missing reports whether the last scan has not found the disk.
-func (g *group) missing(id []byte) bool { return g.disk(id).path == "" }
+// Missing reports whether the last scan has not found the disk.
+func (g *group) Missing(id []byte) bool { return g.disk(id).path == "" }
 
 // isOpen reports whether iod has the disk open.
 func (g *group) isOpen(id []byte) bool {
@@ -200,47 +201,35 @@ func (g *group) lost(r *recordpb.Disk) bool {
 // diskProblem says why a disk can't be used.
 func (g *group) diskProblem(d *recordpb.Disk) string {
 	switch s := g.Standing(ondisk.IDOf(d.Id)); {
-	case g.missing(d.Id):
+	case g.Missing(d.Id):
 	case s.Late:
 		return fmt.Sprintf("disk %s does not answer", d.Name)
 	case s.Err != nil:
 		return fmt.Sprintf("disk %s takes no writes: %v", d.Name, s.Err)
 	}
-	return g.whyMissing(d.Name)
-}
-
-func missingDisk(name string) string { return fmt.Sprintf("disk %s is missing", name) }
-
-// diskOf returns the first disk of a plex for which so is true, or nil.
-func diskOf(c *recordpb.Group, p *recordpb.Plex, so func(*recordpb.Disk) bool) *recordpb.Disk {
-	for _, d := range c.Disks {
-		if so(d) && layout.PlexUses(p, d.Id) {
-			return d
-		}
-	}
-	return nil
+	return g.WhyMissing(d.Name)
 }
 
 // missingDiskOf names a disk of a plex that the last scan has not found, or returns "".
 func (g *group) missingDiskOf(c *recordpb.Group, p *recordpb.Plex) string {
-	return diskOf(c, p, func(d *recordpb.Disk) bool { return g.missing(d.Id) }).GetName()
+	return records.DiskOf(c, p, func(d *recordpb.Disk) bool { return g.Missing(d.Id) }).GetName()
 }
 
-// unopenedDiskOf names a disk of a plex that iod does not have open, or returns "".
-func (g *group) unopenedDiskOf(c *recordpb.Group, p *recordpb.Plex) string {
-	return diskOf(c, p, func(d *recordpb.Disk) bool { return !g.isPresent(d) }).GetName()
+// UnopenedDiskOf names a disk of a plex that iod does not have open, or returns "".
+func (g *group) UnopenedDiskOf(c *recordpb.Group, p *recordpb.Plex) string {
+	return records.DiskOf(c, p, func(d *recordpb.Disk) bool { return !g.isPresent(d) }).GetName()
 }
 
 // blockingDisk names an unopened disk without which a volume can't be served, or returns "".
 func (g *group) blockingDisk(c *recordpb.Group, volume []byte) string {
-	for _, p := range layout.Borrowed(c, volumeByID(c, volume)) {
-		if name := g.unopenedDiskOf(c, p); name != "" {
+	for _, p := range layout.Borrowed(c, layout.ByID(c, volume)) {
+		if name := g.UnopenedDiskOf(c, p); name != "" {
 			return name
 		}
 	}
-	for _, part := range layout.Parts(volumeByID(c, volume)) {
+	for _, part := range layout.Parts(layout.ByID(c, volume)) {
 		for _, p := range part.Plexes {
-			if name := g.unopenedDiskOf(c, p); name != "" && inUse(p.State) {
+			if name := g.UnopenedDiskOf(c, p); name != "" && records.InUse(p.State) {
 				return name
 			}
 		}

@@ -5,17 +5,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-const (
-	// fullLasts is how long a disk counts as full after it has refused a write. Nobody tells when it has space again.
-	fullLasts = time.Minute
-	// fullAdvice is the way out for a disk that is full.
-	fullAdvice = "give space to the thin pool or file system that holds it"
-)
+// fullLasts is how long a disk counts as full after it has refused a write. Nobody tells when it has space again.
+const fullLasts = time.Minute
 
 // shortage is what a disk lacks of the size that it has promised.
 type shortage struct {
@@ -25,18 +23,15 @@ type shortage struct {
 	shrunk bool
 }
 
-// noSpace reports whether an error of iod says that a disk is full.
-func noSpace(text string) bool { return mentions(text, block.ErrNoSpace) }
-
 // noteFull: a disk has refused a write for lack of space.
 func (g *group) noteFull(id []byte) {
-	r := diskByID(g.Config(), id)
+	r := records.DiskByID(g.Config(), id)
 	if r == nil {
 		return
 	}
 	if !g.full(r) {
 		g.m.announce("volume.disk-full", "disk %s of group %s is full, and refuses writes: %s",
-			r.Name, g.Config().Name, fullAdvice)
+			r.Name, g.Config().Name, records.FullAdvice)
 	}
 	g.disk(id).fullUntil = g.m.Now() + fullLasts
 }
@@ -47,8 +42,8 @@ func (g *group) full(r *recordpb.Disk) bool {
 	return g.m.Now() < d.fullUntil && !d.shrunk
 }
 
-// avoidFull takes the disks that are full out of a copy of the records, so that nothing new is put there.
-func (g *group) avoidFull(free *recordpb.Group) *recordpb.Group {
+// AvoidFull takes the disks that are full out of a copy of the records, so that nothing new is put there.
+func (g *group) AvoidFull(free *recordpb.Group) *recordpb.Group {
 	for _, d := range free.Disks {
 		d.Removed = d.Removed || g.full(d)
 	}
@@ -56,38 +51,38 @@ func (g *group) avoidFull(free *recordpb.Group) *recordpb.Group {
 }
 
 func fullDisk(name string) string {
-	return fmt.Sprintf("disk %s is full, and has refused writes in the last minute: %s", name, fullAdvice)
+	return fmt.Sprintf("disk %s is full, and has refused writes in the last minute: %s", name, records.FullAdvice)
 }
 
 // judgeSpace names a full disk on which a volume is being served.
-func (g *group) judgeSpace(j *verdict, v *recordpb.Volume) {
+func (g *group) judgeSpace(j *core.Verdict, v *recordpb.Volume) {
 	c := g.Config()
 	if v.Stopped {
 		return
 	}
-	if noSpace(g.unservable[string(v.Id)]) || noSpace(g.unservable[string(v.Tracking.GetLog())]) {
-		j.say("a disk is full: %s, and the volume goes on by itself", fullAdvice)
+	if calls.NoSpace(g.unservable[string(v.Id)]) || calls.NoSpace(g.unservable[string(v.Tracking.GetLog())]) {
+		j.Say("a disk is full: %s, and the volume goes on by itself", records.FullAdvice)
 		return
 	}
 	for _, part := range layout.Parts(v) {
 		for _, p := range part.Plexes {
-			if d := diskOf(c, p, g.full); d != nil && inUse(p.State) {
-				j.degraded = true
-				j.say("%s", fullDisk(d.Name))
+			if d := records.DiskOf(c, p, g.full); d != nil && records.InUse(p.State) {
+				j.Degraded = true
+				j.Say("%s", fullDisk(d.Name))
 				return
 			}
 		}
 	}
 }
 
-// whyMissing says why a disk is not there, or is not used.
-func (g *group) whyMissing(name string) string {
+// WhyMissing says why a disk is not there, or is not used.
+func (g *group) WhyMissing(name string) string {
 	r, err := diskNamed(g.Config(), name)
 	switch {
 	case err != nil:
-		return missingDisk(name)
+		return records.MissingDisk(name)
 	case g.disk(r.Id).shrunk:
 		return fmt.Sprintf("disk %s has shrunk (holdfast disk list)", name)
 	}
-	return cmp.Or(g.obstacleOf(r), missingDisk(name))
+	return cmp.Or(g.obstacleOf(r), records.MissingDisk(name))
 }

@@ -7,16 +7,28 @@
 //
 // # Parts
 //
-// The name of a file says to which part it belongs.
+// This package is the core: disks, groups, volumes, changes, iod and the cluster. To learn it, read manager.go,
+// group.go, change.go and align.go. Its commands are mostly in cmd_*.go. Its tests drive whole managers with all parts.
 //
-//	part       files                    entry points       decides on
-//	replicas   replica_*.go, site_*.go  replica_entry.go   sites, members, roles, repairs, verification
-//	snapshots  snapshot_*.go            snapshot_entry.go  snapshots, caches, schedules, restores, diffs
-//	core       all others                                  disks, groups, volumes, changes, iod, the cluster
+// These parts keep their own state, and reach the core only through interfaces. Package core declares those of the
+// first three, and parts.go connects them. The others declare their own.
 //
-// A part may use all of the parts below it in this table. Of a part above it, it may use only the types and functions
-// of the entry file, and no field. TestManagerParts in internal/dev/archtest checks that. The commands of the core are
-// mostly in cmd_*.go. To learn the package, read manager.go, group.go, change.go and align.go, then the entry files.
+//	replication   sites, members, roles, repairs, verification
+//	snapshotting  snapshots, caches, schedules, restores, diffs
+//	freezing      file systems that are kept still: V19
+//	zeroing       new space: V20
+//	tiering       moves between fast and slow disks
+//	scrub         checks of all copies
+//	writeload     the record of how much is written
+//
+// These packages serve all, and know no imported group.
+//
+//	calls       commands, errors, time limits and retries
+//	records     edits of a group's records, and questions about them
+//	rehearsal   dry runs: V21
+//	torn        the mark of a volume that may mix older and newer blocks
+//	gueststate  the volume with a guest's UEFI variables and TPM
+//	trust       the keys and tokens of sites
 //
 // # Invariants
 //

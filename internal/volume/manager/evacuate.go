@@ -13,6 +13,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -42,19 +43,19 @@ func (s moveService) Evacuate(ctx context.Context, q *v1.EvacuateRequest) (*v1.E
 	if q.DryRun {
 		return answer, plan(proto.CloneOf(g.Config()))
 	}
-	return answer, g.edit(ctx, byCaller(ctx, action), false, plan)
+	return answer, g.Edit(ctx, records.ByCaller(ctx, action), false, plan)
 }
 
 func plexMove(c *recordpb.Group, m layout.Move) *v1.PlexMove {
 	move := &v1.PlexMove{Volume: c.Name + "/" + m.Volume.Name, Part: m.Part.Name, Plex: m.From.Number}
 	if m.To != nil {
-		move.From, move.To, move.Size = diskNames(c, m.From), diskNames(c, m.To), m.Part.Length
+		move.From, move.To, move.Size = records.DiskNames(c, m.From), records.DiskNames(c, m.To), m.Part.Length
 		return move
 	}
 	move.Partial = true
 	move.Size = layout.Unvacated(&recordpb.Volume{Plexes: []*recordpb.Plex{m.From}, Vacates: m.Volume.Vacates})
 	for _, d := range c.Disks {
-		if containsID(m.Volume.Vacates, d.Id) && layout.PlexUses(m.From, d.Id) {
+		if records.ContainsID(m.Volume.Vacates, d.Id) && layout.PlexUses(m.From, d.Id) {
 			move.From = append(move.From, d.Name)
 		}
 	}
@@ -64,7 +65,7 @@ func plexMove(c *recordpb.Group, m layout.Move) *v1.PlexMove {
 // checkLogMoves refuses to move a log without mirrors away from its volume. It would get a mirror there again.
 func checkLogMoves(c *recordpb.Group, names []string) error {
 	for _, v := range c.Volumes {
-		log := volumeByID(c, v.Tracking.GetLog())
+		log := layout.ByID(c, v.Tracking.GetLog())
 		if log != nil && log.Rules.GetMirrors() == 1 && slices.Contains(names, log.Name) &&
 			!slices.Contains(names, v.Name) {
 			return refused("log %s lies on the disks of volume %s: move that volume", log.Name, v.Name)
@@ -95,7 +96,7 @@ func (g *group) evacuateVolume(ctx context.Context, volume, disk string) error {
 		return err
 	}
 	what := fmt.Sprintf("volume %s/%s leaves disk %s, which is failing", g.Config().Name, volume, disk)
-	err := g.edit(ctx, cause{"vold", what}, false, func(next *recordpb.Group) error {
+	err := g.Edit(ctx, records.ByVold(what), false, func(next *recordpb.Group) error {
 		changed, _, err := wish.Plan(next, g.isOpen)
 		return adoptLayout(next)(changed, err)
 	})
@@ -110,8 +111,9 @@ func (s moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := checkAnnotations(q.Reason, nil); err != nil || q.Reason == "" {
-		return nil, invalid("the reason must be one line of printable characters, of 1 to %d bytes", maxAnnotation)
+	if err := records.CheckAnnotations(q.Reason, nil); err != nil || q.Reason == "" {
+		return nil, invalid("the reason must be one line of printable characters, of 1 to %d bytes",
+			records.MaxAnnotation)
 	}
 	c := g.Config()
 	i := slices.IndexFunc(c.Disks, func(d *recordpb.Disk) bool { return ondisk.IDOf(d.Id).String() == q.Disk })
@@ -120,8 +122,8 @@ func (s moveService) ReportDisk(ctx context.Context, q *v1.ReportDiskRequest) (*
 	}
 	if d := c.Disks[i]; !d.Failing {
 		what := fmt.Sprintf("disk %s of group %s is failing: %s", d.Name, c.Name, q.Reason)
-		err = g.edit(ctx, byCaller(ctx, what), false, func(next *recordpb.Group) error {
-			if d := diskByID(next, d.Id); d != nil {
+		err = g.Edit(ctx, records.ByCaller(ctx, what), false, func(next *recordpb.Group) error {
+			if d := records.DiskByID(next, d.Id); d != nil {
 				d.Failing = true
 			}
 			return nil

@@ -15,6 +15,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -30,7 +33,8 @@ const (
 // keepFollowing the cluster's records.
 func (c *cluster) keepFollowing() {
 	m := c.m
-	keep(m.life, m, lookEvery, func() [2]uint64 { return [2]uint64{c.news, m.iod.incarnation} }, func() error {
+	news := func() [2]uint64 { return [2]uint64{c.news, m.iod.incarnation} }
+	calls.Keep(m.life, m.Scheduler, calls.LookEvery, news, func() error {
 		return m.warnOnce(c.follow(m.life), "volumes of other nodes can't be followed yet")
 	})
 }
@@ -43,7 +47,7 @@ func (c *cluster) follow(ctx context.Context) error {
 	if c.ID().IsZero() {
 		return nil
 	}
-	state, err := m.iod.state(ctx)
+	state, err := m.iod.State(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,11 +69,11 @@ func (c *cluster) follow(ctx context.Context) error {
 			id := proxyID(v.Id)
 			switch {
 			case c.detaching[string(v.Id)] > 0: // the record still names this node
-			case !stopping && volumeState(state, id).GetTable().GetGeneration() > g.Config.Generation:
+			case !stopping && state.Volume(id).GetTable().GetGeneration() > g.Config.Generation:
 				wanted[string(id)] = true // V6
-			case !stopping && userOf(v, c.Node()) != nil:
+			case !stopping && records.UserOf(v, c.Node()) != nil:
 				wanted[string(id)], used = true, append(used, v)
-			case containsID(state.Left, id):
+			case records.ContainsID(state.Left, id):
 				gone = append(gone, id)
 			}
 		}
@@ -83,7 +87,7 @@ func (c *cluster) follow(ctx context.Context) error {
 	var dropped [][]byte
 	for _, d := range state.Disks {
 		if name, ok := strings.CutPrefix(d.Path, followed); ok && !wanted[string(d.Id)] {
-			if !stopping && predate(groups, name, volumeState(state, d.Id).GetTable().GetGeneration()) {
+			if !stopping && predate(groups, name, state.Volume(d.Id).GetTable().GetGeneration()) {
 				continue // V6
 			}
 			m.Log.Warn("a volume is no longer this node's to use: its requests fail", "volume", name)
@@ -117,7 +121,7 @@ func (c *cluster) resolveMaster(g *session.SharedGroup, state *iodpb.StateRespon
 			m.Go(func() { _ = m.disown(m.life, g.ID, g.Config) })
 		}
 		// A lock that names this node is from before its restart. The others do not know.
-		master = c.otherMaster(g)
+		master = c.OtherMaster(g)
 		if master == nil {
 			c.claimMaster(g)
 			return nil
@@ -132,9 +136,9 @@ func (c *cluster) use(
 	ctx context.Context, g *session.SharedGroup, v *recordpb.Volume, master *v1.ClusterMember,
 	state *iodpb.StateResponse,
 ) error {
-	m, u := c.m, userOf(v, c.Node())
+	m, u := c.m, records.UserOf(v, c.Node())
 	id, name := proxyID(v.Id), g.Config.Name+"/"+v.Name
-	live := volumeState(state, id)
+	live := state.Volume(id)
 	if live == nil && !c.view.Lease {
 		return nil // iod would end it again
 	}
@@ -172,7 +176,7 @@ func (c *cluster) use(
 		}
 	}
 	if link := m.linkOf(g.Config, v); exportAt(state, id, link) == nil {
-		_, err = m.iod.exportDevice(ctx, id, m.deviceOf(g.Config, v), readOnly)
+		_, err = m.iod.ExportDevice(ctx, id, m.deviceOf(g.Config, v), readOnly)
 	}
 	return err
 }
@@ -182,7 +186,7 @@ func (c *cluster) claimMaster(g *session.SharedGroup) {
 	var users []string
 	for _, v := range g.Config.Volumes {
 		for _, u := range v.Users {
-			if memberOf(c.view, u.Node) != nil {
+			if core.MemberOf(c.view, u.Node) != nil {
 				users = append(users, u.Node)
 			}
 		}
@@ -214,9 +218,9 @@ func (c *cluster) claimMaster(g *session.SharedGroup) {
 	c.claiming[g.ID] = true
 	m.Go(func() {
 		// This may have to wait, for another import or a slow disk: by then somebody else may have had a turn.
-		err := m.importShared(m.life, g.ID, g.Lock, cause{"vold", "the node that had it has left the cluster"})
+		err := m.importShared(m.life, g.ID, g.Lock, records.ByVold("the node that had it has left the cluster"))
 		if m.warnOnce(err, "a shared disk group has no master yet", "group", g.Config.Name) != nil {
-			m.Sleep(m.life, retryMost)
+			m.Sleep(m.life, calls.RetryMost)
 		}
 		delete(c.claiming, g.ID)
 		c.news++

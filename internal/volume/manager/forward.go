@@ -12,22 +12,22 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-// forwardTimeout is how long another node may take for a command.
-const forwardTimeout = 2 * time.Minute
-
 // route a command about a shared group to the node that has it.
-func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.Message, error) {
-	from, name := requestOf(ctx), targetGroup(q)
+func (m *Manager) route(ctx context.Context, q proto.Message, c calls.Command) (proto.Message, error) {
+	from, name := calls.RequestOf(ctx), targetGroup(q)
 	if from.Peer {
 		if err := m.admit(ctx, q); err != nil {
 			return nil, err
 		}
-		return c.run(ctx, q)
+		return c.Run(ctx, q)
 	}
-	limit := forwardTimeout
+	limit := calls.ForwardTimeout
 	if mayZero(q) {
 		limit = zeroTimeout
 	}
@@ -35,15 +35,15 @@ func (m *Manager) route(ctx context.Context, q proto.Message, c command) (proto.
 	case *v1.ResizeFileSystemRequest, *v1.ReclaimSpaceRequest:
 		limit = longTimeout
 	case *v1.ImportDiskGroupRequest, *v1.CreateDiskGroupRequest:
-		return c.run(ctx, q)
+		return c.Run(ctx, q)
 	}
 	if name == "" || from.Local || isHere(q) || aboutDevices(q) || m.lookup(name) != nil {
-		return c.run(ctx, q)
+		return c.Run(ctx, q)
 	}
 	g, _ := m.cluster.sharedGroup(ctx, name) // without clusterd the command says what is not here
-	to := m.cluster.otherMaster(g)
+	to := m.cluster.OtherMaster(g)
 	if to == nil {
-		return c.run(ctx, q)
+		return c.Run(ctx, q)
 	}
 	q, err := m.cluster.shareNamedDisks(ctx, g.Config, q)
 	if err != nil {
@@ -90,29 +90,29 @@ func (m *Manager) admit(ctx context.Context, q proto.Message) error {
 		return nil
 	}
 	// The asker takes the group on this answer, so it is given only when nothing here is about to serve it.
-	m.survey(forUpkeep(ctx))
+	m.survey(rehearsal.ForUpkeep(ctx))
 	if m.surveyed && m.awaits(name) == nil && m.lookup(name) == nil && !m.admin.Held() {
 		return notFound("node %s does not have shared disk group %q: holdfast dg import %[2]s", m.cluster.Node(), name)
 	}
 	return stale("this node does not have shared disk group %q now: try again", name)
 }
 
-// forward sends a request to the manager of another node, and returns the answer.
-func (c *cluster) forward(
+// Forward sends a request to the manager of another node, and returns the answer.
+func (c *cluster) Forward(
 	ctx context.Context, to *v1.ClusterMember, q proto.Message, limit time.Duration,
 ) (proto.Message, error) {
 	ctx, cancel := c.whileMember(ctx, to.Node, limit)
 	defer cancel()
-	return c.m.Peers.Manager(to, byCaller(ctx, "").actor+"@"+c.Node()).Call(ctx, q)
+	return c.m.Peers.Manager(to, records.ByCaller(ctx, "").Actor+"@"+c.Node()).Call(ctx, q)
 }
 
 // volumesElsewhere are those of shared groups that other nodes have, as far as these answer.
 func (c *cluster) volumesElsewhere(ctx context.Context, used bool) (list []*v1.VolumeInfo) {
-	groups, _ := c.sharedGroups(ctx)
+	groups, _ := c.SharedGroups(ctx)
 	for _, g := range groups {
-		if to := c.otherMaster(g); to != nil {
+		if to := c.OtherMaster(g); to != nil {
 			q := &v1.ListVolumesRequest{Group: g.Config.Name, Used: used}
-			if r, err := c.forward(ctx, to, q, peerTimeout); err == nil {
+			if r, err := c.Forward(ctx, to, q, calls.PeerTimeout); err == nil {
 				list = append(list, r.(*v1.ListVolumesResponse).Volumes...)
 			}
 		}
@@ -163,9 +163,9 @@ func (c *cluster) shareNamedDisks(ctx context.Context, g *recordpb.Group, m prot
 			return "", err
 		}
 		path = c.view.Node + ":" + members[0].LastPath
-		if r := rehearsalOf(ctx); r != nil {
+		if r := rehearsal.Of(ctx); r != nil {
 			members[0].LastPath = path
-			r.disks = append(r.disks, members[0])
+			r.Disks = append(r.Disks, members[0])
 		}
 		if name != "" {
 			path = name + "=" + path

@@ -11,6 +11,13 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/scrub"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/snapshotting"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/tiering"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/zeroing"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -26,25 +33,18 @@ type group struct {
 
 	// change is held during each change of the group's records or of its tables in iod: V2.
 	change fiber.Lock
-	// scrubbing is held while a scrub is started or ended. Take it before change.
-	scrubbing fiber.Lock
 	// resizing are the identities of volumes whose file systems are being resized.
 	resizing []string
-	// zeroed are vacant places that this manager has zeroed. A place leaves the list before iod may write there: V20.
-	zeroed []*recordpb.Subdisk
-	// zeroings are the running tasks that add to zeroed.
-	zeroings []*zeroing
-	// zeroFaults say why zeroing in the background has failed, by the names of volumes.
-	zeroFaults map[string]error
+	zeroes   *zeroing.Space
 	// unpresented say why a socket, a block device or a listener could not be made, by the identities of volumes.
 	unpresented map[string]string
 	// usages are those of the volumes that somebody has asked about, by identity.
 	usages map[string]*usage
 
-	// snapshots and replicas belong to those parts. The core only calls their entry points.
-	snapshots *snapshotWork
-	replicas  *replicaWork
-	tiers     tierWork
+	snapshots *snapshotting.Group
+	replicas  *replication.Group
+	tiers     *tiering.Mover
+	scrubs    *scrub.Keeper
 
 	// disks has the state of each disk, by its identity.
 	disks map[string]*disk
@@ -53,7 +53,7 @@ type group struct {
 	// unanswered are the failures for which iod awaited a decision when it was last asked. Each counts as one strike.
 	unanswered map[waitingFailure]bool
 	// unservable says, by identity, why iod can't serve a volume that it should serve.
-	unservable map[string]string
+	unservable map[string]error
 	// staleTables is not nil while iod may serve a former table. Free space may still be in use then, so no volume may
 	// get any: V2.
 	staleTables error
@@ -74,21 +74,29 @@ type group struct {
 	absences   absences
 	// noSpare says why no spare has taken the place of a plex.
 	noSpare map[layout.PlexKey]error
-	// nextScrubRecord is when the progress of scrubs is recorded next.
-	nextScrubRecord time.Duration
-	// scrubRuns by the names of their volumes.
-	scrubRuns map[string]*scrubRun
 	// nextMapRetry is when maps that have failed are tried again.
 	nextMapRetry time.Duration
 }
 
+// partGroup has what the interfaces of several packages want of a group.
+type partGroup struct{ *group }
+
+func (g partGroup) Ended() bool                               { return g.life.Err() != nil }
+func (g partGroup) Announce(code, format string, args ...any) { g.m.announce(code, format, args...) }
+
+func (g partGroup) Edit(ctx context.Context, action string, f func(*recordpb.Group) error) error {
+	return g.group.Edit(ctx, records.ByCaller(ctx, action), false, f)
+}
+
 // add a group that was imported. The caller starts it.
 func (m *Manager) add(s *session.Group, scan *session.Scan) *group {
-	g := &group{Group: s, m: m, disks: map[string]*disk{}, absences: absences{}, tiers: newTierWork()}
-	g.snapshots = newSnapshotWork(g)
-	g.replicas = newReplicaWork(g)
+	g := &group{Group: s, m: m, disks: map[string]*disk{}, absences: absences{}}
 	g.inherited = m.awaits(g.ID().String()) != nil
 	g.life, g.end = context.WithCancelCause(m.life)
+	g.zeroes = zeroing.New(g.life, m.Env, zeroedGroup{g})
+	g.addParts()
+	g.tiers = tiering.New(m.Env, tieredGroup{g})
+	g.scrubs = scrub.New(&m.Env, m.iod, scrubbedGroup{partGroup{g}})
 	g.staleTables = errNoIod
 	g.applyScan(g.life, scan, g.Config())
 	m.groups = append(m.groups, g)
@@ -105,7 +113,7 @@ func (g *group) start() {
 	tried := false
 	g.m.Go(func() {
 		news := func() [2]uint64 { return [2]uint64{g.alignWakeups, g.m.iod.incarnation} }
-		keep(g.life, g.m, time.Minute, news, func() error {
+		calls.Keep(g.life, g.m.Scheduler, time.Minute, news, func() error {
 			defer g.m.Lock(&g.change)()
 			err := g.align(g.life)
 			tried = true
@@ -118,16 +126,22 @@ func (g *group) start() {
 	g.m.Until(g.life, func() bool { return tried })
 	g.m.Go(g.keepTending)
 	g.m.Go(g.keepTiering)
-	g.m.Go(g.snapshots.run)
-	g.m.Go(g.replicas.run)
+	g.m.Go(g.snapshots.Run)
+	g.m.Go(g.replicas.Run)
 	if g.m.FileSystems != nil {
 		g.m.Go(g.keepDevices)
+	}
+	if g.Shared() {
+		g.m.Go(g.keepTestingWrites)
+	} else {
+		_ = g.m.storeExpected() // keepImporting tries again
 	}
 }
 
 // drop a group that has ended.
 func (m *Manager) drop(g *group) {
 	m.groups = slices.DeleteFunc(m.groups, func(x *group) bool { return x == g })
+	delete(m.expected.names, g.ID().String())
 	if g.Shared() {
 		m.givenUp[g.ID()] = true // though its lock may still name this host
 	}
@@ -169,7 +183,7 @@ func (g *group) giveWay(why error) {
 				err = nil
 			}
 			_ = m.warnOnce(err, "the data path has not let go of a group that was taken", "group", config.Name)
-			if err == nil || !m.Sleep(m.life, retryFirst) {
+			if err == nil || !m.Sleep(m.life, calls.RetryFirst) {
 				return
 			}
 		}
@@ -187,11 +201,11 @@ func (m *Manager) cutOff(ctx context.Context, config *recordpb.Group) error {
 	if err := m.iod.revoke(ctx, disksOf(config)); err != nil {
 		return err
 	}
-	state, err := m.iod.state(ctx)
+	state, err := m.iod.State(ctx)
 	if err != nil {
 		return err
 	}
-	foreign := func(id []byte) bool { return volumeByID(config, id) == nil }
+	foreign := func(id []byte) bool { return layout.ByID(config, id) == nil }
 	return m.iod.remove(ctx, slices.DeleteFunc(state.Left, foreign), true)
 }
 
@@ -212,6 +226,7 @@ func (g *group) release(ctx context.Context, force bool, o session.DeportOptions
 	g.m.drop(g)
 	err := g.Deport(context.WithoutCancel(ctx), o)
 	g.noteLastCuts()
+	_ = g.m.storeExpected() // keepImporting tries again
 	for _, d := range g.Config().Disks {
 		if path := g.disk(d.Id).path; g.Shared() && path != "" && !session.Remote(path) {
 			g.m.Machine.Unreserve(g.m.cluster.ID(), path, ondisk.IDOf(d.Id))
@@ -222,14 +237,15 @@ func (g *group) release(ctx context.Context, force bool, o session.DeportOptions
 
 func (g *group) stopServing(ctx context.Context, force bool) error {
 	iod, c := g.m.iod, g.Config()
-	state, err := iod.state(ctx)
+	state, err := iod.State(ctx)
 	if err != nil {
 		return err
 	}
 	ids := [][]byte{g.scratchVolume()}
 	for _, v := range c.Volumes {
-		if containsID(state.Left, v.Id) && !force {
-			return transient{refused("volume %s has a block device that waits for its disks: --force ends it", v.Name)}
+		if records.ContainsID(state.Left, v.Id) && !force {
+			return calls.Transient(refused("volume %s has a block device that waits for its disks: --force ends it",
+				v.Name))
 		}
 		if err := iod.unexport(ctx, v.Id, exportAt(state, v.Id, g.m.linkOf(c, v)), force); err != nil {
 			return err

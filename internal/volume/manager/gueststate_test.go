@@ -9,6 +9,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/snapshotting"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -57,7 +59,7 @@ func guestSite(t *testing.T, labels ...string) *rigSite {
 
 func (s *rigSite) hasSnapshots(want string) {
 	s.t.Helper()
-	if got := strings.Join(volumeNames(layout.Snapshots(s.config())), " "); got != want {
+	if got := strings.Join(records.VolumeNames(layout.Snapshots(s.config())), " "); got != want {
 		s.t.Errorf("the snapshots are %q, want %q", got, want)
 	}
 }
@@ -148,17 +150,17 @@ func TestGuestStateExpiresWithItsDisk(t *testing.T) {
 	s.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: []string{second[0].Name}})
 	s.hasSnapshots(first[0].Name + " " + first[1].Name)
 	if all := turn(); len(all) != 4 {
-		t.Errorf("two turns should be kept: %v", volumeNames(all))
+		t.Errorf("two turns should be kept: %v", records.VolumeNames(all))
 	}
 	if all := turn(); len(all) != 4 || all[0].Name == first[0].Name {
-		t.Errorf("the first pair should be gone: %v", volumeNames(all))
+		t.Errorf("the first pair should be gone: %v", records.VolumeNames(all))
 	}
 	c := s.config()
 	oldest := layout.Snapshots(c)[:2]
-	if batches := expiredTogether(c, oldest[1:]); len(batches) > 0 {
-		t.Errorf("a state expires before its disk: %v", volumeNames(batches[0]))
+	if batches := snapshotting.ExpiredTogether(c, oldest[1:]); len(batches) > 0 {
+		t.Errorf("a state expires before its disk: %v", records.VolumeNames(batches[0]))
 	}
-	if batches := expiredTogether(c, oldest); len(batches) != 1 || len(batches[0]) != 2 {
+	if batches := snapshotting.ExpiredTogether(c, oldest); len(batches) != 1 || len(batches[0]) != 2 {
 		t.Errorf("a disk that is in use would lose its state: %d changes", len(batches))
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -13,30 +14,30 @@ import (
 // before a change reaches iod or the disks.
 
 // checkAmendment, which the manager has decided by itself.
-func (g *group) checkAmendment(c *draft) {
-	for _, v := range c.next.Volumes {
-		old := volumeByID(c.old, v.Id)
+func (g *group) checkAmendment(c *records.Draft) {
+	for _, v := range c.Next.Volumes {
+		old := layout.ByID(c.Old, v.Id)
 		switch {
 		case old == nil:
 			invariant.Broken("an amendment creates volume %s", v.Name)
-		case startable(old) && !startable(v) && !g.lostToCut(c.next, v):
+		case records.Startable(old) && !records.Startable(v) && !g.LostToCut(c.Next, v):
 			invariant.Broken("V4: an amendment takes the last complete copy of volume %s", v.Name)
-		case !startable(old) && startable(v):
+		case !records.Startable(old) && records.Startable(v):
 			invariant.Broken("V10: an amendment calls a copy of volume %s complete, and nothing proves that", v.Name)
 		}
 	}
 }
 
 // checkDraft before iod gets its tables.
-func checkDraft(c *draft) {
-	for _, t := range c.tables {
-		v := volumeByID(c.next, t.Volume)
+func checkDraft(c *records.Draft) {
+	for _, t := range c.Tables {
+		v := layout.ByID(c.Next, t.Volume)
 		invariant.Check(v != nil, "V1: iod gets only tables of volumes that the change records")
-		invariant.Check(startable(v), "V9: iod gets no table of a volume without a complete copy")
+		invariant.Check(records.Startable(v), "V9: iod gets no table of a volume without a complete copy")
 		if !invariant.Thorough {
 			continue
 		}
-		if recorded, err := layout.Table(c.next, v); err != nil || !sameButGeneration(t, recorded) {
+		if recorded, err := layout.Table(c.Next, v); err != nil || !sameButGeneration(t, recorded) {
 			invariant.Broken("V1: the table of volume %s is not that of its record: %v", v.Name, err)
 		}
 	}

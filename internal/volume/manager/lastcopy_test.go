@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/proto"
-
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -55,7 +55,7 @@ func (s *rigSite) diskOfPlex(volume string, state recordpb.PlexState) string {
 
 func TestMirrorSnapshotWithoutItsDisk(t *testing.T) {
 	s := withOwnDisks(t, "mirror")
-	s.kill(s.diskOfPlex("db", plexOffline))
+	s.kill(s.diskOfPlex("db", records.PlexOffline))
 	s.put("db", 1, 1, 'c') // its log finds the disk dead
 	s.c.runFor(time.Minute, nil)
 	if got := s.snapshotStates(); got != "unavailable" {
@@ -74,7 +74,7 @@ func TestSnapshotOutlivesItsSource(t *testing.T) {
 				s.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(1))})
 				s.do(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: names})
 			}
-			path := s.diskOfPlex("db", plexActive)
+			path := s.diskOfPlex("db", records.PlexActive)
 			s.kill(path)
 			s.do(&v1.SetDiskRequest{Group: "data", Disk: "data04", Reserve: new(true)}) // a change finds the disk dead
 			s.c.runFor(time.Minute, nil)
@@ -209,7 +209,7 @@ func TestChosenDisksKeepTheMirrorsOfALog(t *testing.T) {
 		q := replicating(&v1.NewSecondary{})
 		q.LogRules = &v1.VolumeRules{Disks: disks}
 		east.do(q)
-		if got := len(east.replica().log().Plexes); got != want {
+		if got := len(east.replica().Log().Plexes); got != want {
 			t.Errorf("on %v the log has %d copies", disks, got)
 		}
 	}
@@ -305,11 +305,11 @@ func TestSecondarysSnapshotHasWhatItsLogHas(t *testing.T) {
 
 func TestForcedStartOfAHalfReturnedCopy(t *testing.T) {
 	s := withOwnDisks(t, "mirror")
-	good := s.diskOfPlex("db", plexActive)
+	good := s.diskOfPlex("db", records.PlexActive)
 	s.put("db", 0, 2, 'c')
 	s.do(&v1.SetVolumeRequest{Volume: "data/db", CopyRate: new(int64(1))})
 	s.do(&v1.ReattachSnapshotsRequest{Group: "data", Snapshots: []string{"s"}})
-	s.c.eventually("its plex returns", func() bool { return s.diskOfPlex("db", plexReturning) != "" })
+	s.c.eventually("its plex returns", func() bool { return s.diskOfPlex("db", records.PlexReturning) != "" })
 	s.kill(good)
 	s.do(&v1.SetDiskRequest{Group: "data", Disk: "data04", Reserve: new(true)}) // a change finds the disk dead
 	s.c.runFor(time.Minute, nil)

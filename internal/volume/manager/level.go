@@ -32,13 +32,3 @@ func (m *Manager) setLevel(next *recordpb.Group, level uint32) error {
 	next.Level = level
 	return nil
 }
-
-// needLevel refuses a feature that the group's level does not have. An edit calls it before it records anything that
-// an older release would misread.
-func needLevel(g *recordpb.Group, level uint32, feature string) error {
-	if g.Level >= level {
-		return nil
-	}
-	return refused("%s needs level %d, and disk group %s has level %d: holdfast dg upgrade %[3]s raises it; "+
-		"older releases can't import the group after that", feature, level, g.Name, g.Level)
-}

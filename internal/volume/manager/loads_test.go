@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/writeload"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 )
 
@@ -65,7 +66,8 @@ func TestLoadIsRecordedAcrossRestarts(t *testing.T) {
 				length, logged = length+s.Length.AsDuration(), logged+s.Logged
 			}
 		})
-		got := fmt.Sprint(length.Round(sampleEvery), (time.Duration(logged/2/8192) * time.Second).Round(sampleEvery))
+		got := fmt.Sprint(length.Round(writeload.SampleEvery),
+			(time.Duration(logged/2/8192) * time.Second).Round(writeload.SampleEvery))
 		if want := time.Duration(seconds) * time.Second; got != fmt.Sprint(want, want) {
 			t.Errorf("measured, and written: %s; want %v", got, want)
 		}
@@ -92,25 +94,13 @@ func TestLoadIsRecordedAcrossRestarts(t *testing.T) {
 	for _, volume := range []string{"g/x", "g/y"} { // a record that pauses is saved at once
 		r.must(&v1.StopVolumeRequest{Volume: volume})
 	}
-	pass(sampleEvery)
+	pass(writeload.SampleEvery)
 	r.boot()
 	watch()
 	expect(80)
 	r.must(&v1.CollectLoadRequest{Group: "g", Volumes: []string{"x"}, Stop: true})
 	r.must(&v1.DeleteVolumeRequest{Volume: "g/y"})
-	if pass(sampleEvery); len(w.files) != 0 {
+	if pass(writeload.SampleEvery); len(w.files) != 0 {
 		t.Errorf("%d records are left", len(w.files))
-	}
-}
-
-func TestLoadOfAReplicaIsWhatItsLogTakes(t *testing.T) {
-	l := &load{}
-	for i, logged := range []int64{0, 5 * 4096, 1 << 30} { // one batch; then a new volume is copied, too
-		n := int64(4 * i)
-		l.advance(&reading{at: time.Duration(i) * time.Second, term: 1, writes: n, bytes: n * 4096, logged: logged},
-			time.Unix(int64(i), 0))
-	}
-	if len(l.record) != 2 || l.record[0].Logged != 5*4096 || l.record[1].Logged != 8*4096 {
-		t.Error(l.record)
 	}
 }

@@ -10,22 +10,18 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/freezing"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/snapshotting"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/writeload"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
-const (
-	// retryFirst and retryMost bound the pause before something that has failed is tried again.
-	retryFirst = 20 * time.Millisecond
-	retryMost  = time.Second
-	// retryCalm is how much of that pause even news waits for.
-	retryCalm = 100 * time.Millisecond
-	// lookEvery is how often the manager looks for what sends no news, such as a disk that comes.
-	lookEvery = 5 * time.Second
-	// guardEvery is how often the locks of groups are read. A host that takes a group by force waits three times as
-	// long before it uses it.
-	guardEvery = time.Second
-)
+// guardEvery is how often the locks of groups are read. A host that takes a group by force waits three times as
+// long before it uses it.
+const guardEvery = time.Second
 
 // A Manager has the disk groups of one machine.
 type Manager struct {
@@ -35,8 +31,11 @@ type Manager struct {
 	set     *session.Set
 	iod     *dataPath
 	cluster *cluster
-	// sites belongs to the part for replicas. The core only calls its entry points.
-	sites *siteWork
+	// node is the manager as its parts see it.
+	node      *core.Node
+	freezes   *freezing.Service
+	snapshots *snapshotting.Node
+	sites     *replication.Node
 
 	// admin is held while a group is imported or deported, or a disk is prepared. Take it before a group's locks.
 	admin fiber.Lock
@@ -45,8 +44,9 @@ type Manager struct {
 	// disabling is held while a path is disabled, so that two commands cannot each rely on the other's path.
 	disabling fiber.Lock
 	// groups are those that are imported here, sorted by name.
-	groups []*group
-	cuts   cuts
+	groups   []*group
+	expected *expectedGroups
+	cuts     cuts
 	// awaited groups are shared, and a vold before this one had them. This one imports them once it can write their
 	// records. iod serves them meanwhile.
 	awaited []*session.SharedGroup
@@ -56,7 +56,7 @@ type Manager struct {
 	givenUp map[ondisk.ID]bool
 	// reported has the last error that was logged for each subject.
 	reported map[string]string
-	loads    loads
+	loads    *writeload.Recorder
 	devices  deviceWork
 }
 
@@ -64,16 +64,16 @@ type Manager struct {
 func New(life context.Context, c Config) *Manager {
 	m := &Manager{
 		Config: c, life: life, began: c.Now(), givenUp: map[ondisk.ID]bool{}, reported: map[string]string{},
-		cuts: cuts{},
+		cuts: cuts{}, expected: newExpectedGroups(c.Expected),
 	}
-	m.loads.of = map[string]*load{}
+	m.loads = writeload.New(&m.Env, loadedMachine{m})
 	m.iod = &dataPath{m: m}
-	m.sites = newSiteWork(m)
-	m.devices = deviceWork{thaws: map[string]Thaw{}, preferred: map[string]string{}}
+	m.devices = deviceWork{preferred: map[string]string{}}
 	m.cluster = &cluster{
 		m: m, listed: map[string][16]byte{}, orphans: map[ondisk.ID]time.Duration{}, claiming: map[ondisk.ID]bool{},
 		closing: map[string]int{}, detaching: map[string]int{},
 	}
+	m.addParts()
 	m.set = session.New(session.Options{
 		Env: c.Env, Host: c.Host, Devices: c.Machine, Cluster: m.cluster, Seize: m.revokeBeforeImport,
 		GiveWay: 3 * guardEvery,
@@ -92,7 +92,7 @@ func (m *Manager) Start() {
 	m.autoimport(m.life)
 	m.Go(m.keepImporting)
 	if m.Sites != nil {
-		m.Go(m.sites.run)
+		m.Go(m.sites.Run)
 	}
 	m.Go(m.keepCheckingHealth)
 	m.Go(m.cluster.keepFollowing)
@@ -103,28 +103,12 @@ func (m *Manager) Start() {
 
 // Close the groups after the end of the manager's life. They stay this host's, and iod serves on.
 func (m *Manager) Close() {
-	m.saveLoads()
+	m.loads.Save()
 	defer m.Lock(&m.admin)()
 	for _, g := range m.imported() {
 		unlock := m.Lock(&g.change)
 		g.Close()
 		unlock()
-	}
-}
-
-// keep calls do until ctx ends. It repeats the call when news returns another value, soon after a failure, and
-// otherwise after the pause every.
-func keep[N comparable](ctx context.Context, m *Manager, every time.Duration, news func() N, do func() error) {
-	for pause := retryFirst; ctx.Err() == nil; {
-		seen, wait := news(), every
-		if do() == nil {
-			pause = retryFirst
-		} else {
-			m.Sleep(ctx, min(pause, retryCalm)) // a failure may cause the news that would repeat it
-			wait = pause - retryCalm
-			pause = min(2*pause, retryMost)
-		}
-		m.Within(ctx, wait, func() bool { return news() != seen })
 	}
 }
 

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -16,8 +17,9 @@ func mappedMirrors(decided *recordpb.Group, tables []*tablepb.Table) (mirrors []
 		return nil
 	}
 	for _, t := range tables {
-		v := volumeByID(decided, t.Volume)
-		if v == nil || v.Stopped || !startable(v) || v.Binding != nil || v.Replica != nil || v.Cache != nil || v.Log {
+		v := layout.ByID(decided, t.Volume)
+		if v == nil || v.Stopped || !records.Startable(v) || v.Binding != nil || v.Replica != nil || v.Cache != nil ||
+			v.Log {
 			continue
 		}
 		for _, part := range layout.Parts(v) {

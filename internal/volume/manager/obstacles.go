@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
-	"github.com/holdfast-ha/holdfast/internal/volume/multipath"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -35,9 +35,9 @@ func (g *group) obstacleOf(r *recordpb.Disk) string {
 		return ""
 	case d.obstacle != "":
 		return fmt.Sprintf("disk %s is not used: %s", r.Name, d.obstacle)
-	case d.path == "" || d.openFault == "":
+	case d.path == "" || d.openFault == nil:
 		return ""
-	case mentions(d.openFault, multipath.ErrOlder):
+	case errtag.Of(d.openFault).Has(errtag.OlderCopy):
 		return fmt.Sprintf("disk %s is not used: its paths show only an older copy of it. Bring back a path to the "+
 			"disk; if you have restored it, run holdfast dg deport %s and import the group again",
 			r.Name, g.Config().Name)
@@ -49,7 +49,7 @@ func (g *group) obstacleOf(r *recordpb.Disk) string {
 // unwritableDisks says which disks are here and take no records, and why.
 func (g *group) unwritableDisks(c *recordpb.Group) (list []string) {
 	for _, r := range c.Disks {
-		if !r.Removed && !g.missing(r.Id) && g.Standing(ondisk.IDOf(r.Id)).Err != nil {
+		if !r.Removed && !g.Missing(r.Id) && g.Standing(ondisk.IDOf(r.Id)).Err != nil {
 			list = append(list, g.diskProblem(r))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -25,12 +26,14 @@ func (g *group) noteOutage(format string, args ...any) {
 // checkOutage notes an attached volume of which no complete copy works now.
 func (g *group) checkOutage() {
 	c := g.Config()
-	broken := func(d *recordpb.Disk) bool { return g.missing(d.Id) || g.Standing(ondisk.IDOf(d.Id)).Err != nil }
-	works := func(p *recordpb.Plex) bool { return p.State == plexActive && diskOf(c, p, broken) == nil }
-	for v, part := range partsOf(c) {
+	broken := func(d *recordpb.Disk) bool { return g.Missing(d.Id) || g.Standing(ondisk.IDOf(d.Id)).Err != nil }
+	works := func(p *recordpb.Plex) bool {
+		return p.State == records.PlexActive && records.DiskOf(c, p, broken) == nil
+	}
+	for v, part := range records.PartsOf(c) {
 		switch {
-		case !v.Attached || v.Stopped || !startable(v):
-		case g.unservable[string(v.Id)] != "":
+		case !v.Attached || v.Stopped || !records.Startable(v):
+		case g.unservable[string(v.Id)] != nil:
 			g.noteOutage("volume %s/%s can't be served: %s", c.Name, v.Name, g.unservable[string(v.Id)])
 		case !slices.ContainsFunc(part.Plexes, works):
 			g.noteOutage("volume %s/%s has lost the disks of all complete copies", c.Name, v.Name)

@@ -11,6 +11,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/multipath"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 )
@@ -56,12 +58,12 @@ func (m *Manager) syncPaths(ctx context.Context, thorough bool, retry string) ([
 		id, _ := ondisk.ParseID(d.Id)
 		q.Disks = append(q.Disks, m.withPaths(&iodpb.Disk{Id: id[:]}))
 		for _, g := range m.groups {
-			if r := diskByID(g.Config(), id[:]); r != nil {
+			if r := records.DiskByID(g.Config(), id[:]); r != nil {
 				d.Group, d.Name = g.Config().Name, r.Name
 			}
 		}
 	}
-	answer, err := ask[*iodpb.SetPathsResponse](ctx, m.iod, q)
+	answer, err := calls.Ask[*iodpb.SetPathsResponse](ctx, m.iod, q)
 	for _, s := range answer.GetPaths() {
 		if d, p := findPath(all, s.Device); d.GetId() == ondisk.IDOf(s.Disk).String() {
 			c := s.Counters
@@ -103,13 +105,13 @@ func findPath(all []*v1.MultipathDisk, device string) (*v1.MultipathDisk, *v1.Pa
 // keepRouting keeps iod's paths current, and reports those that fail and return.
 func (m *Manager) keepRouting() {
 	var good map[string]bool
-	keep(m.life, m, surveyEvery, func() uint64 { return m.iod.incarnation }, func() error {
+	calls.Keep(m.life, m.Scheduler, surveyEvery, func() uint64 { return m.iod.incarnation }, func() error {
 		all, err := m.syncPaths(m.life, false, "")
 		if err == nil {
 			good = m.announcePaths(good, all)
 		}
 		if len(all) == 0 { // most machines never have a second path
-			m.Sleep(m.life, lookEvery)
+			m.Sleep(m.life, calls.LookEvery)
 		}
 		return m.warnOnce(err, "the data path does not know the current paths yet")
 	})

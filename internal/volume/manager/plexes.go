@@ -8,18 +8,13 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
-)
-
-const (
-	plexActive    = recordpb.PlexState_PLEX_STATE_ACTIVE
-	plexIOFail    = recordpb.PlexState_PLEX_STATE_IOFAIL
-	plexStale     = recordpb.PlexState_PLEX_STATE_STALE
-	plexOffline   = recordpb.PlexState_PLEX_STATE_OFFLINE
-	plexReturning = recordpb.PlexState_PLEX_STATE_RETURNING
-	plexTemp      = recordpb.PlexState_PLEX_STATE_TEMP
 )
 
 // handleEvent takes an event of iod about a volume of the group. It does not wait.
@@ -39,16 +34,17 @@ func (g *group) handleEvent(volume string, e *iodpb.Event) {
 	case *iodpb.Event_RelayoutReady:
 		g.tendWakeups++
 	case *iodpb.Event_SnapshotsChanged:
-		g.snapshots.wake()
+		g.snapshots.Wake()
 	case *iodpb.Event_Replica:
-		g.replicas.handleEvent(k.Replica)
+		g.replicas.HandleEvent(k.Replica)
 	case *iodpb.Event_DiskFailed:
-		if noSpace(k.DiskFailed.Error) {
+		failure := errtag.In(k.DiskFailed)
+		if calls.NoSpace(failure) {
 			g.noteFull(k.DiskFailed.Disk)
 			return
 		}
-		d := g.suspect(k.DiskFailed.Disk, k.DiskFailed.Error, true)
-		d.usersGotErrors = mediumError(k.DiskFailed.Error) && g.m.Now() >= d.excusedUntil
+		d := g.suspect(k.DiskFailed.Disk, failure, true)
+		d.usersGotErrors = mediumError(failure) && g.m.Now() >= d.excusedUntil
 	default:
 		g.alignWakeups++
 	}
@@ -86,15 +82,15 @@ func (g *group) answerEvents(ctx context.Context, state *iodpb.StateResponse) er
 		return !known[f]
 	}
 	for _, e := range events {
-		v := volumeByID(config, e.Volume)
-		if v == nil || volumeState(state, v.Id) == nil {
+		v := layout.ByID(config, e.Volume)
+		if v == nil || state.Volume(v.Id) == nil {
 			continue
 		}
 		switch k := e.Kind.(type) {
 		case *iodpb.Event_PlexFailed:
 			g.suspectPlex(k.PlexFailed, fresh(k.PlexFailed.Mirror, k.PlexFailed.Plex))
 			failures = append(failures,
-				g.plexFailed(k.PlexFailed, mirrorState(volumeState(state, v.Id), k.PlexFailed.Mirror)))
+				g.plexFailed(k.PlexFailed, state.Volume(v.Id).Mirror(k.PlexFailed.Mirror)))
 		case *iodpb.Event_MapFailed:
 			failures = append(failures, g.mapFailed(k.MapFailed, fresh(k.MapFailed.Mirror, k.MapFailed.Plex)))
 		case *iodpb.Event_PlexReady:
@@ -126,7 +122,7 @@ func (g *group) reply(ctx context.Context, state *iodpb.StateResponse, all []rep
 	if len(all) > 1 {
 		action += fmt.Sprintf(", and %d others", len(all)-1)
 	}
-	err := g.amend(ctx, cause{"iod", action}, state, func(next *recordpb.Group) {
+	err := g.amend(ctx, records.By("iod", action), state, func(next *recordpb.Group) {
 		for _, r := range all {
 			r.apply(next)
 		}
@@ -148,7 +144,7 @@ func (g *group) reply(ctx context.Context, state *iodpb.StateResponse, all []rep
 // plexFailed takes a plex out of service. Whose fault that is comes later: V11. live is its mirror as iod serves it.
 func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 	return reply{k.Mirror, "a plex has failed: " + k.Error, func(next *recordpb.Group) {
-		part, p := findPlex(next, k.Mirror, k.Plex)
+		part, p := records.FindPlex(next, k.Mirror, k.Plex)
 		if p == nil {
 			return
 		}
@@ -156,18 +152,18 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 			// iod never gives up its last whole plex. So it has not got a table that took another one out, and
 			// has acknowledged nothing without that one.
 			for _, x := range live.GetPlexes() {
-				if _, q := findPlex(next, k.Mirror, x.Number); q != nil && q != p && whole(x) {
-					q.State = plexActive
+				if _, q := records.FindPlex(next, k.Mirror, x.Number); q != nil && q != p && whole(x) {
+					q.State = records.PlexActive
 					q.Reason = ""
 				}
 			}
 		}
 		reason := k.Error
 		if name := g.missingDiskOf(next, p); name != "" {
-			reason = g.whyMissing(name)
+			reason = g.WhyMissing(name)
 		}
 		if otherActive(part, p) {
-			detachPlex(p, plexStale, reason)
+			records.DetachPlex(p, records.PlexStale, reason)
 		}
 	}}
 }
@@ -175,15 +171,15 @@ func (g *group) plexFailed(k *iodpb.PlexFailed, live *iodpb.MirrorState) reply {
 // mapFailed: the map of the only complete copy can't be written, and writes wait for it. If a scan finds its disks the
 // copy goes on without. Else writes wait until they are back, and iod tries again by itself.
 func (g *group) mapFailed(k *iodpb.MapFailed, strike bool) reply {
-	_, p := findPlex(g.Config(), k.Mirror, k.Plex)
-	here := p.GetState() == plexActive && !transportError(k.Error)
+	_, p := records.FindPlex(g.Config(), k.Mirror, k.Plex)
+	here := p.GetState() == records.PlexActive && !transportError(errtag.In(k))
 	if p != nil {
-		for _, d := range g.suspectAll(p, k.Error, strike) {
+		for _, d := range g.suspectAll(p, errtag.In(k), strike) {
 			here = here && d.confirmed
 		}
 	}
 	return reply{k.Mirror, "a map can't be written: " + k.Error, func(next *recordpb.Group) {
-		if _, p := findPlex(next, k.Mirror, k.Plex); here {
+		if _, p := records.FindPlex(next, k.Mirror, k.Plex); here {
 			p.MapFailed = true
 			g.nextMapRetry = g.m.Now() + retryMapsEvery
 		}
@@ -193,8 +189,8 @@ func (g *group) mapFailed(k *iodpb.MapFailed, strike bool) reply {
 // plexReady puts a copy into service that has everything now.
 func plexReady(k *iodpb.PlexReady, volume string) reply {
 	return reply{k.Mirror, fmt.Sprintf("plex %d of %s is complete", k.Plex, volume), func(next *recordpb.Group) {
-		if _, p := findPlex(next, k.Mirror, k.Plex); filling(p.GetState()) {
-			p.State = plexActive
+		if _, p := records.FindPlex(next, k.Mirror, k.Plex); records.Filling(p.GetState()) {
+			p.State = records.PlexActive
 			p.Reason = ""
 		}
 	}}
@@ -203,16 +199,17 @@ func plexReady(k *iodpb.PlexReady, volume string) reply {
 // incomplete finds ACTIVE plexes that lack what another one has, as those of a disk that was put back from an old
 // copy. Recorded as RETURNING, they are not served alone: V10.
 func incomplete(config *recordpb.Group, state *iodpb.StateResponse) (list []reply) {
-	for v, part := range partsOf(config) {
-		plexes := mirrorState(volumeState(state, v.Id), part.Id).GetPlexes()
+	for v, part := range records.PartsOf(config) {
+		plexes := state.Volume(v.Id).Mirror(part.Id).GetPlexes()
 		for _, x := range plexes {
 			if x.State != tablepb.PlexState_PLEX_STATE_ACTIVE || whole(x) || !slices.ContainsFunc(plexes, whole) {
 				continue
 			}
 			action := fmt.Sprintf("plex %d of %s/%s lacks data", x.Number, config.Name, v.Name)
 			list = append(list, reply{part.Id, action, func(next *recordpb.Group) {
-				if part, p := findPlex(next, part.Id, x.Number); p.GetState() == plexActive && otherActive(part, p) {
-					p.State = plexReturning
+				if part, p := records.FindPlex(next, part.Id, x.Number); p.GetState() == records.PlexActive &&
+					otherActive(part, p) {
+					p.State = records.PlexReturning
 					p.Reason = "it lacks what another copy has"
 				}
 			}})
@@ -233,9 +230,9 @@ func (g *group) detachUnusable(ctx context.Context, state *iodpb.StateResponse) 
 		return nil
 	}
 	out := func(served bool, bad func(*recordpb.Disk) bool) error {
-		return g.amend(ctx, cause{"vold", "disks are missing"}, state, func(next *recordpb.Group) {
-			for v, part := range partsOf(next) {
-				if (volumeState(state, v.Id) != nil) == served {
+		return g.amend(ctx, records.ByVold("disks are missing"), state, func(next *recordpb.Group) {
+			for v, part := range records.PartsOf(next) {
+				if (state.Volume(v.Id) != nil) == served {
 					g.detachPlexes(next, part, bad)
 				}
 			}
@@ -248,41 +245,42 @@ func (g *group) detachUnusable(ctx context.Context, state *iodpb.StateResponse) 
 
 // detachPlexes detaches the plexes of a part that lie on bad disks, if a complete plex on good disks is present.
 func (g *group) detachPlexes(c *recordpb.Group, part *recordpb.Volume, bad func(*recordpb.Disk) bool) {
-	stays := func(p *recordpb.Plex) bool { return diskOf(c, p, bad) == nil && g.canStandIn(c, p) }
+	stays := func(p *recordpb.Plex) bool { return records.DiskOf(c, p, bad) == nil && g.canStandIn(c, p) }
 	if !slices.ContainsFunc(part.Plexes, stays) {
 		return
 	}
 	for _, p := range part.Plexes {
-		if d := diskOf(c, p, bad); d != nil {
-			detachPlex(p, plexStale, g.diskProblem(d))
+		if d := records.DiskOf(c, p, bad); d != nil {
+			records.DetachPlex(p, records.PlexStale, g.diskProblem(d))
 		}
 	}
 }
 
 // canStandIn reports whether a plex is complete, and iod has its disks.
 func (g *group) canStandIn(c *recordpb.Group, p *recordpb.Plex) bool {
-	return p.State == plexActive && !g.isCut(c, p) && g.unopenedDiskOf(c, p) == "" && g.missingDiskOf(c, p) == ""
+	return p.State == records.PlexActive && !g.isCut(c, p) && g.UnopenedDiskOf(c, p) == "" &&
+		g.missingDiskOf(c, p) == ""
 }
 
 // returnPlexes lets STALE plexes on proven disks return: V10. What they miss is copied.
 func (g *group) returnPlexes(ctx context.Context, proven map[string]bool) (more bool, err error) {
 	defer g.m.Lock(&g.change)()
-	state, err := g.m.iod.state(ctx)
+	state, err := g.m.iod.State(ctx)
 	if err != nil {
 		return false, err
 	}
 	unproven := func(d *recordpb.Disk) bool { return !proven[string(d.Id)] || !g.isHealthy(d) }
 	back := 0
 	waits := waitsForSite(g.Config(), state, unproven)
-	err = g.amend(ctx, cause{"vold", "disks are back"}, state, func(next *recordpb.Group) {
-		for v, part := range partsOf(next) {
-			for _, x := range mirrorState(volumeState(state, v.Id), part.Id).GetPlexes() {
-				if x.State != tablepb.PlexState_PLEX_STATE_DETACHED || back == atOnce {
+	err = g.amend(ctx, records.ByVold("disks are back"), state, func(next *recordpb.Group) {
+		for v, part := range records.PartsOf(next) {
+			for _, x := range state.Volume(v.Id).Mirror(part.Id).GetPlexes() {
+				if x.State != tablepb.PlexState_PLEX_STATE_DETACHED || back == calls.AtOnce {
 					continue
 				}
-				if _, p := findPlex(next, part.Id, x.Number); p.GetState() == plexStale &&
-					diskOf(next, p, unproven) == nil && !waits(p) {
-					returnPlex(p)
+				if _, p := records.FindPlex(next, part.Id, x.Number); p.GetState() == records.PlexStale &&
+					records.DiskOf(next, p, unproven) == nil && !waits(p) {
+					records.ReturnPlex(p)
 					back++
 				}
 			}
@@ -291,37 +289,11 @@ func (g *group) returnPlexes(ctx context.Context, proven map[string]bool) (more 
 	if len(g.rejectedPlexes) > 0 {
 		g.alignWakeups++
 	}
-	return back == atOnce && err == nil, err
+	return back == calls.AtOnce && err == nil, err
 }
-
-// filling are the states of plexes that are being copied to.
-func filling(s recordpb.PlexState) bool { return s == plexReturning || s == plexTemp }
-
-// inUse are the states of plexes that take writes.
-func inUse(s recordpb.PlexState) bool { return s == plexActive || filling(s) }
-
-// isComplete reports whether the records count on all data of a plex.
-func isComplete(p *recordpb.Plex) bool { return p.State == plexActive && !p.Cut }
 
 func otherActive(part *recordpb.Volume, p *recordpb.Plex) bool {
-	return slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool { return q != p && q.State == plexActive })
-}
-
-// detachPlex takes a plex out of service that was in service, or was returning.
-func detachPlex(p *recordpb.Plex, state recordpb.PlexState, reason string) {
-	if inUse(p.State) {
-		p.State = state
-		p.Reason = reason
-	}
-}
-
-// returnPlex lets a plex return: what it misses is copied, or all of it where that is not known.
-func returnPlex(p *recordpb.Plex) {
-	p.State = plexReturning
-	p.Reason = ""
-	p.MapFailed = false
-	if p.BeginAgain {
-		p.State = plexTemp
-		p.BeginAgain = false
-	}
+	return slices.ContainsFunc(part.Plexes, func(q *recordpb.Plex) bool {
+		return q != p && q.State == records.PlexActive
+	})
 }

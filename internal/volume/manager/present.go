@@ -1,8 +1,6 @@
 package manager
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -14,9 +12,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
-	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
-	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
 // lentAddress is the address of what iod serves to nodes of the cluster.
@@ -29,20 +27,20 @@ const presentAtOnce = 64
 // present what iod serves: each volume on an NBD socket for root, those that are attached as block devices, and those
 // that other machines reach on their listeners. The caller has g.change.
 func (g *group) present(ctx context.Context) error {
-	state, err := g.m.iod.state(ctx)
+	state, err := g.m.iod.State(ctx)
 	if err != nil {
 		return err
 	}
 	var faults []error
 	unpresented := map[string]string{}
 	fiber.Each(g.m.Scheduler, g.Config().Volumes, presentAtOnce, func(v *recordpb.Volume) {
-		if volumeState(state, v.Id) == nil || g.life.Err() != nil {
+		if state.Volume(v.Id) == nil || g.life.Err() != nil {
 			return
 		}
-		if g.snapshots.awaitsReplay(v) {
+		if g.snapshots.AwaitsReplay(v) {
 			return
 		}
-		if checkUsable(g.Config(), v) != nil || replacesContent(v, volumeState(state, v.Id).Table) {
+		if records.CheckUsable(g.Config(), v) != nil || records.ReplacesContent(v, state.Volume(v.Id).Table) {
 			return // V15
 		}
 		if err := g.presentOne(ctx, v, state); err != nil {
@@ -51,7 +49,7 @@ func (g *group) present(ctx context.Context) error {
 		}
 	})
 	g.unpresented = unpresented
-	_ = g.replicas.protectHere(ctx) // keepDevices repeats what fails
+	_ = g.replicas.ProtectHere(ctx) // keepDevices repeats what fails
 	return errors.Join(faults...)
 }
 
@@ -66,7 +64,7 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 	if !has(socket) {
 		faults = append(faults, m.iod.exportSocket(ctx, v.Id, socket, false))
 	}
-	for _, e := range volumeState(state, v.Id).Exports {
+	for _, e := range state.Volume(v.Id).Exports {
 		if strings.HasPrefix(e.Address, m.RunDir) && e.Address != socket && e.Address != m.linkOf(g.Config(), v) {
 			_ = m.iod.unexport(ctx, v.Id, e, false) // a socket by a former name stays while it has clients
 		}
@@ -75,7 +73,7 @@ func (g *group) presentOne(ctx context.Context, v *recordpb.Volume, state *iodpb
 		if g.alignedWith != m.iod.incarnation && (g.alignedWith != 0 || g.inherited) {
 			g.noteOutage("the block device of volume %s/%s has ended with the data path", g.Config().Name, v.Name)
 		}
-		_, err := m.iod.exportDevice(ctx, v.Id, m.deviceOf(g.Config(), v), v.ReadOnly || v.AttachedReadOnly)
+		_, err := m.iod.ExportDevice(ctx, v.Id, m.deviceOf(g.Config(), v), v.ReadOnly || v.AttachedReadOnly)
 		faults = append(faults, err)
 	}
 	for _, l := range v.Listeners {
@@ -94,7 +92,7 @@ func (g *group) lacksDevice(state *iodpb.StateResponse) bool {
 
 // devicePending reports whether iod serves a volume that should have a block device, and has none.
 func (g *group) devicePending(v *recordpb.Volume, state *iodpb.StateResponse) bool {
-	return v.Attached && volumeState(state, v.Id) != nil && checkUsable(g.Config(), v) == nil &&
+	return v.Attached && state.Volume(v.Id) != nil && records.CheckUsable(g.Config(), v) == nil &&
 		exportAt(state, v.Id, g.m.linkOf(g.Config(), v)) == nil
 }
 
@@ -126,7 +124,7 @@ func (g *group) lend(ctx context.Context, v *recordpb.Volume) error {
 			l.Writers = append(l.Writers, u.Node)
 		}
 	}
-	return tell(ctx, g.m.iod, &iodpb.ExportRequest{Volume: v.Id, How: &iodpb.ExportRequest_Lending{Lending: l}})
+	return calls.Tell(ctx, g.m.iod, &iodpb.ExportRequest{Volume: v.Id, How: &iodpb.ExportRequest_Lending{Lending: l}})
 }
 
 func (g *group) listen(ctx context.Context, v *recordpb.Volume, l *recordpb.Listener) (*iodpb.ExportState, error) {
@@ -136,24 +134,24 @@ func (g *group) listen(ctx context.Context, v *recordpb.Volume, l *recordpb.List
 	return g.m.iod.export(ctx, &iodpb.ExportRequest{Volume: v.Id, ReadOnly: v.ReadOnly || l.ReadOnly, How: how})
 }
 
-// withdraw a way to a volume, if there is one at the address.
-func (g *group) withdraw(ctx context.Context, v *recordpb.Volume, address string, force bool) error {
-	state, err := g.m.iod.state(ctx)
+// Withdraw a way to a volume, if there is one at the address.
+func (g *group) Withdraw(ctx context.Context, v *recordpb.Volume, address string, force bool) error {
+	state, err := g.m.iod.State(ctx)
 	if err != nil {
 		return err
 	}
 	return g.m.iod.unexport(ctx, v.Id, exportAt(state, v.Id, address), force)
 }
 
-// openUses describes who has some volumes open.
-func (g *group) openUses(ctx context.Context, volumes []*recordpb.Volume) (list []string) {
+// OpenUses describes who has some volumes open.
+func (g *group) OpenUses(ctx context.Context, volumes []*recordpb.Volume) (list []string) {
 	if len(volumes) == 0 {
 		return nil
 	}
-	state := g.m.observe(ctx, g).state
+	state := observe(ctx, g.m, g).state
 	var infos []*v1.VolumeInfo
 	for _, v := range volumes {
-		infos = append(infos, describe(g.Config(), v, volumeState(state, v.Id)))
+		infos = append(infos, describe(g.Config(), v, state.Volume(v.Id)))
 	}
 	g.m.Machine.CountUsers(infos)
 	for _, v := range infos {
@@ -169,40 +167,22 @@ func (g *group) openUses(ctx context.Context, volumes []*recordpb.Volume) (list 
 	return list
 }
 
-// evict ends all ways to a volume, and with them what the kernel has cached of it: V15. The caller has g.change.
-func (g *group) evict(ctx context.Context, id []byte, force bool) error {
-	state, err := g.m.iod.state(ctx)
+// Evict ends all ways to a volume, and with them what the kernel has cached of it: V15. The caller has g.change.
+func (g *group) Evict(ctx context.Context, id []byte, force bool) error {
+	state, err := g.m.iod.State(ctx)
 	if err != nil {
 		return err
 	}
-	if containsID(state.Left, id) && volumeState(state, id) == nil {
+	if records.ContainsID(state.Left, id) && state.Volume(id) == nil {
 		if !force {
 			return refused("a block device of the volume waits for its disks: --force ends it")
 		}
 		return g.m.iod.remove(ctx, [][]byte{id}, true)
 	}
-	for _, e := range volumeState(state, id).GetExports() {
+	for _, e := range state.Volume(id).GetExports() {
 		if err := g.m.iod.unexport(ctx, id, e, force || e.Address == lentAddress); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// replacesContent says whether the records give a volume other content than the table in force does.
-func replacesContent(v *recordpb.Volume, live *tablepb.Table) bool {
-	if view := live.GetRoot().GetView(); view != nil && view.Moment != v.Snapshot.GetMoment() {
-		return true
-	}
-	f := v.Tracking.GetFill()
-	return live != nil && f.GetFrom() != nil && !bytes.Equal(f.From.Volume, v.Id) &&
-		f.Id != cmp.Or(live.Snapshots.GetFill(), live.Snapshots.GetRewrite()).GetId()
-}
-
-// checkUsable refuses a volume that users must not have.
-func checkUsable(c *recordpb.Group, v *recordpb.Volume) error {
-	if why := layout.Withheld(c, v); why != "" {
-		return refused("volume %s can't be used: %s", v.Name, why)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -48,15 +49,15 @@ func (s groupService) Reclaim(ctx context.Context, q *v1.ReclaimSpaceRequest) (*
 	return g.reclaim(ctx, all)
 }
 
-// reclaimDeleted gives the space of a volume back to what is below its disks, if it is deleted for good.
-func (g *group) reclaimDeleted(ctx context.Context, v *recordpb.Volume) {
-	if volumeByID(g.Config(), v.Id) == nil && deletedByID(g.Config().Deleted, v.Id) == nil {
-		g.reclaimFreed(ctx, v)
+// ReclaimDeleted gives the space of a volume back to what is below its disks, if it is deleted for good.
+func (g *group) ReclaimDeleted(ctx context.Context, v *recordpb.Volume) {
+	if layout.ByID(g.Config(), v.Id) == nil && deletedByID(g.Config().Deleted, v.Id) == nil {
+		g.ReclaimFreed(ctx, v)
 	}
 }
 
-// reclaimFreed gives back what an earlier record of a volume names, and the group does not use any more.
-func (g *group) reclaimFreed(ctx context.Context, v *recordpb.Volume) {
+// ReclaimFreed gives back what an earlier record of a volume names, and the group does not use any more.
+func (g *group) ReclaimFreed(ctx context.Context, v *recordpb.Volume) {
 	done := false
 	g.m.Go(func() {
 		g.reclaimOrWarn(v.Name, layout.Used(v))
@@ -77,7 +78,7 @@ func (g *group) reclaim(ctx context.Context, places []*recordpb.Subdisk) (*v1.Re
 	r := &v1.ReclaimSpaceResponse{}
 	config := g.Config()
 	for _, s := range layout.Unused(config, places...) {
-		name := diskByID(config, s.Disk).Name
+		name := records.DiskByID(config, s.Disk).Name
 		end := s.Offset + s.Length
 		for at := s.Offset; at < end && !slices.Contains(r.Skipped, name); at += discardAtOnce {
 			piece := &recordpb.Subdisk{Disk: s.Disk, Offset: at, Length: min(discardAtOnce, end-at)}
@@ -109,10 +110,10 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 		return 0, errInTransfer(config)
 	case len(places) == 0:
 		return 0, nil
-	case !g.isHealthy(diskByID(config, piece.Disk)):
+	case !g.isHealthy(records.DiskByID(config, piece.Disk)):
 		return 0, errUnsound
 	}
-	g.zeroed = layout.Except(g.zeroed, places) // not every disk returns zeroes after a discard
+	g.zeroes.Discarded(places)
 	table := layout.Places(config, id, ".discard", places)
 	socket := filepath.Join(g.m.RunDir, "nbd", ondisk.ID(id).String())
 	err := iod.load(ctx, nil, table)
@@ -136,7 +137,7 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 // endDiscard that has failed, or whose vold has died. Until its disk has answered, no volume may get free space.
 func (g *group) endDiscard(ctx context.Context, state *iodpb.StateResponse) error {
 	iod, id := g.m.iod, g.scratchVolume()
-	left := volumeState(state, id)
+	left := state.Volume(id)
 	if left == nil {
 		return nil
 	}
@@ -145,8 +146,8 @@ func (g *group) endDiscard(ctx context.Context, state *iodpb.StateResponse) erro
 			return err
 		}
 	}
-	state, err := iod.state(ctx)
-	if err != nil || volumeState(state, id).GetCounters().GetInFlight() > 0 {
+	state, err := iod.State(ctx)
+	if err != nil || state.Volume(id).GetCounters().GetInFlight() > 0 {
 		return cmp.Or(err, errDiscarding)
 	}
 	if err := iod.remove(ctx, [][]byte{id}, true); KindOf(err) != Lost {

@@ -11,6 +11,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/scrub"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -39,10 +42,10 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 		if err != nil || q.DryRun {
 			return v, err
 		}
-		if err := g.yieldScrub(ctx, next, v); err != nil {
+		if err := g.scrubs.Yield(ctx, next, v); err != nil {
 			return nil, err
 		}
-		return v, g.blankPlaces(ctx, next, v.Name, layout.Slack(v.Relayout.To))
+		return v, g.zeroes.Now(ctx, next, v.Name, layout.Slack(v.Relayout.To))
 	}
 	if q.DryRun {
 		if v, err = plan(g.Config(), proto.CloneOf(v)); err != nil {
@@ -55,7 +58,7 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 	if q.Reverse {
 		action += " --reverse"
 	}
-	defer s.Lock(&g.scrubbing)()
+	defer g.scrubs.Hold()()
 	info, err := volumeService(s).change(ctx, q.Volume, action, false, plan)
 	g.tendWakeups++
 	return &v1.RelayoutResponse{Volume: info}, err
@@ -64,16 +67,16 @@ func (s moveService) Relayout(ctx context.Context, q *v1.RelayoutRequest) (*v1.R
 func (g *group) planRelayout(
 	c *recordpb.Group, v *recordpb.Volume, rules *v1.VolumeRules, step int64,
 ) (*recordpb.Volume, error) {
-	if err := needLevel(c, 2, "relayout"); err != nil {
+	if err := records.NeedLevel(c, 2, "relayout"); err != nil {
 		return nil, err
 	}
 	switch name := c.Name + "/" + v.Name; {
 	case !g.runs(v):
 		return nil, refused("volume %s is not served: holdfast volume start %s", v.Name, name)
-	case scrubOf(c, v.Name) != nil && !scrubOf(c, v.Name).Scheduled:
+	case scrub.TaskOf(c, v.Name) != nil && !scrub.TaskOf(c, v.Name).Scheduled:
 		return nil, refused("volume %s is being scrubbed: wait, or holdfast task abort scrub:%s", v.Name, name)
 	}
-	v, err := layout.Relayout(g.allocatable(c, nil), v, rulesOf(rules), step, g.m.newID)
+	v, err := layout.Relayout(g.Allocatable(c, nil), v, records.RulesOf(rules), step, g.m.newID)
 	if err != nil {
 		return nil, err
 	}
@@ -105,10 +108,10 @@ func (g *group) tendRelayouts(ctx context.Context) error {
 
 func (g *group) advance(ctx context.Context, volume []byte) error {
 	defer g.m.Lock(&g.change)()
-	state, err := g.m.iod.state(ctx)
+	state, err := g.m.iod.State(ctx)
 	c := g.Config()
-	v := volumeByID(c, volume)
-	live := volumeState(state, volume)
+	v := layout.ByID(c, volume)
+	live := state.Volume(volume)
 	if err != nil || v.GetRelayout() == nil {
 		return err
 	}
@@ -118,22 +121,22 @@ func (g *group) advance(ctx context.Context, volume []byte) error {
 	if !ready && (!last || live != nil) { // the last step copies nothing, and so needs no data path
 		return err
 	}
-	if layout.Weakens(v) || last && volumeByID(c, v.Tracking.GetLog()).GetRelayout() != nil {
+	if layout.Weakens(v) || last && layout.ByID(c, v.Tracking.GetLog()).GetRelayout() != nil {
 		return nil
 	}
-	why := cause{"vold", progress}
+	why := records.ByVold(records.Progress)
 	if last {
-		why.action = "relayout of " + v.Name + " has ended"
+		why.Action = "relayout of " + v.Name + " has ended"
 		g.alignWakeups++ // the volume may have waited for disks that it needs no more
 		g.tendWakeups++  // and another one for this, its log
 	}
 	return g.amend(ctx, why, state, func(next *recordpb.Group) {
-		v := volumeByID(next, volume)
+		v := layout.ByID(next, volume)
 		layout.Advance(v)
 		if v.Relayout.GetBorder() == v.Length && g.staleTables == nil {
-			plan := layout.RelayoutLog(g.allocatable(next, nil), v, g.m.newID)
+			plan := layout.RelayoutLog(g.Allocatable(next, nil), v, g.m.newID)
 			if plan != nil {
-				volumeByID(next, v.Tracking.Log).Relayout = plan
+				layout.ByID(next, v.Tracking.Log).Relayout = plan
 			}
 		}
 	})
@@ -162,7 +165,7 @@ func relayoutInfo(v *recordpb.Volume) *v1.RelayoutInfo {
 	return &v1.RelayoutInfo{From: rules(v.Rules), To: rules(r.To.Rules), Moved: r.Border, Reverse: r.Reverse}
 }
 
-func (j *verdict) judgeRelayout(v *recordpb.Volume, live *iodpb.VolumeState) {
+func judgeRelayout(j *core.Verdict, v *recordpb.Volume, live *iodpb.VolumeState) {
 	r := v.Relayout
 	if r == nil {
 		return
@@ -171,14 +174,14 @@ func (j *verdict) judgeRelayout(v *recordpb.Volume, live *iodpb.VolumeState) {
 	if r.Reverse {
 		way = "back to " + layout.Describe(v.Rules)
 	}
-	j.syncing = true
-	j.say("relayout %s: %d %% done", way, 100*relaid(v, live)/v.Length)
+	j.Syncing = true
+	j.Say("relayout %s: %d %% done", way, 100*relaid(v, live)/v.Length)
 	if layout.Weakens(v) {
-		j.say("the relayout waits until the new layout has its copies again; --reverse goes back")
+		j.Say("the relayout waits until the new layout has its copies again; --reverse goes back")
 	}
 	if why := live.GetRelayout().GetError(); why != "" {
-		j.degraded = true
-		j.say("the relayout repeats a step that has failed: %s. Repair the disk, overwrite damaged blocks, or go "+
+		j.Degraded = true
+		j.Say("the relayout repeats a step that has failed: %s. Repair the disk, overwrite damaged blocks, or go "+
 			"back with --reverse", why)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -23,7 +24,7 @@ func (a absences) look(now time.Duration, g *recordpb.Group) (due func(part *rec
 	for _, v := range g.Volumes {
 		for _, part := range layout.Parts(v) {
 			for _, p := range part.Plexes {
-				if inUse(p.State) {
+				if records.InUse(p.State) {
 					continue
 				}
 				k := layout.KeyOf(part, p)
@@ -41,7 +42,7 @@ func (a absences) look(now time.Duration, g *recordpb.Group) (due func(part *rec
 	}
 	return func(part *recordpb.Volume, p *recordpb.Plex) bool {
 		since := a[layout.KeyOf(part, p)]
-		return since != 0 && (p.State == plexIOFail || now-since >= spareAfter)
+		return since != 0 && (p.State == records.PlexIOFail || now-since >= spareAfter)
 	}
 }
 
@@ -50,7 +51,7 @@ func (g *group) finishMoves(ctx context.Context) error {
 	if !layout.Moving(g.Config()) {
 		return nil
 	}
-	return g.edit(ctx, cause{"vold", "data has moved"}, false, func(next *recordpb.Group) error {
+	return g.Edit(ctx, records.ByVold("data has moved"), false, func(next *recordpb.Group) error {
 		layout.Settle(next)
 		return nil
 	})
@@ -66,13 +67,13 @@ func (g *group) useSpares(ctx context.Context) error {
 	if len(g.absences) == 0 {
 		return nil
 	}
-	_, moved, unfit := layout.Relieve(g.Config(), func(disk []byte) bool { return !g.missing(disk) }, due)
+	_, moved, unfit := layout.Relieve(g.Config(), func(disk []byte) bool { return !g.Missing(disk) }, due)
 	g.noSpare = unfit
 	if len(moved) == 0 {
 		return nil
 	}
 	action := "spares take over " + strings.Join(moved, ", ")
-	err := g.edit(ctx, cause{"vold", action}, false, func(next *recordpb.Group) error {
+	err := g.Edit(ctx, records.ByVold(action), false, func(next *recordpb.Group) error {
 		var changed *recordpb.Group
 		changed, moved, _ = layout.Relieve(next, g.isOpen, due)
 		return adoptLayout(next)(changed, nil)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -23,7 +24,7 @@ func TestAbsences(t *testing.T) {
 			t.Errorf("after %v: %v", now, due(v, p))
 		}
 	}
-	const stale, failed, active = plexStale, plexIOFail, plexActive
+	const stale, failed, active = records.PlexStale, records.PlexIOFail, records.PlexActive
 	at(time.Second, stale, false)
 	at(spareAfter, stale, false)
 	at(spareAfter+time.Second, stale, true)

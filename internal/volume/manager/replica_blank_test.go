@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 )
 
 // slowSites are paired, and their free space has old contents. East has a volume db that is too long to zero at once.
@@ -141,7 +142,7 @@ func TestRepairedVolumeShowsNoLeftovers(t *testing.T) {
 			s.plug("/d9")
 			s.reboot()
 			s.do(&v1.ReplaceDiskRequest{Group: "data", Disk: "data01", Path: "/d9", Force: true})
-			if !startable(layout.Find(s.config(), "db")) {
+			if !records.Startable(layout.Find(s.config(), "db")) {
 				s.do(repair())
 			}
 		},

@@ -9,6 +9,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
 )
 
 func TestCopyThatDiffersLendsNoBlock(t *testing.T) {
@@ -64,7 +66,7 @@ func TestHalfRestoredBranchIsTorn(t *testing.T) {
 	east.reboot()
 	west.do(&v1.TakeoverReplicaRequest{Force: true})
 	west.cut = false
-	east.says("they are in snapshots")
+	east.says("a snapshot keeps")
 	kept := east.show().Branch.GetSnapshots()
 	if state, content := east.statesOfSnapshots()[kept[0]], east.content(kept[0]); state != "torn" {
 		t.Errorf("UNSAFE: the branch has %s, and is %s", content, state)
@@ -83,7 +85,7 @@ func TestBrokenBranchIsCalledLost(t *testing.T) {
 	west.put("db", 7, 1, 'y')
 	east.cut = false
 	west.settles()
-	east.says("they are in snapshots")
+	east.says("a snapshot keeps")
 	for at := range int64(8) {
 		west.put("db", at, 1, 'z')
 		west.settles()
@@ -92,7 +94,7 @@ func TestBrokenBranchIsCalledLost(t *testing.T) {
 	if info := east.show(); info.Branch != nil || info.State == "ok" {
 		t.Errorf("UNSAFE: it says %v", info)
 	}
-	east.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: volumeNames(layout.Snapshots(east.config()))})
+	east.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: records.VolumeNames(layout.Snapshots(east.config()))})
 	if info := east.show(); info.State != "ok" {
 		t.Errorf("without the snapshot it says %v", info)
 	}
@@ -288,7 +290,7 @@ func TestRepairKeepsWritesThatATakeoverPassedOver(t *testing.T) {
 	c.runFor(10*time.Second, nil)
 	west.repairs(&v1.RepairReplicaRequest{})
 	c.eventually("west is usable", func() bool { return west.show().Usable })
-	kept := volumeNames(layout.Snapshots(west.config()))
+	kept := records.VolumeNames(layout.Snapshots(west.config()))
 	if len(kept) != 1 {
 		t.Fatalf("UNSAFE: the snapshots are %v", kept)
 	}
@@ -335,12 +337,12 @@ func TestPrimaryWasAddedMeanwhile(t *testing.T) {
 	c.eventually("north is usable", func() bool { return north.show().Usable })
 	north.do(&v1.MigrateReplicaRequest{})
 	c.eventually("west has heard of north", func() bool { return west.state().Primary == "north" })
-	if west.replica().unknownPrimary(west.state()) != "" && west.show().State == "ok" {
+	if layout.MemberNamed(west.replica().Config(), "north") == nil && west.show().State == "ok" {
 		t.Error("west gets nothing, and says ok")
 	}
 	west.refuses(&v1.TakeoverReplicaRequest{}, "the Primary north is still connected")
 	north.put("db", 3, 1, 'd')
-	c.eventually("west knows north", func() bool { return linkTo(west.state(), "north").GetConnected() })
+	c.eventually("west knows north", func() bool { return replication.LinkTo(west.state(), "north").GetConnected() })
 	north.do(&v1.ResumeReplicaRequest{Site: "west"})
 	north.settles()
 	west.has("db", "aacdb...")

@@ -13,6 +13,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
 // TestReplicasInChaos: people give any commands at any of three sites, while links are cut and power fails in the
@@ -44,7 +47,7 @@ func TestReplicasInChaos(t *testing.T) {
 // primary of the highest term; nil: there is none.
 func (c *country) primary() (best *rigSite) {
 	for _, s := range c.sites {
-		if len(s.replicas()) > 0 && s.state().GetRole() == rolePrimary &&
+		if len(s.replicas()) > 0 && s.state().GetRole() == replicapb.Role_ROLE_PRIMARY &&
 			(best == nil || s.state().Term > best.state().Term) {
 			best = s
 		}
@@ -99,7 +102,7 @@ func (c *country) recovers() {
 		}
 		s.writes = -1
 	}
-	c.runFor(2*inquireEvery, nil)
+	c.runFor(2*replication.InquireEvery, nil)
 	p := c.primary()
 	if p == nil {
 		c.t.Fatal("no site is Primary")
@@ -111,23 +114,23 @@ func (c *country) recovers() {
 	p.do(&v1.ResumeReplicaRequest{})
 	p.settlesWithAdvice()
 	members := slices.DeleteFunc(slices.Clone(c.sites), func(s *rigSite) bool {
-		return layout.MemberNamed(p.replica().config(), s.name) == nil
+		return layout.MemberNamed(p.replica().Config(), s.name) == nil
 	})
 	for _, s := range members {
-		for _, v := range p.replica().config().Volumes { // it may have grown in a branch that was lost
+		for _, v := range p.replica().Config().Volumes { // it may have grown in a branch that was lost
 			if got, want := s.content(v.Name), p.content(v.Name); !strings.HasPrefix(got, want) {
 				c.t.Errorf("UNSAFE: %s has %q in %s, and the Primary %q", s.name, got, v.Name, want)
 			}
 		}
 		if s != p { // as the Primary it gives the others its lengths
 			p.do(&v1.MigrateReplicaRequest{Site: s.name})
-			c.runFor(2*lookEvery, nil)
+			c.runFor(2*calls.LookEvery, nil)
 			p = s
 			p.settlesWithAdvice()
 		}
 	}
 	for _, s := range members {
-		for _, v := range p.replica().config().Volumes {
+		for _, v := range p.replica().Config().Volumes {
 			s.has(v.Name, p.content(v.Name))
 		}
 		c.eventually(s.name+" keeps no snapshot for itself", func() bool {

@@ -8,6 +8,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
 )
 
 // overflow the log of a replica made by apart, with writes to all of db but its first MiB.
@@ -25,7 +27,9 @@ func (s *rigSite) health(volume string) v1.VolumeState {
 func (s *rigSite) beginsPass() {
 	s.disks[dataDisk].Latency = 50 * time.Millisecond
 	s.cut = false
-	s.c.eventually("the pass is under way", func() bool { return linkTo(s.state(), "east").GetPassDone() >= mib })
+	s.c.eventually("the pass is under way", func() bool {
+		return replication.LinkTo(s.state(), "east").GetPassDone() >= mib
+	})
 	s.cut = true
 	s.disks[dataDisk].Latency = time.Millisecond
 }
@@ -134,12 +138,12 @@ func TestReplacedVolumeIsNotKeptInASnapshot(t *testing.T) {
 	c.runFor(5*time.Second, nil)
 	west.do(&v1.TakeoverReplicaRequest{})
 	west.settles()
-	kept := volumeNames(layout.Snapshots(east.config()))
+	kept := records.VolumeNames(layout.Snapshots(east.config()))
 	if len(kept) != 1 || !strings.HasPrefix(kept[0], "wal.before-repair") {
 		t.Fatalf("it keeps %v, and only wal had anything", kept)
 	}
 	east.has(kept[0], "w")
-	c.eventually("db counts as filled", func() bool { return len(east.replica().record().Renewal.Emptied) == 0 })
+	c.eventually("db counts as filled", func() bool { return len(east.replica().Record().Renewal.Emptied) == 0 })
 }
 
 func TestRepairPlansNoHandOverToAnUnfitSite(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
 func TestMain(m *testing.M) {
@@ -278,7 +279,7 @@ func TestSecondaryWhoseDiskRefusesWritesGetsNoRole(t *testing.T) {
 	west.media["/d1"].readOnly = true
 	east.refuses(&v1.MigrateReplicaRequest{}, "takes no writes", "holdfast dg replace-disk data ")
 	c.runFor(time.Minute, func() bool { // although scans find the disk again and again
-		if west.state().Fitness.Verdict == verdictFit {
+		if west.state().Fitness.Verdict == replicapb.Fitness_VERDICT_FIT {
 			t.Fatal("west is called usable")
 		}
 		return false

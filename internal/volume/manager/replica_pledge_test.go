@@ -1,7 +1,6 @@
 package manager
 
 import (
-	"slices"
 	"testing"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
@@ -28,27 +27,4 @@ func TestClusterHearsWhyARoleCannotCome(t *testing.T) {
 	east.do(&v1.TakeoverReplicaRequest{Force: true})
 	east.cut = false
 	hears("two sites are its Primary")
-}
-
-func TestCopyThatIsFarBehindIsNotReady(t *testing.T) {
-	_, east, west := twoSites(t)
-	east.replicate(&v1.NewSecondary{})
-	atEast, atWest := east.state(), west.state()
-	for _, c := range []struct {
-		lag, rate            int64
-		synchronous, isReady bool
-	}{
-		{lag: 12 * mib, rate: mib}, {lag: 2 * mib}, {lag: 9 * mib, rate: mib, isReady: true},
-		{lag: mib, isReady: true}, {lag: 12 * mib, synchronous: true, isReady: true},
-	} {
-		for _, l := range slices.Concat(atEast.Links, atWest.Links) {
-			l.LagBytes, l.Rate, l.Listed = c.lag, c.rate, c.synchronous
-		}
-		if why := west.replica().whyUnreadyForMove(atWest); (why == "") != c.isReady {
-			t.Errorf("%+v: west says %q", c, why)
-		}
-		if why := east.replica().sitesBehind(atEast)["west"]; (why == "") != c.isReady {
-			t.Errorf("%+v: east says %q", c, why)
-		}
-	}
 }

@@ -11,6 +11,7 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/volsim"
@@ -72,13 +73,14 @@ func (s *rigSite) repairs(q *v1.RepairReplicaRequest) *v1.RepairReplicaResponse 
 
 func (s *rigSite) noticesFailure() {
 	s.t.Helper()
-	s.c.eventually("the failure is known", func() bool { return len(s.replica().failedParts(s.iodState())) > 0 })
+	s.c.eventually("the failure is known", func() bool { return len(s.replica().FailedParts(s.iodState())) > 0 })
 }
 
 func TestSecondarysLogLiesOnChosenDisks(t *testing.T) {
 	_, _, west := apart(t, nil)
 	c := west.config()
-	if log, db := disksUnder(c, west.replica().log()), disksUnder(c, layout.Find(c, "db")); fmt.Sprint(log, db) !=
+	if log, db := records.DisksUnder(c, west.replica().Log()),
+		records.DisksUnder(c, layout.Find(c, "db")); fmt.Sprint(log, db) !=
 		"[data03] [data02]" {
 		t.Errorf("the log lies on %v, and the volume on %v", log, db)
 	}

@@ -12,6 +12,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 )
 
 // reshape has people add, remove, delete and grow volumes at a site, whoever is cut off, or fill its disk group.
@@ -68,7 +69,7 @@ func (s *rigSite) heedAdvice(choice *rand.Rand) {
 		q = &v1.SetVolumeRequest{Volume: rename[1], NewName: &rename[2]}
 	case strings.Contains(advice, "holdfast replica resync data/db --no-snapshots") && choice.IntN(2) == 0:
 		q = &v1.ResyncReplicaRequest{Force: true}
-	case strings.Contains(advice, "holdfast dg add-disk data") && s.replica().work().obstacle != "":
+	case strings.Contains(advice, "holdfast dg add-disk data") && s.replica().Obstacle() != "":
 		path := fmt.Sprint("/new", len(s.disks))
 		s.plug(path)
 		q = &v1.AddDiskRequest{Group: "data", Disks: []string{path}}
@@ -77,7 +78,7 @@ func (s *rigSite) heedAdvice(choice *rand.Rand) {
 	}
 	s.t.Logf("%8.3f %s heeds its advice: %T %[3]v", s.c.now.Seconds(), s.name, q)
 	s.do(q)
-	s.c.runFor(2*lookEvery, nil)
+	s.c.runFor(2*calls.LookEvery, nil)
 }
 
 // settlesWithAdvice: people do what they are told until all Secondaries of this Primary have applied all.

@@ -14,6 +14,8 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -47,9 +49,9 @@ func (s *rigSite) replicate(to ...*v1.NewSecondary) {
 	s.settles()
 }
 
-func (s *rigSite) replicas() []replica     { return s.m.lookup("data").allReplicas() }
-func (s *rigSite) replica() replica        { return s.replicas()[0] }
-func (s *rigSite) state() *replicapb.State { return s.replica().stateIn(s.iodState()) }
+func (s *rigSite) replicas() []replication.Replica { return s.m.lookup("data").replicas.AllReplicas() }
+func (s *rigSite) replica() replication.Replica    { return s.replicas()[0] }
+func (s *rigSite) state() *replicapb.State         { return s.replica().StateIn(s.iodState()) }
 
 func (s *rigSite) show() *v1.ReplicaInfo {
 	s.t.Helper()
@@ -244,7 +246,7 @@ func TestBeginFromCopies(t *testing.T) {
 		east.put("db", 3, 1, site[0])
 		var v *v1.ReplicaVerification
 		c.eventually("the verification ends", func() bool {
-			v = east.replica().verificationInfo(site)
+			v = east.replica().VerificationInfo(site)
 			return v.State != "running"
 		})
 		var at []int64
@@ -459,7 +461,7 @@ func TestKeptStateIsGivenUp(t *testing.T) {
 	west.cut = false
 	c.runFor(time.Minute, func() bool { return !west.state().Usable })
 	west.cut = true
-	kept := volumeNames(layout.Snapshots(west.config()))
+	kept := records.VolumeNames(layout.Snapshots(west.config()))
 	west.refuses(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: kept[:1], Force: true}, kept[1])
 	west.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: kept, Force: true})
 	west.says("without a usable copy")
@@ -480,7 +482,7 @@ func TestTakeoverDuringResynchronisation(t *testing.T) {
 	west.cut = true
 	east.put("db", 0, 48, 'b')
 	west.cut = false
-	c.runFor(time.Minute, func() bool { return linkTo(west.state(), "east").GetPassCopied() >= 36*mib })
+	c.runFor(time.Minute, func() bool { return replication.LinkTo(west.state(), "east").GetPassCopied() >= 36*mib })
 	west.cut = true
 	kept := west.marked(layout.ForResync)
 	west.refuses(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: []string{kept}}, "last usable state")
@@ -551,7 +553,7 @@ func TestMessagesAndSnapshots(t *testing.T) {
 	west.refuses(&v1.RestoreSnapshotsRequest{Group: "data", Snapshots: []string{"db.all"}}, "not its Primary")
 
 	// A Secondary without room for a message's snapshots goes on.
-	west.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: volumeNames(layout.Snapshots(west.config()))})
+	west.do(&v1.DeleteSnapshotsRequest{Group: "data", Snapshots: records.VolumeNames(layout.Snapshots(west.config()))})
 	west.comesTo("db db.srl")
 	west.create("rest", 0)
 	east.do(send)
@@ -569,7 +571,7 @@ func TestReplicatedVolumesAreGuarded(t *testing.T) {
 	east.pair(west)
 	east.do(&v1.CreateVolumeRequest{Group: "data", Name: "db", Size: 2 * mib, Rules: &v1.VolumeRules{Mirrors: 2}})
 	east.replicate(&v1.NewSecondary{})
-	if a, b := east.replica().log().Plexes, west.replica().log().Plexes; len(a) != 2 || len(b) != 1 {
+	if a, b := east.replica().Log().Plexes, west.replica().Log().Plexes; len(a) != 2 || len(b) != 1 {
 		t.Errorf("the logs have %d and %d plexes", len(a), len(b))
 	}
 	for name, words := range map[string]string{"db": "belongs to replica db", "db.srl": "is the log of replica db"} {
@@ -607,11 +609,11 @@ func TestReplicatedVolumesAreGuarded(t *testing.T) {
 	east.do(&v1.ReattachSnapshotsRequest{Group: "data", Snapshots: []string{"db.m"}})
 	east.put("db", 0, 1, 'b')
 	c.eventually("the mirror is back", func() bool {
-		return layout.Copies(east.config(), east.replica().bound()[0]) == 2
+		return layout.Copies(east.config(), east.replica().Bound()[0]) == 2
 	})
 	east.do(&v1.RelayoutRequest{Volume: "data/db", Rules: &v1.VolumeRules{Layout: "stripe"}})
 	east.put("db", 1, 1, 'c')
-	c.eventually("the relayout ends", func() bool { return east.replica().bound()[0].Relayout == nil })
+	c.eventually("the relayout ends", func() bool { return east.replica().Bound()[0].Relayout == nil })
 	east.settles()
 	east.has("db", "bc")
 	west.has("db", "bc")
@@ -642,7 +644,7 @@ func TestLogIsLost(t *testing.T) {
 	east.do(&v1.DeleteReplicaRequest{Force: true, Abandon: true})
 	east.comesTo("db")
 	east.has("db", "a")
-	c.runFor(2*inquireEvery, nil)
+	c.runFor(2*replication.InquireEvery, nil)
 	west.do(&v1.TakeoverReplicaRequest{})
 	west.has("db", "a")
 }

@@ -44,7 +44,8 @@ type rig struct {
 	// zeroings that the data path was asked for.
 	zeroings int
 	// unnamed are files that no scan finds before somebody names them.
-	unnamed []string
+	unnamed  []string
+	expected map[string]string
 }
 
 type medium struct {
@@ -134,7 +135,7 @@ func (r *rig) boot() {
 	r.m = New(context.Background(), Config{
 		Env:  session.Env{Scheduler: r.Scheduler, Date: time.Now, NewID: r.newID, Log: slog.New(slog.DiscardHandler)},
 		Host: diskgroup.Host{ID: ondisk.ID{1, r.node}, Name: name, Boot: r.newID()}, InCluster: r.shared,
-		Machine: r, Iod: r, Monitor: r, Peers: lonely{}, Event: func(string, string) {},
+		Machine: r, Iod: r, Monitor: r, Peers: lonely{}, Event: func(string, string) {}, Expected: r.expected,
 	})
 	if r.m.IodUp(); r.shared {
 		r.m.View(&v1.ClusterView{
@@ -202,6 +203,7 @@ func (*rig) Save(*recordpb.Group) error                      { return nil }
 func (*rig) Changed() bool                                   { return false }
 func (*rig) Resolve(path string) string                      { return path }
 func (*rig) KeepShared([]string) error                       { return nil }
+func (r *rig) KeepExpected(m map[string]string) error        { r.expected = m; return nil }
 func (*rig) CountUsers([]*v1.VolumeInfo)                     {}
 func (*rig) Shield(string, ondisk.ID, bool) error            { return nil }
 func (*rig) Reserve(ondisk.ID, string, ondisk.ID) error      { return nil }

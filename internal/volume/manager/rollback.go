@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -58,7 +59,7 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 	}
 	old = proto.CloneOf(old)
 	for _, v := range old.Volumes {
-		now := volumeByID(newest, v.Id)
+		now := layout.ByID(newest, v.Id)
 		if v.Snapshot != nil && v.Snapshot.Kind != layout.SpaceOptimised {
 			v.Torn = v.Torn || now.GetSnapshot().GetMoment() != v.Snapshot.Moment || now.GetTorn()
 		}
@@ -80,7 +81,7 @@ func markOutdated(old, newest *recordpb.Group, force bool) (*recordpb.Group, err
 func changedInReplica(a, b *recordpb.Group) *recordpb.Volume {
 	for _, v := range slices.Concat(a.Volumes, b.Volumes) {
 		replicated := v.Binding != nil || v.Replica != nil
-		if replicated && !proto.Equal(volumeByID(a, v.Id), volumeByID(b, v.Id)) {
+		if replicated && !proto.Equal(layout.ByID(a, v.Id), layout.ByID(b, v.Id)) {
 			return v
 		}
 	}
@@ -108,12 +109,12 @@ func whyOutdated(v, now *recordpb.Volume) string {
 		return "was in a relayout then"
 	case now == nil:
 		return ""
-	case fill != nil && fillKind(v) == "restore" && now.Tracking.GetFill().GetId() != fill.Id:
+	case fill != nil && records.FillKind(v) == "restore" && now.Tracking.GetFill().GetId() != fill.Id:
 		return "was being restored then"
 	}
 	for _, part := range layout.Parts(v) {
 		stayed := slices.ContainsFunc(part.Plexes, func(p *recordpb.Plex) bool { return stillActive(p, now) })
-		if !stayed && startable(part) && len(part.Plexes) > 0 {
+		if !stayed && records.Startable(part) && len(part.Plexes) > 0 {
 			return "has moved since"
 		}
 	}
@@ -122,12 +123,12 @@ func whyOutdated(v, now *recordpb.Volume) string {
 
 // stillActive says whether a complete copy still takes the writes of its volume. It may have grown or shrunk.
 func stillActive(p *recordpb.Plex, now *recordpb.Volume) bool {
-	if p.State != plexActive {
+	if p.State != records.PlexActive {
 		return false
 	}
 	for _, part := range layout.Parts(now) {
 		for _, q := range part.Plexes {
-			if q.State == plexActive && layout.SamePlaces(p, q) {
+			if q.State == records.PlexActive && layout.SamePlaces(p, q) {
 				return true
 			}
 		}

@@ -11,6 +11,8 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/scrub"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -31,7 +33,7 @@ func TestScheduledScrubsTakeTurnsAndFindRot(t *testing.T) {
 	s.do(&v1.CreateVolumeRequest{Group: "data", Name: "plain", Size: mib, NoChecksums: true})
 	s.refuses(&v1.SetVolumeRequest{Volume: "plain", ScrubEvery: durationpb.New(time.Hour)}, "checksums or mirrors")
 	s.refuses(&v1.SetVolumeRequest{Volume: "a", ScrubEvery: durationpb.New(-time.Hour)}, "a minute")
-	s.c.skew = usualScrubEvery - time.Hour
+	s.c.skew = scrub.UsualEvery - time.Hour
 	if s.c.runFor(time.Minute, func() bool { return len(s.scrubs()) > 0 }) {
 		t.Fatal("a scrub is early")
 	}
@@ -62,22 +64,22 @@ func scrubbingSite(t *testing.T, rate int64) *rigSite {
 	s := newCountry(t).site("east", true, 2)
 	s.create("v", 16)
 	s.do(&v1.SetVolumeRequest{Volume: "v", CopyRate: &rate})
-	s.c.skew = usualScrubEvery
+	s.c.skew = scrub.UsualEvery
 	if !s.c.runFor(time.Minute, func() bool { return len(s.scrubs()) > 0 }) {
 		t.Fatal("no scrub begins")
 	}
 	return s
 }
 
-func (s *rigSite) scrubProgress() scrubProgress {
+func (s *rigSite) scrubProgress() scrub.Progress {
 	v := layout.Find(s.config(), "v")
-	return scrubState(v, volumeState(s.iodState(), v.Id))
+	return scrub.ProgressOf(v, s.iodState().Volume(v.Id))
 }
 
 func TestScheduledScrubIsThrottled(t *testing.T) {
 	s := scrubbingSite(t, 0)
 	s.c.runFor(time.Second/8, nil)
-	if done := s.scrubProgress().done; done == 0 || done > scheduledScrubRate/6 {
+	if done := s.scrubProgress().Done; done == 0 || done > scrub.ScheduledRate/6 {
 		t.Errorf("%d bytes in an eighth of a second", done)
 	}
 }
@@ -86,8 +88,8 @@ func TestScheduledScrubGoesOnAfterFailover(t *testing.T) {
 	s := scrubbingSite(t, mib/8)
 	s.c.eventually("progress is recorded", func() bool { return s.scrubs()[0].Checkpoint >= 4*mib })
 	s.failOver()
-	s.c.eventually("it goes on", func() bool { return s.scrubProgress().running })
-	if done := s.scrubProgress().done; done < 4*mib {
+	s.c.eventually("it goes on", func() bool { return s.scrubProgress().Running })
+	if done := s.scrubProgress().Done; done < 4*mib {
 		t.Errorf("it goes on at %d", done)
 	}
 	s.c.eventually("it ends", func() bool { return s.scrubbed("v").Unix() != 0 })
@@ -101,7 +103,7 @@ func TestScheduledScrubYieldsToPeople(t *testing.T) {
 	} {
 		s := scrubbingSite(t, mib/8)
 		s.do(q)
-		s.c.runFor(3*lookEvery, nil)
+		s.c.runFor(3*calls.LookEvery, nil)
 		if slices.ContainsFunc(s.scrubs(), (*recordpb.Task).GetScheduled) || s.scrubbed("v").Unix() != 0 {
 			t.Errorf("after %T: %v, scrubbed at %v", q, s.scrubs(), s.scrubbed("v"))
 		}
@@ -122,12 +124,12 @@ func TestInterruptedScrubTellsWhatItHasFound(t *testing.T) {
 				s.rot("v", 0)
 				s.do(&v1.SetVolumeRequest{Volume: "v", CopyRate: new(int64(mib / 8))})
 				s.do(&v1.ScrubVolumeRequest{Volume: "v"})
-				s.c.runFor(checkpointEvery+3*lookEvery, nil)
+				s.c.runFor(scrub.CheckpointEvery+3*calls.LookEvery, nil)
 				if how == "failover" {
 					s.failOver()
 				} else {
 					s.do(&v1.SetTaskRequest{Id: "scrub:data/v", Paused: new(true)})
-					s.c.eventually("it rests", func() bool { return !s.scrubProgress().running })
+					s.c.eventually("it rests", func() bool { return !s.scrubProgress().Running })
 					s.do(&v1.SetTaskRequest{Id: "scrub:data/v", Paused: new(false)})
 				}
 				s.do(&v1.SetVolumeRequest{Volume: "v", CopyRate: new(int64(0))})

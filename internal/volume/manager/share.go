@@ -13,6 +13,9 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/rehearsal"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -35,7 +38,7 @@ func (c *cluster) keepSharing() {
 	m := c.m
 	var carried [2]uint64
 	news := func() [2]uint64 { return [2]uint64{c.memberships, m.iod.incarnation} }
-	keep(m.life, m, shareEvery, news, func() error {
+	calls.Keep(m.life, m.Scheduler, shareEvery, news, func() error {
 		now, view := news(), c.view
 		if view == nil || now == carried && len(m.Shared) == 0 {
 			return nil
@@ -46,13 +49,13 @@ func (c *cluster) keepSharing() {
 		}
 		// A disk that can't be shared is no reason to leave the cluster; a data path that says nothing is.
 		if late != nil && (len(m.Shared) > 0 || slices.ContainsFunc(m.groups, (*group).Shared)) {
-			if _, err := m.iod.state(m.life); err != nil {
+			if _, err := m.iod.State(m.life); err != nil {
 				return late
 			}
 		}
-		ctx, cancel := m.WithTimeout(m.life, holdLimit)
+		ctx, cancel := m.WithTimeout(m.life, calls.HoldLimit)
 		defer cancel()
-		err := errors.Join(late, tell(ctx, m.Monitor, &v1.AnswerViewRequest{Epoch: view.Epoch}))
+		err := errors.Join(late, calls.Tell(ctx, m.Monitor, &v1.AnswerViewRequest{Epoch: view.Epoch}))
 		if err == nil {
 			carried = now
 		}
@@ -73,7 +76,7 @@ func (c *cluster) serve(ctx context.Context) error {
 			}
 		}
 	}
-	self := memberOf(c.view, c.Node())
+	self := core.MemberOf(c.view, c.Node())
 	if self == nil {
 		return nil // whoever is in the view fences this node
 	}
@@ -91,7 +94,7 @@ func (c *cluster) serve(ctx context.Context) error {
 		q.Addresses = m.Peers.DiskAddresses(self)
 	}
 	life := m.iod.incarnation
-	err := tell(ctx, m.iod, q)
+	err := calls.Tell(ctx, m.iod, q)
 	c.introduced = life
 	if err != nil {
 		c.offered = nil // a path may lead to another disk now
@@ -101,7 +104,7 @@ func (c *cluster) serve(ctx context.Context) error {
 
 // awaitIntroduction of a new iod to the cluster: before that no other node lets it in.
 func (c *cluster) awaitIntroduction(ctx context.Context) {
-	c.m.Within(ctx, peerTimeout, func() bool { return c.introduced == c.m.iod.incarnation })
+	c.m.Within(ctx, calls.PeerTimeout, func() bool { return c.introduced == c.m.iod.incarnation })
 }
 
 // share disks of this machine with the cluster, or no longer. The caller has m.admin.
@@ -121,7 +124,7 @@ func (c *cluster) share(ctx context.Context, paths []string, shared bool) error 
 
 // closeShared has iod let go of a shared disk. It holds a block device exclusively, and nothing else can change that.
 func (c *cluster) closeShared(ctx context.Context, path string) error {
-	state, err := c.m.iod.state(ctx) // the disk's header may be gone
+	state, err := c.m.iod.State(ctx) // the disk's header may be gone
 	if err != nil {
 		return err
 	}
@@ -131,7 +134,7 @@ func (c *cluster) closeShared(ctx context.Context, path string) error {
 			q.Ids = append(q.Ids, d.Id)
 		}
 	}
-	err = tell(ctx, c.m.iod, q)
+	err = calls.Tell(ctx, c.m.iod, q)
 	if KindOf(err) == Refused {
 		return refused("%s is still open: %v. Move its disk group to another node first, with holdfast group switch "+
 			"or holdfast dg master", path, err)
@@ -161,7 +164,7 @@ func (c *cluster) unshare(ctx context.Context, paths []string) error {
 func (c *cluster) alter(
 	ctx context.Context, path string, work func() (*session.Device, error),
 ) (*session.Device, error) {
-	if !slices.Contains(c.m.Shared, path) || rehearses(ctx) || c.checkUnused(ctx, path) != nil {
+	if !slices.Contains(c.m.Shared, path) || rehearsal.Active(ctx) || c.checkUnused(ctx, path) != nil {
 		return c.m.set.Alter(ctx, path, work)
 	}
 	defer func() {
@@ -218,12 +221,20 @@ func (c *cluster) checkUnused(ctx context.Context, path string) error {
 			continue
 		}
 		if l := d.GetLock(); l.GetState() == recordpb.LockState_LOCK_STATE_HELD && len(l.GetCluster()) > 0 &&
-			ondisk.IDOf(l.GetCluster()) == c.ID() {
+			ondisk.IDOf(l.GetCluster()) == c.ID() && !c.hasLeft(ctx, d) {
 			return refused("%s is disk %s of group %s, which node %s serves: take it out first with holdfast dg "+
 				"remove-disk %[3]s %[2]s", path, d.GetDiskName(), d.GetGroupName(), l.GetHostName())
 		}
 	}
 	return nil
+}
+
+// hasLeft says whether the cluster's record of a disk's group lacks the disk. One that was taken out while it was
+// missing still has its old header.
+func (c *cluster) hasLeft(ctx context.Context, d *session.Device) bool {
+	g, err := c.sharedGroup(ctx, d.GroupID().String())
+	isIt := func(member *recordpb.Disk) bool { return ondisk.IDOf(member.GetId()) == d.Disk }
+	return err == nil && g != nil && !slices.ContainsFunc(g.Config.GetDisks(), isIt)
 }
 
 // shareOwnDisks shares those disks of a shared group that this machine has.
@@ -232,13 +243,13 @@ func (c *cluster) shareOwnDisks(ctx context.Context, members []*recordpb.Disk) e
 		return errNoCluster
 	}
 	scan := c.m.set.Scan(ctx)
-	if r := rehearsalOf(ctx); r != nil {
-		scan.Devices = append(scan.Devices, r.devices...)
+	if r := rehearsal.Of(ctx); r != nil {
+		scan.Devices = append(scan.Devices, r.Devices...)
 	}
 	if err := c.m.set.MayShare(scan, members); err != nil {
 		return refused("%v", err)
 	}
-	if rehearses(ctx) {
+	if rehearsal.Active(ctx) {
 		return nil
 	}
 	var own []string
@@ -253,7 +264,7 @@ func (c *cluster) shareOwnDisks(ctx context.Context, members []*recordpb.Disk) e
 // notShared says why a disk of another node, NODE:PATH, can't be used, and what to do there.
 func (c *cluster) notShared(disk string) error {
 	node, path, _ := strings.Cut(disk, ":")
-	if memberOf(c.view, node) == nil {
+	if core.MemberOf(c.view, node) == nil {
 		return refused("node %q is not a member of the cluster: holdfast volume cluster show", node)
 	}
 	return refused("node %s does not share %s: on %[1]s run holdfast disk share %[2]s. If that is a link, "+

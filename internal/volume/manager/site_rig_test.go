@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/datapath"
@@ -24,6 +25,8 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/zeroing"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
@@ -236,7 +239,7 @@ func (s *rigSite) config() *recordpb.Group {
 	return &recordpb.Group{Name: c.Name, Disks: c.Disks, Volumes: c.Volumes, Site: c.Site}
 }
 
-func (s *rigSite) volumes() string { return strings.Join(volumeNames(s.config().Volumes), " ") }
+func (s *rigSite) volumes() string { return strings.Join(records.VolumeNames(s.config().Volumes), " ") }
 
 // eventually a condition holds, which may ask the managers.
 func (c *country) eventually(what string, holds func() bool) {
@@ -263,7 +266,7 @@ func (s *rigSite) submit(volume string, r block.Request) error {
 	q := &rigRequest{Request: r}
 	q.Owner = q
 	if v.Submit(&q.Request); !s.c.runFor(time.Minute, func() bool { return q.done }) {
-		if volumeState(s.iodState(), id) == nil { // its first table was refused, so no user could have reached it
+		if s.iodState().Volume(id) == nil { // its first table was refused, so no user could have reached it
 			return fmt.Errorf("volume %s is not served", volume)
 		}
 		s.t.Fatalf("%s: a request to %s hangs", s.name, volume)
@@ -345,7 +348,7 @@ func (d rigIod) Zero(ctx context.Context, socket string) error {
 	for v, exports := range d.s.exports {
 		if len(exports) > 0 && exports[0].Address == socket {
 			if rate := d.s.c.slow; rate > 0 {
-				if v.Info().Size > zeroAtOnce { // less than real disks take, to keep these small
+				if v.Info().Size > zeroing.AtOnce { // less than real disks take, to keep these small
 					return block.ErrNotFast
 				}
 				d.s.Sleep(ctx, time.Duration(v.Info().Size*int64(time.Second)/rate))
@@ -384,7 +387,7 @@ func (d rigIod) Call(ctx context.Context, q proto.Message) (answer proto.Message
 			datapath.Busy: Unavailable, datapath.Lost: Lost,
 		}[r.Kind]
 	}
-	return nil, &Error{Kind: kind, Message: err.Error(), Plex: datapath.Spoiler(err)}
+	return nil, &Error{Kind: kind, Message: err.Error(), Tags: errtag.Of(err), Plex: datapath.Spoiler(err)}
 }
 
 func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error {

@@ -13,6 +13,9 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/replication"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/trust"
 	"github.com/holdfast-ha/holdfast/internal/volume/sitepb"
 )
 
@@ -52,7 +55,7 @@ func TestPairing(t *testing.T) {
 
 	brief := &v1.InviteSiteRequest{Group: "data", Site: west.identity(), Valid: durationpb.New(time.Minute)}
 	expired := west.do(brief).(*v1.InviteSiteResponse).Token
-	if c.runFor(time.Minute+2*lookEvery, nil); len(west.listening) > 0 {
+	if c.runFor(time.Minute+2*calls.LookEvery, nil); len(west.listening) > 0 {
 		t.Error("a site without peers and tokens listens")
 	}
 	east.refuses(east.pairing(expired), "may have expired")
@@ -91,24 +94,24 @@ func TestReplacedSiteKey(t *testing.T) {
 	c, east, west := twoSites(t)
 	east.replicate(&v1.NewSecondary{})
 	greet := func(keys []ed25519.PublicKey) (err error) {
-		site := publicKey(west.config().Site)
+		site := trust.PublicKey(west.config().Site)
 		west.inFiber(func() { _, err = west.m.DoForSite(context.Background(), site, keys, &sitepb.GreetRequest{}) })
 		return err
 	}
 	for _, away := range []bool{false, true} {
-		stolen := keysOf(localSite(east.config().Site))
+		stolen := keysOf(replication.LocalSiteOf(east.config().Site))
 		west.cut = away
 		answer := east.do(&v1.RotateSiteKeyRequest{Group: "data"}).(*v1.RotateSiteKeyResponse)
 		if (len(answer.Untold) > 0) != away {
 			t.Errorf("away: %v, untold: %q", away, answer.Untold)
 		}
 		if west.cut = false; away {
-			c.runFor(2*tellKeyEvery, nil)
+			c.runFor(2*replication.TellKeyEvery, nil)
 		}
 		if greet(stolen) == nil || greet(append(stolen, make([]byte, ed25519.PublicKeySize))) == nil {
 			t.Errorf("away: %v, and the thief is let in", away)
 		}
-		if err := greet(keysOf(localSite(east.config().Site))); err != nil {
+		if err := greet(keysOf(replication.LocalSiteOf(east.config().Site))); err != nil {
 			t.Error(err)
 		}
 	}
@@ -116,11 +119,11 @@ func TestReplacedSiteKey(t *testing.T) {
 
 func TestNewSiteKeyIsAnnouncedOnce(t *testing.T) {
 	_, east, west := twoSites(t)
-	keys := append(keysOf(localSite(east.config().Site)), make([]byte, ed25519.PublicKeySize))
-	site := publicKey(west.config().Site)
+	keys := append(keysOf(replication.LocalSiteOf(east.config().Site)), make([]byte, ed25519.PublicKeySize))
+	site := trust.PublicKey(west.config().Site)
 	west.events = nil
 	west.inFiber(func() {
-		fiber.Each(west.m.Scheduler, []*sitepb.GreetRequest{{}, {}}, atOnce, func(q *sitepb.GreetRequest) {
+		fiber.Each(west.m.Scheduler, []*sitepb.GreetRequest{{}, {}}, calls.AtOnce, func(q *sitepb.GreetRequest) {
 			if _, err := west.m.DoForSite(context.Background(), site, keys, q); err != nil {
 				t.Error(err)
 			}
@@ -137,18 +140,18 @@ func TestSitesReachOnlyWhatTheyShare(t *testing.T) {
 	north := c.site("north", false, 1)
 	north.pair(west)
 	east.replicate(&v1.NewSecondary{})
-	config := west.replica().config()
+	config := west.replica().Config()
 	call := func(key ed25519.PublicKey, q proto.Message) (err error) {
 		before := west.config()
 		keys := []ed25519.PublicKey{key}
-		west.inFiber(func() { _, err = west.m.DoForSite(context.Background(), publicKey(before.Site), keys, q) })
+		west.inFiber(func() { _, err = west.m.DoForSite(context.Background(), trust.PublicKey(before.Site), keys, q) })
 		if !proto.Equal(before, west.config()) {
 			t.Errorf("%T has changed the records", q)
 		}
 		return err
 	}
 	stranger := make([]byte, ed25519.PublicKeySize)
-	gone := &sitepb.MembershipResponse{Standing: standingStranger, Term: 9}
+	gone := &sitepb.MembershipResponse{Standing: sitepb.Standing_STANDING_STRANGER, Term: 9}
 	about := []proto.Message{
 		&sitepb.FitRequest{Config: config}, &sitepb.MigrateRequest{Replica: config.Id},
 		&sitepb.ResumeRequest{Replica: config.Id}, &sitepb.DigestRequest{Replica: config.Id},
@@ -156,7 +159,7 @@ func TestSitesReachOnlyWhatTheyShare(t *testing.T) {
 		&v1.DeleteVolumeRequest{Volume: "data/db"},
 	}
 	for _, q := range about {
-		if call(stranger, q) == nil || call(publicKey(north.config().Site), q) == nil {
+		if call(stranger, q) == nil || call(trust.PublicKey(north.config().Site), q) == nil {
 			t.Errorf("%T was taken", q)
 		}
 	}
@@ -164,11 +167,11 @@ func TestSitesReachOnlyWhatTheyShare(t *testing.T) {
 	for _, q := range []proto.Message{
 		&sitepb.GreetRequest{}, &sitepb.UnpairRequest{}, &sitepb.MembershipRequest{}, review,
 	} {
-		if call(stranger, q) != errUnpaired {
+		if call(stranger, q) != replication.ErrUnpaired {
 			t.Errorf("%T of a stranger was taken", q)
 		}
 	}
-	_ = call(publicKey(north.config().Site), review)
+	_ = call(trust.PublicKey(north.config().Site), review)
 
 	shown := []proto.Message{
 		east.iodState(), east.do(&v1.ListSitesRequest{}), east.do(&v1.ListReplicasRequest{}),

@@ -103,7 +103,7 @@ func TestScrubOfALogWithoutMirrors(t *testing.T) {
 	s.snapshot("db", "old")
 	s.put("db", 1, 1, 'a')
 	s.c.runFor(5*time.Second, nil)
-	log := volumeByID(s.config(), layout.Find(s.config(), "db").Tracking.Log).Name
+	log := layout.ByID(s.config(), layout.Find(s.config(), "db").Tracking.Log).Name
 	disk, at, b := s.plexBytes(log, 0)
 	const changeMap = 4 * block.Align
 	s.disks[disk].Put([]byte{b[changeMap+9] + 1}, at+changeMap+9)

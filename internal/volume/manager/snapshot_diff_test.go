@@ -90,7 +90,7 @@ func TestDifferingBytes(t *testing.T) {
 	first := layout.Find(s.config(), "first")
 	for group, want := range map[string]int64{"data": 4096, "unknown": 2 * mib} {
 		var got int64
-		s.inFiber(func() { got = snapshotService{s.m}.differingBytes(t.Context(), group, first) })
+		s.inFiber(func() { got = s.m.snapshots.DifferingBytes(t.Context(), group, first) })
 		if got != want {
 			t.Errorf("in group %s %d bytes differ, want %d", group, got, want)
 		}

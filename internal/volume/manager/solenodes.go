@@ -5,11 +5,12 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // soleNodes returns the nodes without which a volume has no complete copy: it has no other, or those are out of
-// service or still catch up.
+// service, take no writes or still catch up.
 func (g *group) soleNodes(v *recordpb.Volume, state *iodpb.StateResponse) (nodes []string) {
 	c := g.Config()
 	if !g.Shared() || v.Stopped || v.Snapshot != nil {
@@ -17,7 +18,8 @@ func (g *group) soleNodes(v *recordpb.Volume, state *iodpb.StateResponse) (nodes
 	}
 	for _, part := range layout.Parts(v) {
 		complete := slices.DeleteFunc(slices.Clone(part.Plexes), func(p *recordpb.Plex) bool {
-			return p.State != plexActive || g.missingDiskOf(c, p) != ""
+			return p.State != records.PlexActive || g.missingDiskOf(c, p) != "" ||
+				records.DiskOf(c, p, g.IsUnwritable) != nil
 		})
 		if len(complete) == 0 {
 			continue

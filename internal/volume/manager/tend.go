@@ -6,12 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 const (
-	// tendFirst is the pause after news about disks. It doubles up to lookEvery. While a volume has no copy to serve,
+	// tendFirst is the pause after news about disks. It doubles up to LookEvery. While a volume has no copy to serve,
 	// it grows slowly and only up to tendUrgent: a node shares its disks some seconds after it has joined.
 	tendFirst  = 250 * time.Millisecond
 	tendUrgent = 2 * time.Second
@@ -25,11 +27,11 @@ func (g *group) keepTending() {
 		if g.life.Err() == nil {
 			_ = g.m.warnOnce(err, "work on a disk group waits", "group", g.Config().Name)
 		}
-		c, longer := g.Config(), min(2*pause, lookEvery)
-		if slices.ContainsFunc(c.Volumes, func(v *recordpb.Volume) bool { return g.missingSoleDisk(c, v) != "" }) {
+		c, longer := g.Config(), min(2*pause, calls.LookEvery)
+		if slices.ContainsFunc(c.Volumes, func(v *recordpb.Volume) bool { return g.MissingSoleDisk(c, v) != "" }) {
 			longer = min(pause+pause/8, tendUrgent)
 		}
-		g.m.Sleep(g.life, retryFirst) // a round may stir itself
+		g.m.Sleep(g.life, calls.RetryFirst) // a round may stir itself
 		if g.m.Within(g.life, pause, func() bool { return g.tendWakeups != seen }) {
 			pause = tendFirst
 		} else {
@@ -40,8 +42,8 @@ func (g *group) keepTending() {
 
 func (g *group) tend(ctx context.Context) error {
 	return errors.Join(g.recoverDisks(ctx), g.restoreMaps(ctx), g.finishMoves(ctx), g.useSpares(ctx),
-		g.evacuateFailing(ctx), g.tendRelayouts(ctx), g.tendScrubs(ctx), g.startDueScrub(ctx), g.tendDeleted(ctx),
-		g.resumeTransfer(cause{"vold", "a transfer of disks was interrupted"}, false))
+		g.evacuateFailing(ctx), g.tendRelayouts(ctx), g.scrubs.Tend(ctx), g.scrubs.StartDue(ctx), g.tendDeleted(ctx),
+		g.resumeTransfer(records.ByVold("a transfer of disks was interrupted"), false))
 }
 
 // troubled reports whether a disk is missing or has failed, or a copy waits for one. A failure that waits in iod
@@ -69,7 +71,7 @@ func (g *group) recoverDisks(ctx context.Context) error {
 	g.Quiet(ctx)
 	for _, r := range g.Config().Disks {
 		if g.Standing(ondisk.IDOf(r.Id)).Err != nil {
-			g.disk(r.Id).excusedUntil = g.m.Now() + holdLimit
+			g.disk(r.Id).excusedUntil = g.m.Now() + calls.HoldLimit
 			g.disk(r.Id).usersGotErrors = false // the whole device has failed, and may only have been away
 		}
 	}
@@ -92,7 +94,7 @@ func (g *group) recoverDisks(ctx context.Context) error {
 		return err
 	}
 	proven := g.probeDisks(ctx)
-	g.awaitOpen(ctx, g.Config(), iodTimeout)
+	g.awaitOpen(ctx, g.Config(), calls.IodTimeout)
 	var err error
 	for more := len(proven) > 0; more; {
 		more, err = g.returnPlexes(ctx, proven)

@@ -12,6 +12,9 @@ import (
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/core"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/tiering"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -22,7 +25,7 @@ func (n poolName) info(ctx context.Context, limit *int64) (*v1.TiersInfo, error)
 	if err != nil {
 		return nil, err
 	}
-	heat, err := g.heatOf(ctx, pool)
+	heat, err := tieredGroup{g}.Heat(ctx, pool)
 	if err != nil {
 		return nil, err
 	}
@@ -34,12 +37,12 @@ func (n poolName) info(ctx context.Context, limit *int64) (*v1.TiersInfo, error)
 		pool.Policy = cmp.Or(proto.CloneOf(pool.Policy), newPolicy())
 		pool.Policy.FastLimit = *limit
 	}
-	plan := layout.Tiering{Group: c, Pool: pool, Heat: heat, Usable: g.takesShifts}.Plan()
+	plan := layout.Tiering{Group: c, Pool: pool, Heat: heat, Usable: tieredGroup{g}.TakesShifts}.Plan()
 	info := &v1.TiersInfo{
 		Name: c.Name + "/" + pool.Name, Set: pool.Set, Policy: policyInfo(pool.Policy),
 		Obstacles: slices.Concat(plan.Impossible, plan.Obstacles), Waits: plan.Waits,
 	}
-	if why := whyNotNow(pool.Policy, g.m.Date()); why != "" && pool.Policy != nil {
+	if why := tiering.WhyNotNow(pool.Policy, g.m.Date()); why != "" && pool.Policy != nil {
 		info.Waits = append(info.Waits, why)
 	}
 	for _, v := range plan.Volumes {
@@ -47,8 +50,8 @@ func (n poolName) info(ctx context.Context, limit *int64) (*v1.TiersInfo, error)
 			Volume: c.Name + "/" + v.Volume.Name, Size: v.Volume.Length, Fast: v.Fast, Region: v.RegionLength(),
 			Watched: durationpb.New(v.Watched.Truncate(time.Second)), Ranges: heatRanges(v),
 		})
-		if f := g.tiers.failures[string(v.Volume.Id)]; f.why != "" && len(plan.Moves) > 0 {
-			info.Obstacles = append(info.Obstacles, f.why)
+		if why, _ := g.tiers.Failure(v.Volume.Id); why != "" && len(plan.Moves) > 0 {
+			info.Obstacles = append(info.Obstacles, why)
 		}
 	}
 	for _, m := range plan.Moves {
@@ -65,10 +68,11 @@ func policyInfo(p *recordpb.TierPolicy) *v1.TierPolicy {
 		return nil
 	}
 	info := &v1.TierPolicy{
-		FastLimit: p.FastLimit, Window: always, Rate: p.Rate, HalfLife: durationpb.New(halfLifeOf(p)), Paused: p.Paused,
+		FastLimit: p.FastLimit, Window: always, Rate: p.Rate,
+		HalfLife: durationpb.New(tiering.HalfLifeOf(p)), Paused: p.Paused,
 	}
 	if p.WindowStart != p.WindowEnd {
-		info.Window = clock(p.WindowStart) + "-" + clock(p.WindowEnd)
+		info.Window = records.Clock(p.WindowStart) + "-" + records.Clock(p.WindowEnd)
 	}
 	return info
 }
@@ -96,7 +100,7 @@ func shiftTask(c *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) *
 		Done: live.GetShifting().GetCopied(), Rate: live.GetShifting().GetRate(),
 	}
 	switch {
-	case vacating(v):
+	case tiering.Vacating(v):
 		t.Kind, t.Total, t.Paused = "vacate", max(layout.Unvacated(v), t.Done), v.CopyPaused
 	case s == nil:
 		return nil
@@ -118,16 +122,16 @@ func checkShiftTask(t *v1.TaskInfo, q *v1.SetTaskRequest) error {
 }
 
 // judgeVacating returns why a volume does not get off the disks that it is leaving, or "".
-func (g *group) judgeVacating(j *verdict, v *recordpb.Volume) (obstacle string) {
-	if !vacating(v) {
+func (g *group) judgeVacating(j *core.Verdict, v *recordpb.Volume) (obstacle string) {
+	if !tiering.Vacating(v) {
 		return ""
 	}
-	j.syncing = true
-	j.say("%s of it lie on disks that it is leaving", layout.Bytes(layout.Unvacated(v)))
-	f := g.tiers.failures[string(v.Id)]
-	if f.pause <= lookEvery || g.m.Now() >= f.until { // the first failure may pass
+	j.Syncing = true
+	j.Say("%s of it lie on disks that it is leaving", layout.Bytes(layout.Unvacated(v)))
+	why, lasts := g.tiers.Failure(v.Id)
+	if !lasts {
 		return ""
 	}
-	j.say("%s", f.why)
-	return f.why
+	j.Say("%s", why)
+	return why
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -34,7 +35,8 @@ func twoTiers(t *testing.T, seed uint64, rules *v1.VolumeRules) *rigSite {
 
 func (g *group) editForTest(s *rigSite, f func(next *recordpb.Group)) {
 	s.inFiber(func() {
-		if err := g.edit(g.life, cause{}, false, func(next *recordpb.Group) error { f(next); return nil }); err != nil {
+		edit := func(next *recordpb.Group) error { f(next); return nil }
+		if err := g.Edit(g.life, records.Cause{}, false, edit); err != nil {
 			s.t.Error(err)
 		}
 	})
@@ -152,7 +154,7 @@ func TestFailingFastDiskCostsUsersNothing(t *testing.T) {
 	s.do(fastUpTo(4 * mib))
 	s.startsShifting(0, 1, 2, 3)
 	s.refuses(&v1.SetTaskRequest{Id: "tier:data/db", Paused: new(true)}, "--pause")
-	full := s.disks[diskByID(s.config(), s.shiftings()[0].Shifts[0].To.Disk).LastPath]
+	full := s.disks[records.DiskByID(s.config(), s.shiftings()[0].Shifts[0].To.Disk).LastPath]
 	full.Fault = func(*block.Request) error { return block.ErrNoSpace }
 	s.put("db", 0, 4, 'b')
 	s.c.eventually("it is reported", func() bool { return slices.Contains(s.events, "volume.tier-blocked") })
@@ -170,7 +172,7 @@ func TestTieredVolumeLeavesDisksPieceByPiece(t *testing.T) {
 	s.put("db", 0, 8, 'a')
 	s.do(fastUpTo(2 * mib))
 	s.reaches("sffsssss", 1, 2)
-	fastDisk := func() string { return diskNames(s.config(), layout.Find(s.config(), "db").Plexes[0])[1] }
+	fastDisk := func() string { return records.DiskNames(s.config(), layout.Find(s.config(), "db").Plexes[0])[1] }
 
 	moves := s.do(&v1.EvacuateRequest{Group: "data", From: []string{fastDisk()}}).(*v1.EvacuateResponse).Moves
 	if len(moves) != 1 || !moves[0].Partial || moves[0].Size > 5*mib {
@@ -196,13 +198,14 @@ func TestSpareTakesOverFromAFastDisk(t *testing.T) {
 	s.do(fastUpTo(2 * mib))
 	s.reaches("sffsssss", 1, 2)
 	plex := func() *recordpb.Plex { return layout.Find(s.config(), "db").Plexes[0] }
-	before := diskNames(s.config(), plex())
+	before := records.DiskNames(s.config(), plex())
 	dead, _ := diskNamed(s.config(), before[1])
 	s.disks[dead.LastPath].Fault = func(*block.Request) error { return block.ErrGone }
 	delete(s.media, dead.LastPath)
 	s.put("db", 0, 4, 'b')
 	s.c.eventually("the copy is complete on its slow disk and the spare", func() bool {
-		return plex().State == plexActive && slices.Equal(diskNames(s.config(), plex()), []string{before[0], "data06"})
+		return plex().State == records.PlexActive &&
+			slices.Equal(records.DiskNames(s.config(), plex()), []string{before[0], "data06"})
 	})
 	s.reaches("sssssffs", 5, 6)
 	s.do(&v1.RemoveMirrorRequest{Volume: "data/db", Plex: 1})

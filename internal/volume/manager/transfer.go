@@ -11,6 +11,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
@@ -26,13 +27,13 @@ import (
 type transfer struct {
 	*recordpb.Transfer
 	m   *Manager
-	why cause
+	why records.Cause
 	// force: a person has given up what is missing.
 	force bool
 }
 
 // resumeTransfer of the group, if it has one. It imports the other group if that has lost its master.
-func (g *group) resumeTransfer(why cause, force bool) error {
+func (g *group) resumeTransfer(why records.Cause, force bool) error {
 	m, t := g.m, g.Config().Transfer
 	if t == nil {
 		return nil
@@ -42,7 +43,7 @@ func (g *group) resumeTransfer(why cause, force bool) error {
 		if other == nil || other.Lock.GetState() != recordpb.LockState_LOCK_STATE_HELD {
 			continue
 		}
-		if g.Shared() && g.life.Err() == nil && m.cluster.otherMaster(other) == nil && m.cluster.view.GetLease() {
+		if g.Shared() && g.life.Err() == nil && m.cluster.OtherMaster(other) == nil && m.cluster.view.GetLease() {
 			if err := m.importShared(m.life, other.ID, other.Lock, why); err != nil {
 				return err
 			}
@@ -126,7 +127,8 @@ func (t transfer) arrived(scan *session.Scan, target *group, found *diskgroup.Fi
 	}
 	return t.Split || slices.ContainsFunc(t.Cargo.Disks, func(r *recordpb.Disk) bool {
 		d := scan.Disk(ondisk.IDOf(r.Id))
-		return diskByID(decided, r.Id) != nil || target != nil && d != nil && !bytes.Equal(d.GetGroup(), t.Source)
+		return records.DiskByID(decided, r.Id) != nil ||
+			target != nil && d != nil && !bytes.Equal(d.GetGroup(), t.Source)
 	})
 }
 
@@ -182,7 +184,7 @@ func (t transfer) receive(source, target *group, expected *recordpb.Transfer) er
 // raiseEpoch raises the group's epoch above that of another group. The servers of the disks remember that one, and
 // would keep this group's next master out. The group is imported again as by a new vold, while iod serves on. The
 // caller has m.admin.
-func (g *group) raiseEpoch(epoch uint64, why cause) error {
+func (g *group) raiseEpoch(epoch uint64, why records.Cause) error {
 	m := g.m
 	defer m.Lock(&g.change)()
 	if err := context.Cause(g.life); err != nil {
@@ -228,9 +230,10 @@ func (t transfer) load(scan *session.Scan, g *group, cargo *recordpb.Group) erro
 func (t transfer) checkCargoDisks(scan *session.Scan, cargo *recordpb.Group) error {
 	for _, r := range cargo.Disks {
 		d := scan.Disk(ondisk.IDOf(r.Id))
-		r.Removed = d == nil || d.Clone() || !containsID([][]byte{t.Source, t.Target}, d.GetGroup())
+		r.Removed = d == nil || d.Clone() || !records.ContainsID([][]byte{t.Source, t.Target}, d.GetGroup())
 		if r.Removed && !t.force {
-			return refused("%s: bring it back, or go on without it: holdfast dg recover --force", missingDisk(r.Name))
+			return refused("%s: bring it back, or go on without it: holdfast dg recover --force",
+				records.MissingDisk(r.Name))
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 )
 
 const untouched = "from[a b c][v w] to[d][]"
@@ -34,7 +35,7 @@ func twoGroups(t *testing.T, shared bool) *rig {
 	if shared {
 		r.run(func() {
 			defer r.Lock(&r.m.admin)()
-			_ = r.m.lookup("from").raiseEpoch(9, cause{})
+			_ = r.m.lookup("from").raiseEpoch(9, records.Cause{})
 		})
 	}
 	return r

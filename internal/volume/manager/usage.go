@@ -6,9 +6,10 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
-	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
@@ -22,24 +23,16 @@ type usage struct {
 	counting bool
 }
 
-// spansOf the pairs of offsets that iod or another site has named.
-func spansOf(bounds []int64) block.Spans {
-	var all []block.Span
-	for i := 0; i+1 < len(bounds); i += 2 {
-		all = append(all, block.Span{From: bounds[i], To: bounds[i+1]})
-	}
-	return block.Joined(all)
-}
-
 // countUsed returns nil if the volume's disks can't tell.
 func (g *group) countUsed(ctx context.Context, v *recordpb.Volume) *int64 {
 	used := v.Length
 	for at := int64(0); at < v.Length; {
-		m, err := ask[*iodpb.HolesResponse](ctx, g.m.iod, &iodpb.HolesRequest{Volume: v.Id, Offset: at, Below: true})
+		m, err := calls.Ask[*iodpb.HolesResponse](ctx, g.m.iod, &iodpb.HolesRequest{Volume: v.Id, Offset: at,
+			Below: true})
 		if err != nil || !m.Sparse || m.End <= at {
 			return nil
 		}
-		used -= spansOf(m.Bounds).Within(at, v.Length).Bytes()
+		used -= records.SpansOf(m.Bounds).Within(at, v.Length).Bytes()
 		at = m.End
 	}
 	return &used
@@ -68,7 +61,7 @@ func (m *Manager) addUsage(ctx context.Context, list []*v1.VolumeInfo, groups ..
 	for _, g := range groups {
 		c := g.Config()
 		for id := range g.usages {
-			if volumeByID(c, []byte(id)) == nil {
+			if layout.ByID(c, []byte(id)) == nil {
 				delete(g.usages, id)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 )
@@ -14,8 +15,10 @@ import (
 // wrongDisk is the fault of a path that works, and leads elsewhere.
 type wrongDisk struct{ error }
 
+func (w wrongDisk) ErrorTags() errtag.Set { return errtag.Of(w.error) }
+
 // ErrOlder is the fault of a path that shows an older stamp than the disk has had.
-var ErrOlder error = wrongDisk{errors.New("it leads to an older copy of the disk")}
+var ErrOlder error = wrongDisk{errtag.OlderCopy.Errorf("it leads to an older copy of the disk")}
 
 // An Age tells a disk from older copies of it.
 type Age struct {

@@ -3,10 +3,10 @@ package multipath
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 )
@@ -241,7 +241,7 @@ func (d *Disk) end(why error) {
 	if d.ended != nil {
 		return
 	}
-	d.ended = fmt.Errorf("%w: %s: %v", block.ErrGone, d.c.Name, why)
+	d.ended = errtag.Of(why).Errorf("%w: %s: %v", block.ErrGone, d.c.Name, why)
 	d.c.Loop.Stop(&d.timer)
 	for _, p := range d.paths {
 		d.fail(p, why)

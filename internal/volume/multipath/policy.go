@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
@@ -12,13 +13,13 @@ type Policy string
 
 const (
 	// LeastQueue takes the path with the fewest requests. It is the default.
-	LeastQueue Policy = "least-queue"
+	LeastQueue Policy = terms.PolicyLeastQueue
 	// RoundRobin takes each in turn.
-	RoundRobin Policy = "round-robin"
+	RoundRobin Policy = terms.PolicyRoundRobin
 	// Latency takes the one that is expected to answer first.
-	Latency Policy = "latency"
+	Latency Policy = terms.PolicyLatency
 	// ActivePassive takes the first.
-	ActivePassive Policy = "active-passive"
+	ActivePassive Policy = terms.PolicyActivePassive
 )
 
 // Policies are all that there are.
@@ -56,18 +57,18 @@ type State string
 
 // The states. A path in one of the first four works.
 const (
-	Unused    State = "unused" // the disk is not open
-	Active    State = "active"
-	Standby   State = "standby"
-	Unstable  State = "unstable"
-	Checking  State = "checking"
-	Failed    State = "failed"
-	WrongDisk State = "wrong-disk"
-	Disabled  State = "disabled"
+	Unused    State = terms.PathUnused // the disk is not open
+	Active    State = terms.PathActive
+	Standby   State = terms.PathStandby
+	Unstable  State = terms.PathUnstable
+	Checking  State = terms.PathChecking
+	Failed    State = terms.PathFailed
+	WrongDisk State = terms.PathWrongDisk
+	Disabled  State = terms.PathDisabled
 )
 
 // Works reports whether a path in this state can take requests.
-func (s State) Works() bool { return s == Unused || s == Active || s == Standby || s == Unstable }
+func (s State) Works() bool { return terms.PathWorks(string(s)) }
 
 // Status of a path.
 type Status struct {

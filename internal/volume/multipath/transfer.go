@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
@@ -160,7 +161,7 @@ func (t *transfer) Completed(r *block.Request) {
 	_, wrong := p.reason.(wrongDisk)
 	switch gone := errors.Is(err, block.ErrGone); {
 	case err == nil && p.phase == failed && wrong:
-		t.err = fmt.Errorf("%w: %v", block.ErrGone, p.reason)
+		t.err = errtag.Of(p.reason).Errorf("%w: %v", block.ErrGone, p.reason)
 		t.proceed()
 	case err == nil && r.Op == block.Flush && d.ended != nil: // W4
 		t.end(d.ended)

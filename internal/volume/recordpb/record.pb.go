@@ -2998,8 +2998,11 @@ type Schedule struct {
 	Every int64  `protobuf:"varint,4,opt,name=every,proto3" json:"every,omitempty"`
 	Keep  uint32 `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"`
 	// Identity of the cache. Empty: any.
-	Cache         []byte                 `protobuf:"bytes,6,opt,name=cache,proto3" json:"cache,omitempty"`
-	Last          *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
+	Cache []byte                 `protobuf:"bytes,6,opt,name=cache,proto3" json:"cache,omitempty"`
+	Last  *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=last,proto3" json:"last,omitempty"`
+	// The time of day of its turns, as HH:MM, and the name of its time zone. An older release goes by the interval.
+	At            string `protobuf:"bytes,8,opt,name=at,proto3" json:"at,omitempty"`
+	TimeZone      string `protobuf:"bytes,9,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3081,6 +3084,20 @@ func (x *Schedule) GetLast() *timestamppb.Timestamp {
 		return x.Last
 	}
 	return nil
+}
+
+func (x *Schedule) GetAt() string {
+	if x != nil {
+		return x.At
+	}
+	return ""
+}
+
+func (x *Schedule) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
+	}
+	return ""
 }
 
 // User of a volume: a node that reaches it through the one that has the group.
@@ -4132,7 +4149,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\tautomatic\x18\x02 \x01(\bR\tautomatic\x12\x14\n" +
 	"\x05stuck\x18\x03 \x01(\bR\x05stuck\x12\x14\n" +
 	"\x05grown\x18\x04 \x01(\x03R\x05grown\x12\x12\n" +
-	"\x04goal\x18\x05 \x01(\x03R\x04goal\"\xc7\x01\n" +
+	"\x04goal\x18\x05 \x01(\x03R\x04goal\"\xf4\x01\n" +
 	"\bSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\avolumes\x18\x02 \x03(\fR\avolumes\x12\x1d\n" +
@@ -4141,7 +4158,9 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x05every\x18\x04 \x01(\x03R\x05every\x12\x12\n" +
 	"\x04keep\x18\x05 \x01(\rR\x04keep\x12\x14\n" +
 	"\x05cache\x18\x06 \x01(\fR\x05cache\x12.\n" +
-	"\x04last\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"i\n" +
+	"\x04last\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12\x0e\n" +
+	"\x02at\x18\b \x01(\tR\x02at\x12\x1b\n" +
+	"\ttime_zone\x18\t \x01(\tR\btimeZone\"i\n" +
 	"\x04User\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06shared\x18\x02 \x01(\bR\x06shared\x12\x1b\n" +

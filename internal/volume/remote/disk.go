@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
@@ -254,7 +255,7 @@ const (
 
 // connect after a pause, until a server answers.
 func (d *Disk) connect(pause time.Duration) {
-	for ; ; pause = min(max(2*pause, pauseFirst), pauseMost) {
+	for ; ; pause = backoff.Longer(pause, pauseFirst, pauseMost) {
 		select {
 		case <-d.ctx.Done():
 			return

@@ -292,7 +292,10 @@ func TestSilentNode(t *testing.T) {
 			go pass(c, to)
 		}
 	}()
-	d, err := Open(t.Context(), l, DiskOptions{Addresses: []string{relay.Addr().String()}, Name: Name([16]byte{1}, Import{Epoch: 1}, "data"), TLS: func() *tls.Config { return n.papers }, Patience: 200 * time.Millisecond})
+	d, err := Open(t.Context(), l, DiskOptions{
+		Addresses: []string{relay.Addr().String()}, Name: Name([16]byte{1}, Import{Epoch: 1}, "data"),
+		TLS: func() *tls.Config { return n.papers },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -300,6 +303,8 @@ func TestSilentNode(t *testing.T) {
 	if err := ask(l, d, block.Flush, nil); err != nil {
 		t.Fatal(err)
 	}
+	// Only now: the handshake and a flush that is answered may take longer.
+	do(l)(func(done func()) { d.o.Patience = 200 * time.Millisecond; done() })
 	close(silent)
 	if err := ask(l, d, block.Flush, nil); !errors.Is(err, block.ErrGone) {
 		t.Errorf("a flush at a node that says nothing: %v", err)

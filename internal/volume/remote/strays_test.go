@@ -111,7 +111,9 @@ func (s *scene) isBlocked() {
 	s.Helper()
 	ctx, cancel := context.WithTimeout(s.Context(), 50*time.Millisecond)
 	defer cancel()
-	if _, err := OpenURI(ctx, s.l, s.uri, DiskOptions{Notes: s.notes}); err == nil {
+	// A check may outlast the attempt that began it. It must not see what the test sets afterwards.
+	notes := &Notes{dir: s.notes.dir, daemon: "test", quarantine: s.notes.quarantine, answering: map[noteID]time.Time{}}
+	if _, err := OpenURI(ctx, s.l, s.uri, DiskOptions{Notes: notes}); err == nil {
 		s.Error("UNSAFE: the disk opens while its server has an old write")
 	}
 }

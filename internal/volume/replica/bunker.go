@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -12,14 +14,14 @@ import (
 // takeover.
 
 func (r *replica) isBunker() bool {
-	return memberIn(r.table.Config, r.table.Member).GetBunkerOf() != ""
+	return logformat.MemberIn(r.table.Config, r.table.Member).GetBunkerOf() != ""
 }
 func (l *link) isBunker() bool { return l.member.GetBunkerOf() != "" }
 
 // bunkerFor names the bunker that a Secondary relies on while a site is the Primary, or returns "". Both sides ask
 // this, so the Secondary knows from its own log whether a ticket lists it only together with the bunker.
 func bunkerFor(c *replicapb.Config, secondary, primary string) string {
-	m := memberIn(c, secondary)
+	m := logformat.MemberIn(c, secondary)
 	isAsynchronous := m.GetSettings().GetSynchronous() == protectionOff
 	if m == nil || m.BunkerOf != "" || !isAsynchronous || primary == "" || secondary == primary {
 		return ""
@@ -40,11 +42,11 @@ func (r *replica) bunkerLog() *replicapb.BunkerLog {
 		return nil
 	}
 	log := &replicapb.BunkerLog{Following: r.session != nil && r.session.alive()}
-	log.Floor, log.Capacity = r.ring().reach(r.head.offset)
-	if r.header.Unreadable >= r.ring().oldest(r.head.offset) {
-		log.Unreadable = r.header.Unreadable
+	log.Floor, log.Capacity = r.Ring().Reach(r.Head().Offset)
+	if r.Header().Unreadable >= r.Ring().Oldest(r.Head().Offset) {
+		log.Unreadable = r.Header().Unreadable
 	}
-	if l := r.link(r.header.Primary); l != nil && l.known.GetRole() == primary && termOf(l.known).is(r.term()) {
+	if l := r.link(r.Header().Primary); l != nil && l.known.GetRole() == primary && terms.Of(l.known).Is(r.Term()) {
 		log.Kept = r.keptFrom(l.known)
 	}
 	return log
@@ -60,13 +62,13 @@ func (r *replica) keptFrom(hello *replicapb.Hello) int64 {
 	if !diverged {
 		return 0
 	}
-	return r.head.offset - max(common, r.ring().oldest(r.head.offset))
+	return r.Head().Offset - max(common, r.Ring().Oldest(r.Head().Offset))
 }
 
 // noteRead remembers whether a bunker could read its log at an offset. Nothing else ever reads it.
 func (r *replica) noteRead(offset int64, length int) {
-	switch was := r.header.Unreadable; {
-	case !r.isBunker() || r.closing() || offset < r.ring().oldest(r.head.offset):
+	switch was := r.Header().Unreadable; {
+	case !r.isBunker() || r.closing() || offset < r.Ring().Oldest(r.Head().Offset):
 	case length == 0 && offset > was:
 		r.announce("replica.failed", "this bunker can't read its log at offset %d", offset)
 		r.save(func(h *replicapb.Header) { h.Unreadable = offset })
@@ -77,7 +79,7 @@ func (r *replica) noteRead(offset int64, length int) {
 
 // beginAnew is a bunker's whole pass: its log is empty, and goes on at the Primary's end.
 func (s *session) beginAnew() {
-	restarted := s.restart(markOf(s.announced.Mark), func(h *replicapb.Header) { h.Repair = nil })
+	restarted := s.restart(logformat.MarkOf(s.announced.Mark), func(h *replicapb.Header) { h.Repair = nil })
 	if restarted {
 		s.greetAll()
 	}
@@ -116,7 +118,7 @@ func (l *link) coverBlocker() string {
 		return "the bunker can't read a part of its log"
 	case l.acked < log.Floor:
 		return "it has yet to reach the point at which the bunker's log begins"
-	case !l.logged || r.head.offset-l.acked > log.Capacity-log.Capacity/4:
+	case !l.logged || r.Head().Offset-l.acked > log.Capacity-log.Capacity/4:
 		return "it is behind by more than three quarters of the bunker's log"
 	}
 	return ""
@@ -125,15 +127,15 @@ func (l *link) coverBlocker() string {
 // knowsBunker reports whether a Secondary's own log says that a takeover needs its present bunker.
 func (l *link) knowsBunker() bool {
 	r := l.replica
-	isLogged := bunkerFor(r.head.config, l.name, r.table.Member) == l.bunker().name
+	isLogged := bunkerFor(r.Head().Config, l.name, r.table.Member) == l.bunker().name
 	return isLogged && r.leading && l.acked >= max(l.bunkerChangedAt, r.epochEnd)
 }
 
 // noteBunkers after the log has got another configuration.
 func (r *replica) noteBunkers(before *replicapb.Config) {
 	for _, l := range r.links {
-		if bunkerFor(before, l.name, r.table.Member) != bunkerFor(r.head.config, l.name, r.table.Member) {
-			l.bunkerChangedAt = r.head.offset
+		if bunkerFor(before, l.name, r.table.Member) != bunkerFor(r.Head().Config, l.name, r.table.Member) {
+			l.bunkerChangedAt = r.Head().Offset
 		}
 	}
 }
@@ -153,14 +155,14 @@ func (l *link) logFlaw() string {
 
 // sendLimit is the offset beyond which a bunker would overwrite what a pledged Secondary lacks.
 func (l *link) sendLimit() int64 {
-	limit := int64(maxOffset)
+	limit := int64(logformat.MaxOffset)
 	if !l.isBunker() {
 		return limit
 	}
 	r := l.replica
-	for member, bunker := range r.header.Pledge.GetBunkers() {
+	for member, bunker := range r.Header().Pledge.GetBunkers() {
 		if covered := r.link(member); covered != nil && bunker == l.name {
-			limit = min(limit, covered.acked+min(l.condition.GetBunker().GetCapacity(), maxSane/2))
+			limit = min(limit, covered.acked+min(l.condition.GetBunker().GetCapacity(), logformat.MaxSane/2))
 		}
 	}
 	return limit
@@ -170,12 +172,12 @@ func (l *link) sendLimit() int64 {
 func (s *sender) sendEnd() {
 	r := s.replica
 	// It then forgets its log, which a site that a ticket lists may still need.
-	if !s.wait(func() bool { return len(r.notes) == 0 && !r.edited() && !r.pledgeNeeds(s.name) }) {
+	if !s.wait(func() bool { return len(r.notes) == 0 && !r.edited() && !r.pledger.Needs(s.name) }) {
 		return
 	}
 	s.passing, s.ack = true, nil
-	if end := r.head; r.makeDurable(end.offset) {
-		s.say(&replicapb.Frame{Kind: &replicapb.Frame_Pass{Pass: &replicapb.Pass{Mark: end.proto(), Base: -1}}}, nil)
+	if end := r.Head(); r.MakeDurable(end.Offset) {
+		s.say(&replicapb.Frame{Kind: &replicapb.Frame_Pass{Pass: &replicapb.Pass{Mark: end.Proto(), Base: -1}}}, nil)
 	}
 }
 
@@ -187,8 +189,8 @@ func (r *replica) reliedOn() string {
 	if r.primary() {
 		return ""
 	}
-	state := r.fallback()
-	return bunkerFor(state.config, r.table.Member, state.epoch().GetPrimary())
+	state := r.Fallback()
+	return bunkerFor(state.Config, r.table.Member, state.Epoch().GetPrimary())
 }
 
 // bunkerObstacle says why this member can't get all that a bunker has, or returns "" if it can.
@@ -203,7 +205,7 @@ func (t *takeoverCheck) bunkerObstacle(name string) string {
 		return fmt.Sprintf("the log of bunker %s is of no use: %s", name, l.logFlaw())
 	case l.hello.Role != secondary || !l.hello.Usable:
 		return fmt.Sprintf("the log of bunker %s is not ready", name)
-	case t.replica.header.Replay == nil && l.condition.GetBunker().GetUnreadable() >= max(t.replica.head.offset, 1):
+	case t.replica.Header().Replay == nil && l.condition.GetBunker().GetUnreadable() >= max(t.replica.Head().Offset, 1):
 		return fmt.Sprintf("bunker %s can't read a part of its log", name)
 	case slices.Contains(t.silent, l):
 		return fmt.Sprintf("bunker %s sends nothing, so its log may be damaged", name)
@@ -218,7 +220,7 @@ func (t *takeoverCheck) bunkerObstacle(name string) string {
 
 // keepsBranch reports whether a bunker takes no log, because it keeps writes that an earlier takeover has given up.
 func (t *takeoverCheck) keepsBranch(l *link) bool {
-	if t.byTicket || t.replica.header.Replay != nil {
+	if t.byTicket || t.replica.Header().Replay != nil {
 		return false // the ticket's list proves that it follows, and a replay has checked that before it began
 	}
 	// A bunker that has restarted since the Primary's loss can't tell. Its hello can, but only after a probe.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -18,7 +20,7 @@ func withBunker(t *testing.T, seed uint64) (w *world, a, b, k *site) {
 	w = newWorld(t, seed, options{sites: 3, log: bunkerLogSize, change: func(w *world) {
 		w.sites[2].bound = [4]bool{}
 		for _, s := range w.sites {
-			m := memberIn(s.table.Config, "c")
+			m := logformat.MemberIn(s.table.Config, "c")
 			m.BunkerOf, m.Settings = "a", &replicapb.Settings{Synchronous: protectionOverride, Timeout: 400}
 		}
 	}})
@@ -94,7 +96,7 @@ func TestBunkerIsSealed(t *testing.T) {
 	reign, n := a.reign, 0
 	w.every(40*ms, func() {
 		if n++; a.leads() {
-			a.write(1, request(block.Write, block.FUA, int64(n%64)*page, make([]byte, page)), func(error) {})
+			a.write(1, transfer.Request(block.Write, block.FUA, int64(n%64)*page, make([]byte, page)), func(error) {})
 		}
 	})
 	b.must(takeoverWith(&replicapb.Takeover{ByTicket: true}))
@@ -216,7 +218,7 @@ func TestBunkerThatBeginsAnew(t *testing.T) {
 func TestBunkerCoversNoSiteThatDoesNotKnowIt(t *testing.T) {
 	w, a, b, _ := withBunker(t, 1)
 	set := func(p replicapb.Protection) {
-		a.edit(func(c *replicapb.Config) { memberIn(c, b.name).Settings.Synchronous = p })
+		a.edit(func(c *replicapb.Config) { logformat.MemberIn(c, b.name).Settings.Synchronous = p })
 		w.runFor(time.Second)
 	}
 	set(protectionOverride)
@@ -252,7 +254,9 @@ func TestFlushWaitsForTheTicketWithABunker(t *testing.T) {
 	for name, lose := range map[string]func(w *world, a, b, k *site){
 		"the bunker is cut off": func(w *world, a, _, k *site) { w.wire(a, k).cutOff() },
 		"b becomes synchronous": func(w *world, a, b, _ *site) {
-			a.edit(func(c *replicapb.Config) { memberIn(c, b.name).Settings.Synchronous = protectionOverride })
+			a.edit(func(c *replicapb.Config) {
+				logformat.MemberIn(c, b.name).Settings.Synchronous = protectionOverride
+			})
 			w.await("b knows", func() bool { return b.state().ReliesOn == "" })
 			w.wire(a, b).cutOff()
 		},
@@ -271,7 +275,7 @@ func TestFlushWaitsForTheTicketWithABunker(t *testing.T) {
 			if w.runFor(2 * time.Second); *outcome != errWaits {
 				t.Fatalf("UNSAFE: the flush has ended with %v", *outcome)
 			}
-			a.pledge(true, a.core().header.Pledge.GetId())
+			a.pledge(true, a.core().Header().Pledge.GetId())
 			if w.await("the flush", func() bool { return *outcome != errWaits }); *outcome != nil {
 				t.Fatal(*outcome)
 			}
@@ -360,6 +364,6 @@ func (m *mischief) strikeNearBunker(p *site) {
 		p.edit(func(c *replicapb.Config) { c.LogSize = min(c.LogSize+m.rand.Int64N(64)*page, logStart+largestLog) })
 	case p.host != nil:
 		setting := replicapb.Protection(m.rand.IntN(3) / 2)
-		p.edit(func(c *replicapb.Config) { memberIn(c, "b").Settings.Synchronous = setting })
+		p.edit(func(c *replicapb.Config) { logformat.MemberIn(c, "b").Settings.Synchronous = setting })
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/volsim"
 )
@@ -17,11 +19,11 @@ import (
 
 // audit a Secondary that calls itself usable: a twin with a copy of its disks takes over, and every sector is read.
 func (s *site) audit() {
-	if !s.whole() || !s.core().open || s.core().role != secondary || s.core().header.Role != secondary {
+	if !s.whole() || !s.core().open || s.core().role != secondary || s.core().Header().Role != secondary {
 		return
 	}
 	w, r, claim := s.w, s.core(), s.state().Fitness
-	unwritten := r.saving.Held() || r.written != r.head.offset // the twin would not get what the claim is about
+	unwritten := r.saving.Held() || r.Written() != r.Head().Offset // the twin would not get what the claim is about
 	if claim.Verdict != fit && claim.Verdict != goesBack || unwritten {
 		return
 	}
@@ -30,18 +32,18 @@ func (s *site) audit() {
 	twin := s.fork()
 	defer twin.crash(false)
 	twin.w.runFor(100 * ms)
-	if !r.header.Repair.GetReverting() {
+	if !r.Header().Repair.GetReverting() {
 		if _, err := twin.order(takeover(false)); err != nil {
 			w.t.Errorf("UNSAFE: %s says %v, and can't take over: %v", s.name, claim, err)
 			return
 		}
-	} else if r.header.Primary != s.name {
+	} else if r.Header().Primary != s.name {
 		return // a later takeover has ended its own
 	}
 	image := twin.readAll()
 	w.isPrefix(s.name+", which says that it is usable,", image)
-	if added := volumeIn(twin.core().head.config, 3); added != nil &&
-		volumeIn(r.fallback().config, 3).GetLacking() == 0 {
+	if added := logformat.VolumeIn(twin.core().Head().Config, 3); added != nil &&
+		logformat.VolumeIn(r.Fallback().Config, 3).GetLacking() == 0 {
 		w.isComplete(s.name, image[2*diskSize:][:volumeSize])
 	}
 	if reign := s.promisedReign(); reign != nil && claim.Loss == replicapb.Fitness_LOSS_UNFLUSHED {
@@ -70,11 +72,11 @@ func (s *site) fork() *site {
 // readAll volumes of a site that becomes Primary, as its users would.
 func (s *site) readAll() []byte {
 	s.w.await(s.name+" serves", func() bool {
-		return s.leads() && !s.core().starting && s.core().absent(s.core().head.config) == ""
+		return s.leads() && !s.core().starting && s.core().absent(s.core().Head().Config) == ""
 	})
 	image := make([]byte, 3*diskSize)
-	for _, v := range s.core().head.config.Volumes {
-		q := request(block.Read, 0, 0, image[(v.Number-1)*diskSize:][:volumeSize])
+	for _, v := range s.core().Head().Config.Volumes {
+		q := transfer.Request(block.Read, 0, 0, image[(v.Number-1)*diskSize:][:volumeSize])
 		if err := s.outcome(func(then func(error)) { s.submit(int(v.Number), q, then) }); err != nil {
 			s.w.t.Errorf("UNSAFE: %s can't read %s: %v", s.name, v.Name, err)
 		}
@@ -98,8 +100,8 @@ func (w *world) isComplete(what string, volume []byte) {
 func (s *site) promisedReign() *reign {
 	r := s.core()
 	for _, p := range s.w.sites {
-		same := p.leads() && p.core().term().is(r.term()) && sameVersion(p.table.Config, r.head.config)
-		if same && p.reign != nil && p.term == r.header.Term && (r.facts().Strict || p.linkTo(s).Listed) {
+		same := p.leads() && p.core().Term().Is(r.Term()) && logformat.SameVersion(p.table.Config, r.Head().Config)
+		if same && p.reign != nil && p.term == r.Header().Term && (r.facts().Strict || p.linkTo(s).Listed) {
 			return p.reign
 		}
 	}
@@ -157,7 +159,7 @@ func (m *mischief) orderTakeover(s *site, force bool, then func(*replicapb.Answe
 		}
 		// Of two takeovers that overlap, the one that answers last may have begun its term first.
 		rival := func(o *site) bool {
-			overtook := o.tookOverAt >= ordered && o.tookOverTerm > s.core().header.GetTerm()
+			overtook := o.tookOverAt >= ordered && o.tookOverTerm > s.core().Header().GetTerm()
 			return o != s && (o.takingOver > 0 || overtook)
 		}
 		if s.leads() && !slices.ContainsFunc(m.sites, rival) {
@@ -174,6 +176,6 @@ func (s *site) endTakeovers(n int) {
 	if n > 0 {
 		s.takingOver -= n
 		s.tookOverAt = s.w.loop.Now()
-		s.tookOverTerm = s.core().header.GetTerm()
+		s.tookOverTerm = s.core().Header().GetTerm()
 	}
 }

@@ -8,41 +8,43 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/flaws"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
 const (
 	// stallLimit is how long the volumes may take for one round before they count as failed.
 	stallLimit = 10 * time.Second
-	// maxFlaws of a member are told, with at most maxFlawText bytes each. One is enough to make it unfit.
-	maxFlaws    = 16
-	maxFlawText = 512
+	// maxFlaws of a member are told. One is enough to make it unfit.
+	maxFlaws = 16
 	// maxToldBad ranges of bad blocks are told. The others count as sound.
 	maxToldBad = 256
 )
-
-func flaw(kind replicapb.Flaw_Kind, format string, args ...any) *replicapb.Flaw {
-	return &replicapb.Flaw{Kind: kind, Text: fmt.Sprintf("%.*s", maxFlawText, fmt.Sprintf(format, args...))}
-}
 
 // flaws of this member's copy. Those that no person can overrule come first.
 func (r *replica) flaws() []*replicapb.Flaw {
 	if !r.open {
 		if cause := cmp.Or(r.failure, r.down); cause != nil {
-			return []*replicapb.Flaw{flaw(replicapb.Flaw_KIND_LOG_FAILED, "%v", cause)}
+			return []*replicapb.Flaw{flaws.New(replicapb.Flaw_KIND_LOG_FAILED, "%v", cause)}
 		}
-		return []*replicapb.Flaw{flaw(replicapb.Flaw_KIND_INCONSISTENT, "its log has not been read yet")}
+		return []*replicapb.Flaw{flaws.New(replicapb.Flaw_KIND_INCONSISTENT, "its log has not been read yet")}
 	}
-	all := slices.Concat(r.logFlaws(), r.writeFailureFlaws(), r.survey.GetFlaws(), r.blockFlaws())
+	var badAtPrimary []*replicapb.Range
+	if l := r.link(r.Header().Primary); l != nil {
+		badAtPrimary = l.condition.GetBad()
+	}
+	badBlocks := flaws.OfBlocks(r.Head().Config, &r.mender, badAtPrimary)
+	all := slices.Concat(flaws.OfLog(r.base), r.failedWrite.Flaws(), r.examiner.Survey().GetFlaws(), badBlocks)
 	if r.isBunker() {
-		all = append(all, flaw(replicapb.Flaw_KIND_BUNKER, replicapb.BunkerReason))
+		all = append(all, flaws.New(replicapb.Flaw_KIND_BUNKER, replicapb.BunkerReason))
 	}
 	// One dead disk or full disk group has many effects. The manager knows the cause.
-	explained := slices.ContainsFunc(r.survey.GetFlaws(), func(f *replicapb.Flaw) bool {
+	explained := slices.ContainsFunc(r.examiner.Survey().GetFlaws(), func(f *replicapb.Flaw) bool {
 		return f.Kind == replicapb.Flaw_KIND_VOLUME_FAILED || f.Kind == replicapb.Flaw_KIND_NO_ROOM
 	})
 	if fault := r.volumeFault(); fault != "" && !explained {
-		all = append(all, flaw(replicapb.Flaw_KIND_VOLUME_FAILED, "%s", fault))
+		all = append(all, flaws.New(replicapb.Flaw_KIND_VOLUME_FAILED, "%s", fault))
 	}
 	slices.SortStableFunc(all, func(a, b *replicapb.Flaw) int {
 		return cmp.Compare(verdictOn(b.Kind), verdictOn(a.Kind))
@@ -50,62 +52,20 @@ func (r *replica) flaws() []*replicapb.Flaw {
 	return all[:min(len(all), maxFlaws)]
 }
 
-// logFlaws are what is wrong with the state that a takeover would begin with.
-func (r *replica) logFlaws() (all []*replicapb.Flaw) {
-	if r.table.Leaving {
-		all = append(all, flaw(replicapb.Flaw_KIND_LEAVING, "it is leaving the replica"))
-	}
-	repair := r.header.Repair
-	switch {
-	case repair.GetLabel() != "":
-		all = append(all, flaw(replicapb.Flaw_KIND_RESYNCHRONISING, "it is being resynchronised"))
-	case repair != nil:
-		cause := cmp.Or(repair.Damage, "its first synchronisation is not complete")
-		return append(all, flaw(replicapb.Flaw_KIND_INCONSISTENT, "%s", cause))
-	}
-	if lost := r.header.LostUntil - r.head.offset; lost > 0 {
-		all = append(all, flaw(replicapb.Flaw_KIND_LOG_GAP,
-			"its log is damaged, and lacks at least %d KiB that it had acknowledged", lost>>10))
-	}
-	if !r.primary() && memberIn(r.head.config, r.table.Member).GetDiffers() {
-		all = append(all, flaw(replicapb.Flaw_KIND_DIFFERS, "it differed from the Primary when it was last verified"))
-	}
-	state := r.fallback()
-	for _, v := range state.config.GetVolumes() {
-		if v.Restoring && !r.primary() {
-			all = append(all, flaw(replicapb.Flaw_KIND_INCOMPLETE,
-				"volume %s is half restored from a snapshot", v.Name))
-		}
-		if beingAdded(v) && !state.isSource(r.table.Member, v) {
-			all = append(all, flaw(replicapb.Flaw_KIND_INCOMPLETE,
-				"volume %s was added, and is not copied completely yet", v.Name))
-		}
-	}
-	return all
-}
-
-// fallback is the state that a takeover would begin with: the end of the log, or what snapshots keep during a repair.
-func (r *replica) fallback() mark {
-	if repair := r.header.Repair; repair.GetLabel() != "" {
-		return markOf(repair.Kept)
-	}
-	return r.head
-}
-
 // volumeFault says what keeps the volumes from serving, or returns "" if nothing does.
 func (r *replica) volumeFault() string {
-	if fault := cmp.Or(r.absent(r.applied.config), r.applyError); fault != "" {
+	if fault := cmp.Or(r.absent(r.Applied().Config), r.applyError); fault != "" {
 		return fault
 	}
 	if r.roundBegan > 0 && r.Loop.Now()-r.roundBegan > stallLimit {
 		return fmt.Sprintf("a write to its volumes has been stalled for more than %v", stallLimit)
 	}
-	if r.log.failedTest != nil {
-		return fmt.Sprintf("its log can't be read: %v", r.log.failedTest)
+	if r.log.test.Err != nil {
+		return fmt.Sprintf("its log can't be read: %v", r.log.test.Err)
 	}
 	for _, v := range r.bound {
-		if v.failedTest != nil && volumeIn(r.head.config, v.number()) != nil {
-			return fmt.Sprintf("volume %s can't be read: %v", v.table.Name, v.failedTest)
+		if v.test.Err != nil && logformat.VolumeIn(r.Head().Config, v.number()) != nil {
+			return fmt.Sprintf("volume %s can't be read: %v", v.table.Name, v.test.Err)
 		}
 	}
 	return ""
@@ -119,7 +79,7 @@ func (r *replica) fitness() *replicapb.Fitness { return Judge(r.facts()) }
 func (r *replica) lossWithoutPrimary() replicapb.Fitness_Loss {
 	f := r.facts()
 	f.Linked = false
-	f.Flaws = slices.DeleteFunc(r.logFlaws(), func(f *replicapb.Flaw) bool {
+	f.Flaws = slices.DeleteFunc(flaws.OfLog(r.base), func(f *replicapb.Flaw) bool {
 		return f.Kind == replicapb.Flaw_KIND_INCOMPLETE || f.Kind == replicapb.Flaw_KIND_DIFFERS
 	})
 	return Judge(f).Loss
@@ -130,18 +90,18 @@ func (r *replica) facts() Facts {
 	if !r.open {
 		return f
 	}
-	own := memberIn(r.head.config, r.table.Member)
+	own := logformat.MemberIn(r.Head().Config, r.table.Member)
 	f.Primary = r.primary()
 	f.Listed = r.believesListed()
 	f.Linked = r.session != nil && r.session.alive()
 	f.Strict = own.GetSettings().GetSynchronous() == protectionFail && own.GetActivity() != stopped
-	f.EarlierTerm = r.isEarlierTerm(r.fallback().epoch())
+	f.EarlierTerm = r.isEarlierTerm(r.Fallback().Epoch())
 	return f
 }
 
 // isEarlierTerm reports whether another member has got the role after an epoch began.
 func (r *replica) isEarlierTerm(e *replicapb.Epoch) bool {
-	return r.header.Primary != r.table.Member && e.GetTerm() < r.header.Term
+	return r.Header().Primary != r.table.Member && e.GetTerm() < r.Header().Term
 }
 
 // fitness of another member, by what it has said last.
@@ -156,7 +116,7 @@ func (l *link) fitness() *replicapb.Fitness {
 		// This member knows what it has answered, with the link or without it.
 		f.Listed = l.hasAllFlushes() || l.isCovered()
 		f.Linked = true
-	case l.known.GetRole() == primary && r.header.Primary == l.name:
+	case l.known.GetRole() == primary && r.Header().Primary == l.name:
 		f.Primary = true
 	}
 	return Judge(f)
@@ -166,9 +126,9 @@ func (l *link) fitness() *replicapb.Fitness {
 func (r *replica) conditionFor(l *link) *replicapb.Condition {
 	c := &replicapb.Condition{Flaws: r.flaws(), Examined: l.examined, Bunker: r.bunkerLog()}
 	c.Divergence = l.divergence()
-	bad := r.badRanges()
+	bad := r.mender.Bad.Ranges()
 	c.Bad = bad[:min(len(bad), maxToldBad)]
-	c.Reconfiguring = r.open && (len(r.configs) > 0 || r.wantedConfig() != nil)
+	c.Reconfiguring = r.open && (len(r.Configs()) > 0 || r.wantedConfig() != nil)
 	for _, other := range r.links {
 		if other.end == nil {
 			c.Unreached = append(c.Unreached, other.name)
@@ -195,7 +155,7 @@ func (r *replica) tellCondition() {
 func assumedCondition(usable bool) *replicapb.Condition {
 	c := &replicapb.Condition{}
 	if !usable {
-		c.Flaws = append(c.Flaws, flaw(replicapb.Flaw_KIND_INCONSISTENT, "it is being synchronised"))
+		c.Flaws = append(c.Flaws, flaws.New(replicapb.Flaw_KIND_INCONSISTENT, "it is being synchronised"))
 	}
 	return c
 }

@@ -2,12 +2,14 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -18,8 +20,8 @@ func checkConfig(c *replicapb.Config, unit int64) error {
 	switch {
 	case len(c.GetId()) != len(ID{}) || c.Term == 0:
 		return errors.New("the replica configuration must have an ID and a term")
-	case c.MapPages == 0 || c.MapPages > maxMapPages:
-		return fmt.Errorf("the change map must have 1 to %d pages", maxMapPages)
+	case c.MapPages == 0 || c.MapPages > logformat.MaxMapPages:
+		return fmt.Errorf("the change map must have 1 to %d pages", logformat.MaxMapPages)
 	case int64(proto.Size(c)) > min(maxConfig, unit/2):
 		return fmt.Errorf("the replica configuration is larger than %d KiB: use fewer volumes", maxConfig>>10)
 	}
@@ -27,8 +29,8 @@ func checkConfig(c *replicapb.Config, unit int64) error {
 		switch {
 		case v.Number == 0 || i > 0 && v.Number <= c.Volumes[i-1].Number:
 			return errors.New("the volumes of a replica must be numbered in ascending order")
-		case v.Length <= 0 || v.Length > maxVolume || v.Uncopied < 0 || v.Uncopied > v.Length:
-			return fmt.Errorf("a replicated volume must not be empty or larger than %d TiB", maxVolume>>40)
+		case v.Length <= 0 || v.Length > logformat.MaxVolume || v.Uncopied < 0 || v.Uncopied > v.Length:
+			return fmt.Errorf("a replicated volume must not be empty or larger than %d TiB", logformat.MaxVolume>>40)
 		case v.RegionShift < 12 || v.RegionShift > 50:
 			return errors.New("the region size must be between 4 KiB and 1 PiB")
 		}
@@ -44,72 +46,56 @@ func (r *replica) checkForeign(c *replicapb.Config) error {
 	return checkConfig(c, r.unit)
 }
 
-func memberIn(c *replicapb.Config, name string) *replicapb.Member {
-	for _, m := range c.GetMembers() {
-		if m.Name == name {
-			return m
-		}
-	}
-	return nil
-}
-
-func sameVersion(a, b *replicapb.Config) bool {
-	return a.GetTerm() == b.GetTerm() && a.GetVersion() == b.GetVersion()
-}
-
-// hasRivalConfig reports whether a member has followed another Primary of the term that made this configuration. It may
-// then have another configuration with the same term and version, and would not take this one.
-func (r *replica) hasRivalConfig(hello *replicapb.Hello) bool {
-	term := r.head.config.GetTerm()
-	return term < r.header.Term && slices.ContainsFunc(hello.GetEpochs(), func(theirs *replicapb.Epoch) bool {
-		same := func(ours *replicapb.Epoch) bool { return ours.Term == term && ours.Primary == theirs.Primary }
-		return theirs.Term == term && !slices.ContainsFunc(r.head.epochs, same)
-	})
-}
-
 // edited reports whether this Primary's manager has made a configuration that the log does not have yet.
 func (r *replica) edited() bool {
 	c := r.table.Config
-	return r.primary() && !r.table.Leaving && c.Term == r.header.Term && c.Version > r.head.config.GetVersion()
+	return r.primary() && !r.table.Leaving && c.Term == r.Header().Term && c.Version > r.Head().Config.GetVersion()
 }
 
 // wantedConfig is the configuration that the volumes have reached and the table has not, or nil if there is none.
 func (r *replica) wantedConfig() *replicapb.Config {
-	c, table := r.applied.config, r.table.Config
-	if c == nil || sameVersion(c, table) || r.table.Abandoned {
+	c, table := r.Applied().Config, r.table.Config
+	if c == nil || logformat.SameVersion(c, table) || r.table.Abandoned {
 		return nil
 	}
 	// A member that leaves follows only what its last writes need.
-	if r.table.Leaving && covers(table, c) {
+	if r.table.Leaving && logformat.Covers(table, c) {
 		return nil
 	}
-	isTable := func(later *replicapb.Config) bool { return sameVersion(later, table) }
-	tableIsAhead := r.edited() || slices.ContainsFunc(r.configs, isTable)
+	isTable := func(later *replicapb.Config) bool { return logformat.SameVersion(later, table) }
+	tableIsAhead := r.edited() || slices.ContainsFunc(r.Configs(), isTable)
 	if tableIsAhead {
 		return nil
 	}
 	return c
 }
 
-// covers reports whether a configuration has all volumes of another one, and none is shorter.
-func covers(c, other *replicapb.Config) bool {
-	return !slices.ContainsFunc(other.Volumes, func(v *replicapb.Volume) bool {
-		return volumeIn(c, v.Number).GetLength() < v.Length
-	})
-}
-
 // keepConfig writes the manager's changes into the log.
 func (r *replica) keepConfig() {
 	for r.wait(func() bool { return r.leading && r.edited() && len(r.notes) == 0 }) {
-		next := proto.CloneOf(r.table.Config)
-		for _, v := range next.Volumes {
-			was := volumeIn(r.head.config, v.Number)
-			if was == nil {
-				r.additions++
-			}
-			r.carryProgress(v, was)
-			r.carryDamageMarks(v, was)
-		}
+		next := r.copier.Carry(r.table.Config)
 		r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}})
+	}
+}
+
+// acceptDamage clears the damage marks of a volume, because a person says so.
+func (r *replica) acceptDamage(number uint32) error {
+	if !r.waitFor(openPatience, func() bool { return r.leading && len(r.notes) == 0 }) {
+		return fmt.Errorf("this site is not the Primary, or its log is not accepting writes: "+
+			"see holdfast replica status %s", r.ref())
+	}
+	r.copier.AcceptDamage(number)
+	if !r.primary() || !r.MakeDurable(r.Head().Offset) {
+		return cmp.Or(r.failure, errSecondary)
+	}
+	return nil
+}
+
+// noteUnfinished remembers whether a volume would be half copied if it left the replica now.
+func (r *replica) noteUnfinished(v *Volume) {
+	number := v.number()
+	if logformat.VolumeIn(r.Applied().Config, number) != nil {
+		v.unfinished = r.copier.LacksContent(number) ||
+			logformat.VolumeIn(r.Fallback().Config, number) == nil && !r.usable()
 	}
 }

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -10,7 +11,7 @@ import (
 var ErrSilence = errors.New("has heard nothing")
 
 // MaxData is the most that stands beside one frame.
-const MaxData = 1 << 20
+const MaxData = logformat.MaxBatch
 
 // A Conn is an authenticated connection to another member. It delivers frames in order, or ends. Its methods are called
 // within the loop and never wait: the replica bounds what is on its way to about 8 MiB.

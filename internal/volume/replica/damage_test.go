@@ -7,16 +7,20 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/journal"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
 func (s *site) rotLog(offset int64) {
-	at, _ := s.core().ring().locate(offset)
+	at, _ := s.core().Ring().Locate(offset)
 	s.disks[0].Rot(logStart + at)
 }
 
 func TestDamagedHeadersAndMap(t *testing.T) {
-	for name, places := range map[string][]int64{"first": {0}, "second": {headerSlot}, "map": {mapStart}} {
+	damages := map[string][]int64{"first": {0}, "second": {logformat.HeaderSlot}, "map": {logformat.MapStart}}
+	for name, places := range damages {
 		t.Run(name, func(t *testing.T) {
 			w, a, b := synchronised(t, options{log: 128 << 10})
 			w.disconnect(a, b)
@@ -34,7 +38,7 @@ func TestDamagedHeadersAndMap(t *testing.T) {
 		w, a, b := synchronised(t, options{})
 		a.crash(false)
 		a.disks[0].Put(make([]byte, 16), 8)
-		a.disks[0].Put(make([]byte, 16), headerSlot+8)
+		a.disks[0].Put(make([]byte, 16), logformat.HeaderSlot+8)
 		a.start()
 		if w.runFor(time.Second); !a.refusesWrites() || a.state().Damage == "" {
 			t.Fatalf("without a header: %v", a.state())
@@ -117,13 +121,13 @@ func TestDamageIsNeverSentOrApplied(t *testing.T) {
 
 func TestDamagedBacklogGetsNoRole(t *testing.T) {
 	damaged := func(t *testing.T) (w *world, a, b *site) {
-		w, a, b, _ = messaging(t, &replicapb.Message{Freeze: true, FreezeTimeout: 600_000})
+		w, a, b, _ = messagingWorld(t, &replicapb.Message{Freeze: true, FreezeTimeout: 600_000})
 		b.crash(false) // so that memory has no copy
 		b.start()
 		b.must(register("backup", 0))
 		w.runFor(time.Second)
-		backlog := b.core().batches
-		b.rotLog(backlog[len(backlog)-4].from + page)
+		backlog := b.core().Batches()
+		b.rotLog(backlog[len(backlog)-4].From + page)
 		return w, a, b
 	}
 	t.Run("migration", func(t *testing.T) {
@@ -149,7 +153,7 @@ func TestLogOnAFailingDisk(t *testing.T) {
 	w, a, _ := synchronised(t, options{})
 	a.disks[0].Fault = func(*block.Request) error { return block.ErrIO }
 	var err error
-	a.write(1, request(block.Write, 0, 0, make([]byte, page)), func(e error) { err = e })
+	a.write(1, transfer.Request(block.Write, 0, 0, make([]byte, page)), func(e error) { err = e })
 	w.await("the write ends", func() bool { return a.flying == 0 })
 	if !errors.Is(err, block.ErrIO) || a.state().Error == "" || !a.saw("replica.failed") {
 		t.Fatalf("write: %v; %v", err, a.state())
@@ -181,7 +185,7 @@ func TestFailingVolume(t *testing.T) {
 	a.disks[1].Fault = func(*block.Request) error { return block.ErrIO }
 	a.puts(3)
 	w.runFor(time.Second)
-	other := request(block.Write, block.FUA, 0, make([]byte, page))
+	other := transfer.Request(block.Write, block.FUA, 0, make([]byte, page))
 	if err := a.outcome(func(then func(error)) { a.write(2, other, then) }); err != nil || a.put(0, 0) == nil {
 		t.Fatalf("the other volume: %v", err)
 	}
@@ -202,7 +206,7 @@ func TestMemoryIsBounded(t *testing.T) {
 	w.wire(a, b).cut = false
 	w.converge()
 	for _, s := range w.sites {
-		if most := s.memory.most - mapRun*page; most > 32*testUnit {
+		if most := s.memory.most - journal.MapRun*page; most > 32*testUnit {
 			t.Errorf("%s has used %d units", s.name, most/testUnit)
 		}
 	}
@@ -234,7 +238,7 @@ func TestDamageToAPrimarysLastBatch(t *testing.T) {
 	if err := a.put(0, block.FUA); err != nil {
 		t.Fatal(err)
 	}
-	w.await("the volume has it", func() bool { return a.core().applied.offset > place })
+	w.await("the volume has it", func() bool { return a.core().Applied().Offset > place })
 	a.rotLog(place)
 	a.crash(false)
 	a.start()
@@ -242,7 +246,7 @@ func TestDamageToAPrimarysLastBatch(t *testing.T) {
 	if !a.saw("replica.damaged") {
 		t.Fatal("UNSAFE: it goes on with a write that no other member will get")
 	}
-	if !a.core().header.Repair.GetUnique() {
+	if !a.core().Header().Repair.GetUnique() {
 		t.Fatal("UNSAFE: it would not keep the writes that only it has")
 	}
 }
@@ -265,7 +269,7 @@ func TestDamageToASecondarysLastBatch(t *testing.T) {
 			}
 			b.start()
 			w.await("b has read its log", func() bool { return b.core().open })
-			if b.core().head.offset >= flushed {
+			if b.core().Head().Offset >= flushed {
 				t.Fatal("the batch has survived")
 			}
 			w.reaches(2*time.Second, func() bool {
@@ -297,7 +301,7 @@ func TestDamageToASecondarysLastBatch(t *testing.T) {
 func TestDamageKeepsWhatTheKeptStateLacks(t *testing.T) {
 	h := &replicapb.Header{Applied: &replicapb.Mark{}}
 	h.Repair = &replicapb.Repair{Label: "resync", KeptLost: []*replicapb.Cursor{{Volume: 1}}, Unique: true}
-	(&replica{}).noteDamage(h)
+	(&replica{}).NoteDamage(h)
 	if len(h.Repair.KeptLost) != 1 || !h.Repair.Unique {
 		t.Errorf("UNSAFE: %v", h.Repair)
 	}

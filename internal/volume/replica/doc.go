@@ -32,5 +32,23 @@
 // bunker.go and replay.go have the rules B1 to B4 for members that keep only the log, and election.go the rules E1 and
 // E2 for provisional takeovers.
 //
+// These packages have its parts. Each reaches the replica only through interfaces, its own or those of package parts.
+// parts.go connects most of them.
+//
+//	logformat     headers, batches, the change map and histories, with their bytes
+//	journal       the open log, which alone moves its offsets
+//	rounds        the writes from the log to the volumes: L1
+//	reading       reads that also see the log: L2
+//	adding        the content of added and grown volumes
+//	messaging     in-band messages, which wait in package inbox: L7
+//	needs         what the volume manager is to do: L9
+//	terms         which Primary succeeds which: L11
+//	mending       the repair of the blocks that package badblocks lists: L13
+//	examining     tests of the disks, before a member takes the role
+//	flaws         what is wrong with a copy: L14
+//	pledge        the members that a ticket may list: L15
+//	writefailure  a Secondary whose disks take no writes
+//	rescue        the way from a Primary's failed log to a new one
+//
 // The caller adds every volume to the [Host], applies their tables, connects members, and meets each replica's need.
 package replica

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -11,20 +13,18 @@ import (
 // what it has written. A person elects one by a forced takeover that names the conflict: E2. Nobody yields by itself.
 
 // provisionalTerm succeeds all that the present term succeeds, but not that one.
-func (r *replica) provisionalTerm() term {
-	present, next := r.term(), r.nextTerm()
-	next.lineage.Terms[present.primary] = present.number - 1
-	next.lineage.Floor = min(next.lineage.Floor, present.number)
-	next.lineage.Provisional = true
+func (r *replica) provisionalTerm() terms.Term {
+	present, next := r.Term(), r.nextTerm()
+	next.Lineage.Terms[present.Primary] = present.Number - 1
+	next.Lineage.Floor = min(next.Lineage.Floor, present.Number)
+	next.Lineage.Provisional = true
 	return next
 }
-
-func (r *replica) isProvisional() bool { return r.term().traced() && r.header.Lineage.Provisional }
 
 // checkElection refuses a provisional takeover without a Primary to rival, and an election of another conflict.
 func (t *takeoverCheck) checkElection() error {
 	r := t.replica
-	if t.provisional && (r.header.Term == 0 || r.header.Primary == r.table.Member) {
+	if t.provisional && (r.Header().Term == 0 || r.Header().Primary == r.table.Member) {
 		return errors.New("a provisional takeover needs another site as the last Primary")
 	}
 	if t.conflict == "" {
@@ -50,10 +50,10 @@ func (l *link) divergence() *replicapb.Divergence {
 		return nil
 	}
 	r := l.replica
-	common, _ := history{r.head.epochs, r.head.offset}.common(historyOf(l.hello))
+	common, _ := logformat.History{Epochs: r.Head().Epochs, End: r.Head().Offset}.Common(logformat.HistoryOf(l.hello))
 	return &replicapb.Divergence{
-		Written: r.head.offset - max(common, 0), Changed: r.changes.bytesSince(r.head.config, common),
-		Time: r.head.time,
+		Written: r.Head().Offset - max(common, 0), Changed: r.Changes().BytesSince(r.Head().Config, common),
+		Time: r.Head().Time,
 	}
 }
 
@@ -62,7 +62,7 @@ func (l *link) conflict() *replicapb.Conflict {
 	if !l.isRival() {
 		return nil
 	}
-	ours, theirs := l.replica.head.epochs, l.hello.Epochs
+	ours, theirs := l.replica.Head().Epochs, l.hello.Epochs
 	id := firstSeparate(ours, theirs) ^ firstSeparate(theirs, ours)
 	return &replicapb.Conflict{Id: fmt.Sprintf("%08x", id>>32), Ours: l.divergence(),
 		Theirs: l.condition.GetDivergence()}
@@ -71,7 +71,7 @@ func (l *link) conflict() *replicapb.Conflict {
 // firstSeparate is the identity of the first epoch after those that two histories share, or 0 if there is none.
 func firstSeparate(epochs, others []*replicapb.Epoch) (id uint64) {
 	for i := len(epochs) - 1; i >= 0; i-- {
-		if index, _ := (history{epochs: others}).find(epochs[i].GetId()); index >= 0 {
+		if index, _ := (logformat.History{Epochs: others}).Find(epochs[i].GetId()); index >= 0 {
 			break
 		}
 		id = epochs[i].GetId()

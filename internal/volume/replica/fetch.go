@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -70,12 +71,12 @@ func (f *fetch) isAwaited() bool {
 func (f *fetch) run() {
 	r, l := f.replica, f.source
 	for fruitless := 0; fruitless < fetchTries; {
-		hello, began := l.hello, r.head.offset
+		hello, began := l.hello, r.Head().Offset
 		if _, diverged := r.commonOffset(hello); diverged || hello.GetRole() != secondary || !hello.Usable {
 			return // the takeover decides anew
 		}
 		complete := func() bool {
-			return r.head.offset >= hello.End && r.head.epoch().GetId() == lastEpoch(hello.Epochs).GetId()
+			return r.Head().Offset >= hello.End && r.Head().Epoch().GetId() == logformat.LastEpoch(hello.Epochs).GetId()
 		}
 		moves := f.watchProgress()
 		r.follow(l, func() bool { return !complete() && f.wanted() && moves() })
@@ -83,7 +84,7 @@ func (f *fetch) run() {
 		case complete():
 			f.heardLoss = hello.Loss
 			return
-		case r.closing() || !f.wanted() || r.head.offset > began:
+		case r.closing() || !f.wanted() || r.Head().Offset > began:
 			return
 		case !moves():
 			fruitless = fetchTries
@@ -100,7 +101,7 @@ func (f *fetch) run() {
 // watchProgress returns a function that reports whether bytes have arrived lately, or have gone to the volumes.
 func (f *fetch) watchProgress() func() bool {
 	r, conn := f.replica, f.source.end.conn
-	progress := func() int64 { return conn.Arrived() + r.head.offset + r.applied.offset }
+	progress := func() int64 { return conn.Arrived() + r.Head().Offset + r.Applied().Offset }
 	last, movedAt := progress(), r.Loop.Now()
 	return func() bool {
 		if now := progress(); now != last {

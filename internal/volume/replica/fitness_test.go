@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/flaws"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -20,7 +23,7 @@ func TestJudge(t *testing.T) {
 	with := func(kinds ...replicapb.Flaw_Kind) Facts {
 		f := Facts{Known: true, Listed: true, Strict: true}
 		for _, kind := range kinds {
-			f.Flaws = append(f.Flaws, flaw(kind, "%v", kind))
+			f.Flaws = append(f.Flaws, flaws.New(kind, "%v", kind))
 		}
 		return f
 	}
@@ -76,7 +79,7 @@ func TestHalfCopiedVolume(t *testing.T) {
 	for after := 20 * ms; after < 700*ms; after += 90 * ms {
 		t.Run(after.String(), func(t *testing.T) {
 			w, a, b, content := addSlowly(t, after)
-			q := request(block.Read, 0, volumeSize-page, make([]byte, page))
+			q := transfer.Request(block.Read, 0, volumeSize-page, make([]byte, page))
 			err := b.outcome(func(then func(error)) { b.submit(3, q, then) })
 			if b.bound[3] && !errors.Is(err, block.ErrIO) {
 				t.Errorf("a read of what is not copied: %v", err)
@@ -91,7 +94,7 @@ func TestHalfCopiedVolume(t *testing.T) {
 			if kept == nil || !bytes.Equal(kept[2*diskSize:][:volumeSize], content) {
 				t.Errorf("UNSAFE: the old Primary has not kept the volume: %v", a.state().Branch)
 			}
-			if volumeIn(a.state().Config, 3).Lacking == 0 {
+			if logformat.VolumeIn(a.state().Config, 3).Lacking == 0 {
 				t.Error("nobody remembers that the volume is incomplete")
 			}
 		})
@@ -104,7 +107,7 @@ func TestVolumeThatReturnsIsCopiedFromItsBeginning(t *testing.T) {
 	a.disks[3].Latency = 20 * ms
 	a.edit(add)
 	w.runFor(100 * ms)
-	if !beingAdded(volumeIn(a.state().Config, 3)) {
+	if !logformat.BeingAdded(logformat.VolumeIn(a.state().Config, 3)) {
 		t.Fatal("the copy is over")
 	}
 	a.edit(func(c *replicapb.Config) { c.Volumes = c.Volumes[:2] })
@@ -119,7 +122,7 @@ func TestGrowthDoesNotKeepACopyFromTakingOver(t *testing.T) {
 	a.disks[1].Latency = 200 * ms
 	a.edit(func(c *replicapb.Config) { c.Volumes[0].Length = diskSize })
 	w.runFor(500 * ms)
-	if volumeIn(b.state().Config, 1).Uncopied == 0 {
+	if logformat.VolumeIn(b.state().Config, 1).Uncopied == 0 {
 		t.Fatal("the growth is over")
 	}
 	a.crash(true)
@@ -188,7 +191,7 @@ func TestDamagedPageIsNotTheEndOfASecondarysLog(t *testing.T) {
 	w.disconnect(a, b)
 	w.wire(a, b).cut = false
 	w.wire(a, b).tamper = func(f *replicapb.Frame, _ []byte) {
-		if f.GetBatches().GetListed() && b.core().durable < a.core().answeredFlush {
+		if f.GetBatches().GetListed() && b.core().Durable() < a.core().answeredFlush {
 			t.Error("UNSAFE: it hears that it lacks no flush")
 		}
 	}
@@ -248,7 +251,7 @@ func TestWritesWaitForASecondaryThatRestarts(t *testing.T) {
 	b.crash(false)
 	w.runFor(50 * ms)
 	began, err := w.loop.Now(), errWaits
-	a.write(1, request(block.Write, block.FUA, 0, make([]byte, page)), func(e error) { err = e })
+	a.write(1, transfer.Request(block.Write, block.FUA, 0, make([]byte, page)), func(e error) { err = e })
 	w.await("the answer", func() bool { return err != errWaits })
 	if waited := w.loop.Now() - began; err == nil || (waited-defaultTimeout).Abs() > 2*tick {
 		t.Errorf("a Secondary that stays away: %v after %v", err, waited)

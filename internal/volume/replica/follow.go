@@ -2,11 +2,12 @@ package replica
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -61,14 +62,14 @@ type session struct {
 	// waiting counts the bytes in inbox. A sender that exceeds twice its window loses the link.
 	waiting int64
 	// received is the end of the last batch that has arrived. The next one must follow it.
-	received mark
+	received logformat.Mark
 	ack      *replicapb.Ack
 	passReceiver
 }
 
 // A delivery is a batch, or a frame of a pass with its data.
 type delivery struct {
-	batch *batch
+	batch *logformat.Batch
 	frame *replicapb.Frame
 	data  []byte
 }
@@ -92,12 +93,13 @@ func (s *session) say(f *replicapb.Frame, data []byte) {
 
 // source is the Primary that this member is to follow now, or nil if there is none.
 func (r *replica) source() *link {
-	if r.primary() || r.changing.Held() || r.table.Paused || r.header.Repair.GetReverting() || r.logRefuses() {
+	if r.primary() || r.changing.Held() || r.table.Paused || r.Header().Repair.GetReverting() ||
+		r.failedWrite.LogRefuses() {
 		return nil
 	}
 	for _, l := range r.links {
-		if l.hello.GetRole() == primary && termOf(l.hello).is(r.term()) && l.name == r.header.Primary &&
-			!r.head.outlived(l.hello.Epochs) && r.keptFrom(l.hello) == 0 {
+		if l.hello.GetRole() == primary && terms.Of(l.hello).Is(r.Term()) && l.name == r.Header().Primary &&
+			!r.Head().Outlived(l.hello.Epochs) && r.keptFrom(l.hello) == 0 {
 			return l
 		}
 	}
@@ -123,7 +125,7 @@ func (r *replica) follow(l *link, goesOn func() bool) {
 	s.fetching = l.hello.GetRole() != primary
 	s.id = uint64(l.heard)<<32 | uint64(uint32(r.random()))
 	r.session = s
-	if r.awaitIdleLog() && s.alive() {
+	if r.AwaitIdleLog() && s.alive() {
 		s.ask()
 		r.startWorker(s.keepAcknowledging)
 		s.take()
@@ -138,27 +140,28 @@ func (r *replica) follow(l *link, goesOn func() bool) {
 // here is a branch of its own. A tail that was called durable is one, too: the Primary has lost it by damage. So is the
 // part of an added volume that no log has yet: the new Primary would overwrite it with what it has in its place.
 func (r *replica) commonOffset(hello *replicapb.Hello) (common int64, diverged bool) {
-	common, tentative := history{r.head.epochs, r.head.offset}.common(historyOf(hello))
-	if r.unsentContent() > 0 {
+	own := logformat.History{Epochs: r.Head().Epochs, End: r.Head().Offset}
+	common, tentative := own.Common(logformat.HistoryOf(hello))
+	if r.copier.UnsentContent() > 0 {
 		return common, true
 	}
-	hasTail := common < r.head.offset
-	tailWasCommitted := common < max(r.primaryDurable, r.header.Bound, r.applied.offset)
+	hasTail := common < r.Head().Offset
+	tailWasCommitted := common < max(r.primaryDurable, r.Header().Bound, r.Applied().Offset)
 	return common, hasTail && (!tentative || tailWasCommitted)
 }
 
 // ask for all that this member lacks.
 func (s *session) ask() {
 	common, diverged := s.commonOffset(s.hello)
-	repair := s.header.Repair
+	repair := s.Header().Repair
 	s.unusable = repair != nil
 	s.asked = &replicapb.Follow{From: -1, NeedsPass: true, Unkept: repair != nil && repair.Label == ""}
 	sameTerm := repair.GetTerm() == s.hello.Term && repair.GetPrimary() == s.hello.Primary
-	seed := memberIn(s.table.Config, s.table.Member).GetSeed()
+	seed := logformat.MemberIn(s.table.Config, s.table.Member).GetSeed()
 	switch {
 	case repair == nil && diverged:
 		s.diverged = true
-		if common >= s.header.Horizon {
+		if common >= s.Header().Horizon {
 			s.asked.From = common
 		}
 	case repair == nil, sameTerm && repair.Until > 0 && !diverged:
@@ -168,15 +171,15 @@ func (s *session) ask() {
 		s.asked.From = repair.Base
 		s.asked.Since = repair.Since
 		s.asked.Cursor = repair.Cursor
-	case repair.Term == 0 && repair.Damage == "" && seed != nil && historyOf(s.hello).has(seed):
+	case repair.Term == 0 && repair.Damage == "" && seed != nil && logformat.HistoryOf(s.hello).Has(seed):
 		s.asked.From = seed.Offset
 	}
-	var ours selection
+	var ours logformat.Selection
 	if s.asked.NeedsPass && s.asked.From >= 0 {
-		ours = s.changes.since(s.asked.From)
+		ours = s.Changes().Since(s.asked.From)
 	}
-	s.received = s.head
-	s.primaryDurable = min(s.primaryDurable, s.head.offset)
+	s.received = s.Head()
+	s.primaryDurable = min(s.primaryDurable, s.Head().Offset)
 	if !s.fetching {
 		s.lastUpdate = nil
 	}
@@ -197,27 +200,27 @@ func (s *session) receive(f *replicapb.Frame, data []byte) error {
 		return errors.New("batches during a pass")
 	}
 	for len(data) > 0 {
-		b, err := decodeBatch(data, s.received)
+		b, err := logformat.DecodeBatch(data, s.received)
 		if err != nil {
 			return err
 		}
-		if b.end.offset-b.from > s.unit {
+		if b.End.Offset-b.From > s.unit {
 			return errors.New("a batch that is too long")
 		}
-		if c := b.note.GetConfig(); c != nil {
+		if c := b.Note.GetConfig(); c != nil {
 			if err := s.checkForeign(c); err != nil {
 				return err
 			}
 		}
-		b.data, data = s.keep(data[:b.end.offset-b.from]), data[b.end.offset-b.from:]
-		s.received = b.end
-		s.inbox = append(s.inbox, delivery{batch: b, data: b.data})
+		b.Data, data = s.keep(data[:b.End.Offset-b.From]), data[b.End.Offset-b.From:]
+		s.received = b.End
+		s.inbox = append(s.inbox, delivery{batch: b, data: b.Data})
 	}
 	s.primaryDurable = max(s.primaryDurable, news.Durable)
 	if !s.fetching {
 		s.lastUpdate = news
 	}
-	s.requestFlush(news.Flush)
+	s.RequestFlush(news.Flush)
 	return nil
 }
 
@@ -241,15 +244,16 @@ func (s *session) free(d delivery) {
 // take what comes: batches, and then perhaps a pass.
 func (s *session) take() {
 	due := func() bool {
-		return len(s.inbox) > 0 && (s.inbox[0].batch == nil || s.fits(maxIndexed) && len(s.writing) < journalledAtOnce)
+		return len(s.inbox) > 0 && (s.inbox[0].batch == nil || s.fits(logformat.MaxIndexed) &&
+			s.Writing() < journalledAtOnce)
 	}
 	// A takeover uses the whole log (L6). So what it has fetched may go to the volumes when the log needs the room.
 	crammed := func() bool {
-		return s.fetching && len(s.inbox) > 0 && !s.fits(maxIndexed) && s.primaryDurable < s.written
+		return s.fetching && len(s.inbox) > 0 && !s.fits(logformat.MaxIndexed) && s.primaryDurable < s.Written()
 	}
 	for s.await(func() bool { return due() || crammed() }) {
 		if crammed() {
-			s.primaryDurable = s.written
+			s.primaryDurable = s.Written()
 			continue
 		}
 		if s.inbox[0].batch == nil {
@@ -264,13 +268,13 @@ func (s *session) take() {
 
 // journal the next batch. Short ones behind it share its write, since copying them costs less than a request.
 func (s *session) journal() {
-	var batches []*batch
-	from := s.head.offset
+	var batches []*logformat.Batch
+	from := s.Head().Offset
 	joins := func() bool {
 		if len(s.inbox) == 0 || s.inbox[0].batch == nil {
 			return false
 		}
-		return s.inbox[0].batch.end.offset-from <= s.unit/2 && s.fits(maxIndexed)
+		return s.inbox[0].batch.End.Offset-from <= s.unit/2 && s.fits(logformat.MaxIndexed)
 	}
 	for len(batches) == 0 || joins() {
 		d := s.inbox[0]
@@ -280,26 +284,27 @@ func (s *session) journal() {
 		s.enter(d.batch)
 		batches = append(batches, d.batch)
 	}
-	s.writeBatches(batches...)
+	s.WriteBatches(batches...)
 }
 
 // keepAcknowledging tells the sender how far this member is, and flushes what nobody else asks for.
 func (s *session) keepAcknowledging() {
 	sent := &replicapb.Ack{}
 	urgent := func() bool {
-		return s.ack == nil || s.durable != sent.Durable || s.written-sent.Written >= s.unit ||
+		return s.ack == nil || s.Durable() != sent.Durable || s.Written()-sent.Written >= s.unit ||
 			s.patches != sent.Patches || s.ready != sent.Ready
 	}
 	news := func() bool {
-		return urgent() || s.written > s.durable || s.applied.offset != sent.Applied || s.usable() != sent.Usable ||
+		return urgent() || s.Written() > s.Durable() || s.Applied().Offset != sent.Applied ||
+			s.usable() != sent.Usable ||
 			s.applyBlocker() != sent.Waiting
 	}
 	for s.await(news) {
-		if !urgent() && !s.waitFor(lazyFlush, urgent) || s.written-s.durable >= 2*s.unit {
-			s.requestFlush(s.written)
+		if !urgent() && !s.waitFor(lazyFlush, urgent) || s.Written()-s.Durable() >= 2*s.unit {
+			s.RequestFlush(s.Written())
 		}
 		next := &replicapb.Ack{
-			Written: s.written, Durable: s.durable, Applied: s.applied.offset, Writes: s.writesAt(s.durable),
+			Written: s.Written(), Durable: s.Durable(), Applied: s.Applied().Offset, Writes: s.WritesAt(s.Durable()),
 			Usable: s.usable(), Patches: s.patches, Ready: s.ready, Waiting: s.applyBlocker(),
 			LongestHole: s.longestHole(),
 		}
@@ -311,14 +316,4 @@ func (s *session) keepAcknowledging() {
 }
 
 // caughtUp reports whether the log durably has all that the Primary had when it last spoke.
-func (r *replica) caughtUp() bool { return r.lastUpdate != nil && r.durable >= r.lastUpdate.End }
-
-// writesAt counts the writes up to the end of a batch.
-func (r *replica) writesAt(offset int64) int64 {
-	for _, b := range slices.Backward(r.batches) {
-		if b.end.offset <= offset {
-			return b.end.writes
-		}
-	}
-	return r.applied.writes
-}
+func (r *replica) caughtUp() bool { return r.lastUpdate != nil && r.Durable() >= r.lastUpdate.End }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -65,7 +66,7 @@ func TestFollowFromTheMiddleOfABatch(t *testing.T) {
 	_ = a.put(0, 0) // it waits for the disk
 	w.wire(a, b).tamper = func(f *replicapb.Frame, _ []byte) {
 		if follow := f.GetFollow(); follow != nil {
-			follow.From = a.core().written + page
+			follow.From = a.core().Written() + page
 		}
 	}
 	a.core().link("b").greet()
@@ -77,7 +78,7 @@ func TestFollowFromTheMiddleOfABatch(t *testing.T) {
 func TestWriteThatIsNotAligned(t *testing.T) {
 	w, a, b := synchronised(t, options{})
 	a.core().applyPauses++
-	a.submit(1, request(block.Write, block.FUA, 1, make([]byte, 3)), func(error) {})
+	a.submit(1, transfer.Request(block.Write, block.FUA, 1, make([]byte, 3)), func(error) {})
 	if w.runFor(logWaitTimeout + time.Second); b.state().Error == "" {
 		t.Errorf("the Secondary reports nothing: %v", b.state())
 	}

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -18,37 +20,26 @@ const (
 	checkpointEvery = 2 * time.Second
 )
 
-// save a change of the header. It writes one copy after the other, so a crash spoils one at most, and later damage
-// to one does not bring an older header back.
+// save a change of the header.
 func (r *replica) save(edit func(h *replicapb.Header)) bool {
 	defer r.Lock(&r.saving)()
 	if r.closing() {
 		return false
 	}
-	h := proto.CloneOf(r.header)
+	h := proto.CloneOf(r.Header())
 	h.Serial++
 	h.Bunker = r.isBunker()
 	if edit != nil {
 		edit(h)
 	}
 	if h.Role == primary && r.primary() {
-		h.Bound = max(h.Bound, r.durable)
+		h.Bound = max(h.Bound, r.Durable())
 	}
 	r.checkHeader(h)
-	b, err := encodeHeader(r.log.id, h)
-	if err == nil {
-		buffer := r.Loop.Alloc(int(roundUpToPage(int64(len(b)))))
-		defer r.Loop.Free(buffer)
-		clear(buffer[copy(buffer, b):])
-		if err = r.do(r.log.below, request(block.Write, block.FUA, r.firstSlot, buffer)); err == nil {
-			err = r.do(r.log.below, request(block.Write, block.FUA, headerSlot-r.firstSlot, buffer))
-		}
-	}
-	if err != nil {
+	if err := r.WriteHeader(h); err != nil {
 		r.fail(fmt.Errorf("the log's header can't be written: %w", err))
 		return false
 	}
-	r.header = h
 	return !r.closing()
 }
 
@@ -59,17 +50,17 @@ func (r *replica) checkpoint(edit func(h *replicapb.Header)) bool {
 }
 
 func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
-	applied := r.applied
+	applied := r.Applied()
 	progress := r.progress
-	messages := r.pendingMessages()
-	lost := r.lostBlocks()
-	r.lostChanged = false
+	messages := r.inbox.Offsets()
+	lost := r.mender.Bad.Lost()
+	r.mender.Bad.Saving()
 	dirty := slices.DeleteFunc(slices.Clone(r.bound), func(v *Volume) bool { return !v.dirty })
-	err := together(r.Host, dirty, func(v *Volume) error {
+	err := transfer.Each(r.Fibers, dirty, func(v *Volume) error {
 		v.dirty = false
 		if err := r.do(v.below, &block.Request{Op: block.Flush}); err != nil {
 			r.volumeFlushFailed = true
-			r.unreadable = append(r.unreadable, v)
+			r.reader.Refuse(v.bare())
 			return fmt.Errorf("volume %s can't be flushed: %w", v.table.Name, err)
 		}
 		return nil
@@ -78,7 +69,7 @@ func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
 		r.awaitVolumes(err)
 	}
 	if err == nil && !r.closing() {
-		if err = r.writeChanges(); err != nil {
+		if err = r.WriteChanges(); err != nil {
 			err = fmt.Errorf("the change map can't be written: %w", err)
 		}
 	}
@@ -89,10 +80,10 @@ func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
 	}
 	repaired := false
 	saved := r.save(func(h *replicapb.Header) {
-		h.Applied, h.Messages = applied.proto(), messages
+		h.Applied, h.Messages = applied.Proto(), messages
 		h.Lost = lost
 		r.recordLinks(h)
-		if r.durable >= h.LostUntil || r.caughtUp() {
+		if r.Durable() >= h.LostUntil || r.caughtUp() {
 			h.LostUntil = 0
 		}
 		if repair := h.Repair; repair != nil && progress != nil && !before(progress.Cursor, repair.Cursor) {
@@ -112,7 +103,7 @@ func (r *replica) checkpointLocked(edit func(h *replicapb.Header)) bool {
 		r.progress = nil
 	}
 	if saved && repaired {
-		r.changes.clamp(max(r.head.offset, r.header.Applied.Offset))
+		r.Changes().Clamp(max(r.Head().Offset, r.Header().Applied.Offset))
 		r.announce("replica.resync-done", "this copy is usable, and follows the log")
 	}
 	return saved
@@ -138,24 +129,26 @@ func before(a, b *replicapb.Cursor) bool {
 }
 
 func (r *replica) keepCheckpointing() {
-	behind := func() int64 { return r.applied.offset - r.header.Applied.Offset }
+	behind := func() int64 { return r.Applied().Offset - r.Header().Applied.Offset }
 	pressing := func() bool {
-		limit := r.ring().limit(r.header.Applied.Offset)
-		farBehind := behind() >= min(checkpointUnits*r.unit, r.ring().Size/4)
-		endsRepair := complete(r.header.Repair, r.applied.offset)
-		nearlyFull := r.head.offset+2*r.unit > limit
-		return farBehind || endsRepair || behind() > 0 && (nearlyFull || r.table.Leaving || r.configMoved())
+		limit := r.Ring().Limit(r.Header().Applied.Offset)
+		farBehind := behind() >= min(checkpointUnits*r.unit, r.Ring().Size/4)
+		endsRepair := complete(r.Header().Repair, r.Applied().Offset)
+		nearlyFull := r.Head().Offset+2*r.unit > limit
+		return farBehind || endsRepair || behind() > 0 && (nearlyFull || r.table.Leaving || r.ConfigMoved())
 	}
-	grown := func() bool { return r.space() > r.ring().Size }
+	grown := func() bool { return r.Space() > r.Ring().Size }
 	due := func() bool {
-		return behind() > 0 || r.progress != nil || grown() || pressing() || r.lostChanged ||
-			len(r.header.Messages) > r.countPending() || r.primary() && r.linksMoved()
+		return behind() > 0 || r.progress != nil || grown() || pressing() || r.mender.Bad.Unsaved() ||
+			len(r.Header().Messages) > r.inbox.Len() || r.primary() && r.linksMoved()
 	}
 	for r.wait(due) {
 		r.waitFor(checkpointEvery, func() bool { return grown() || pressing() })
 		if grown() {
 			r.appendHolds++
-			r.save(func(h *replicapb.Header) { h.Circle = ringLayout{h.Circle}.grown(r.head.offset, r.space()) })
+			r.save(func(h *replicapb.Header) {
+				h.Circle = logformat.Ring{Circle: h.Circle}.Grown(r.Head().Offset, r.Space())
+			})
 			r.appendHolds--
 		} else if !r.closing() {
 			r.checkpoint(nil)
@@ -163,33 +156,28 @@ func (r *replica) keepCheckpointing() {
 	}
 }
 
-func (r *replica) configMoved() bool {
-	return !sameVersion(r.applied.config, r.header.Applied.Config)
-}
-
 // restart the log at a mark: all that it has is dropped. The caller has stopped appending and applying.
-func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
+func (r *replica) restart(m logformat.Mark, edit func(h *replicapb.Header)) bool {
 	defer r.Lock(&r.checkpointing)()
-	if !r.awaitIdleLog() || !r.wait(func() bool { return !r.applying && !r.atMessage }) {
+	if !r.AwaitIdleLog() || !r.wait(func() bool { return !r.applying && !r.messages.AtMessage() }) {
 		return false
 	}
 	r.applyPauses++
 	defer func() { r.applyPauses-- }()
 	saved := r.checkpointLocked(func(h *replicapb.Header) {
-		h.Circle = r.emptyRing(m.offset)
-		h.Applied = m.proto()
-		h.Bound = m.offset
+		h.Circle = r.emptyRing(m.Offset)
+		h.Applied = m.Proto()
+		h.Bound = m.Offset
 		h.Messages = nil
 		h.LostUntil = 0
 		h.Unreadable = 0
 		edit(h)
 	})
 	if saved {
-		r.truncate(r.applied.offset)
-		r.applied = m
-		r.head = m
-		r.primaryDurable = m.offset
-		r.truncate(m.offset)
+		r.truncate(r.Applied().Offset)
+		r.StartAt(m)
+		r.primaryDurable = m.Offset
+		r.truncate(m.Offset)
 		r.rate = meter{}
 		r.applyError = "" // no round would end it: the writes that failed are gone
 		for _, v := range r.bound {
@@ -200,5 +188,5 @@ func (r *replica) restart(m mark, edit func(h *replicapb.Header)) bool {
 }
 
 func (r *replica) emptyRing(from int64) *replicapb.Circle {
-	return &replicapb.Circle{Lap: from, Size: r.space(), Former: r.space(), Floor: from, Salt: uint32(r.Random())}
+	return r.EmptyRing(from, uint32(r.Random()))
 }

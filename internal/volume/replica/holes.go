@@ -3,52 +3,35 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/mending"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/parts"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
 const (
 	// longHoleUnits is the longest hole of one patch for a member that can tell its own holes.
 	longHoleUnits = 16 << 10
-	// loggedHoleUnits of an added volume are zeroed through the log at a time.
-	loggedHoleUnits = 1 << 10
 	// leastDiscardUnits is the shortest discard that is worth a look for holes.
 	leastDiscardUnits = 4
 )
-
-// status of a volume. Data that only the log has, and lost blocks, are no holes.
-func (r *replica) status(v *Volume, q *block.Request) {
-	var data []block.Span
-	for e := range r.index.overlapping(v.number(), q.Offset, q.End()) {
-		if e.flags&flagZero == 0 {
-			data = append(data, block.Span{From: e.offset, To: e.end()})
-		}
-	}
-	for at := range r.bad {
-		if at.volume == v.number() {
-			data = append(data, block.Span{From: at.offset, To: at.offset + page})
-		}
-	}
-	block.MaskHoles(q, block.Joined(data))
-	v.below(q)
-}
 
 // holesOf asks for the holes between two offsets. It returns their whole pages, and where the answer ends.
 func (h *Host) holesOf(device func(*block.Request), from, to int64) (holes block.Spans, end int64) {
 	q := &block.Request{Op: block.Status, Offset: from, Length: to - from}
 	if h.do(device, q) != nil {
-		return nil, min(to, roundUpToPage(from+block.Unsure))
+		return nil, min(to, logformat.WholePages(from+block.Unsure))
 	}
 	holes, end = block.Holes(from, q.Extents)
-	return holes.Whole(page), min(to, roundUpToPage(end))
+	return holes.Whole(page), min(to, logformat.WholePages(end))
 }
 
 // holesNow are those that a user would be told.
 func (r *replica) holesNow(v *Volume, from, to int64) (holes block.Spans, end int64) {
-	return r.holesOf(func(q *block.Request) { r.read(v, q) }, from, to)
+	return r.holesOf(func(q *block.Request) { r.reader.Read(v.bare(), q) }, from, to)
 }
 
 // knownHoles are the last answer that a pass has got. It may be old: the member gets all later writes from the log.
@@ -64,28 +47,28 @@ func (s *sender) longestHole() int64 {
 	case s.ack.GetLongestHole() >= page:
 		return min(s.ack.LongestHole/page*page, longHoleUnits*r.unit)
 	case s.asked.Unkept:
-		return holeUnits * r.unit
+		return parts.HoleUnits * r.unit
 	}
 	return 0
 }
 
 // cut the next job off a span: a hole, or a chunk to compare.
-func (s *sender) cut(x span) *job {
+func (s *sender) cut(x logformat.Span) *job {
 	r, k := s.replica, &s.ahead
-	j := &job{span: span{x.volume, x.offset, min(x.length, r.chunkSize())}}
-	v, end := r.volume(x.volume.Number), x.offset+x.length
+	j := &job{Span: logformat.Span{Volume: x.Volume, Offset: x.Offset, Length: min(x.Length, r.chunkSize())}}
+	v, end := r.volume(x.Volume.Number), x.Offset+x.Length
 	if s.longestHole() == 0 || v == nil || v.length() < end {
 		return j
 	}
-	if k.volume != x.volume.Number || x.offset < k.from || x.offset >= k.to {
-		holes, to := r.holesNow(v, x.offset, end)
-		*k = knownHoles{x.volume.Number, x.offset, to, holes.AtLeast(min(block.LeastHole, r.chunkSize()))}
+	if k.volume != x.Volume.Number || x.Offset < k.from || x.Offset >= k.to {
+		holes, to := r.holesNow(v, x.Offset, end)
+		*k = knownHoles{x.Volume.Number, x.Offset, to, holes.AtLeast(min(block.LeastHole, r.chunkSize()))}
 	}
-	to, hole := k.holes.Run(x.offset, min(end, k.to))
+	to, hole := k.holes.Run(x.Offset, min(end, k.to))
 	if hole {
-		j.length, j.long = s.longestHole(), s.ack.GetLongestHole() >= page
+		j.Length, j.long = s.longestHole(), s.ack.GetLongestHole() >= page
 	}
-	j.length, j.hole = min(j.length, to-x.offset), hole
+	j.Length, j.hole = min(j.Length, to-x.Offset), hole
 	return j
 }
 
@@ -129,9 +112,9 @@ func (s *session) clearHole(c *replicapb.Chunk) error {
 		at = to
 	}
 	v.dirty = true // a hole may be in a cache
-	for _, b := range slices.Collect(maps.Keys(s.bad)) {
-		if b.volume == c.Volume && c.Offset <= b.offset && b.offset+v.blockLength(b.offset) <= end {
-			s.noteSound(b)
+	for _, b := range s.mender.Bad.Sorted() {
+		if b.Volume == c.Volume && c.Offset <= b.Offset && b.Offset+mending.BlockLength(v.bare(), b.Offset) <= end {
+			s.mender.Bad.NoteSound(b)
 		}
 	}
 	return nil
@@ -140,14 +123,14 @@ func (s *session) clearHole(c *replicapb.Chunk) error {
 // zeroData in pieces, for each of which the kept snapshots have room: L9.
 func (s *session) zeroData(v *Volume, config *replicapb.Volume, x block.Span) error {
 	for at := x.From; at < x.To; {
-		length := min(x.To-at, holeUnits*s.unit)
-		if s.header.Repair.GetLabel() != "" {
+		length := min(x.To-at, parts.HoleUnits*s.unit)
+		if s.Header().Repair.GetLabel() != "" {
 			length = min(length, s.unit)
 			if err := s.mendBeforeZeroing(v, at, length); err != nil {
 				return fmt.Errorf("volume %s can't be read on the Secondary: %w", config.Name, err)
 			}
 		}
-		goesOn := s.awaitRoom(length, s.alive) && s.await(func() bool { return s.applyPauses == 0 })
+		goesOn := s.needs.AwaitRoom(length, s.alive) && s.await(func() bool { return s.applyPauses == 0 })
 		if !goesOn || s.volume(config.Number) != v {
 			return errors.New("its volumes are not served")
 		}
@@ -177,34 +160,6 @@ func (s *session) mendBeforeZeroing(v *Volume, at, length int64) error {
 	_, err := s.readOwn(v, at, buffer)
 	return err
 }
-
-// holeAt returns the length of the hole at the beginning of a span, if that is longer than a piece that is copied.
-func (r *replica) holeAt(x span) int64 {
-	v := r.volume(x.volume.Number)
-	if v == nil || !v.body.Info().Sparse || v.length() < x.offset+x.length {
-		return 0
-	}
-	holes, end := r.holesNow(v, x.offset, x.offset+x.length)
-	if to, hole := holes.Run(x.offset, end); hole && to-x.offset >= r.unit/2 {
-		return to - x.offset
-	}
-	return 0
-}
-
-// copyNext piece of an added or grown volume, and return its length.
-func (r *replica) copyNext(v *replicapb.Volume, at int64) (int64, error) {
-	hole := span{v, at, min(v.Length-at, loggedHoleUnits*r.unit)}
-	hole.length = r.holeAt(hole)
-	if hole.length > 0 {
-		if err := r.copySpan(hole, true); err != errWritten {
-			return hole.length, err
-		}
-	}
-	x := span{v, at, min(r.unit/2, v.Length-at)}
-	return x.length, r.copySpan(x, false)
-}
-
-var errWritten = errors.New("the hole has been written to")
 
 // isDiscard reports whether a user's request may leave out what is a hole already. mkfs discards all of a new volume.
 func (v *Volume) isDiscard(q *block.Request) bool {
@@ -236,7 +191,7 @@ func (v *Volume) discard(q *block.Request) (err error) {
 			continue
 		}
 		// An earlier discard that nobody has been told of may have made the hole. The next flush must cover that.
-		r.acknowledged = max(r.acknowledged, r.durable)
+		r.acknowledged = max(r.acknowledged, r.Durable())
 		for _, x := range holes.AtLeast(h.unit).Gaps(at, to) {
 			if err == nil {
 				err = zero(x.From, x.To)

@@ -35,7 +35,7 @@ func (s *site) useThinly(v *replicapb.Volume) {
 		return
 	}
 	s.submit(int(v.Number), q, func(err error) {
-		if err != nil || !s.leads() || s.core().header.Term != term {
+		if err != nil || !s.leads() || s.core().Header().Term != term {
 			return
 		}
 		holes, _ := block.Holes(int64(v.Number-1)*diskSize+offset, q.Extents)

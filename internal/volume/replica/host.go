@@ -1,21 +1,23 @@
 package replica
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/block/onloop"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/journal"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/parts"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/rescue"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
 const (
-	page = 4096
-	// retry is the pause after work on a disk has failed.
-	retry = time.Second
-	// tick is how often conditions that depend on the clock are checked.
-	tick = 250 * time.Millisecond
+	page  = logformat.Page
+	retry = parts.Retry
+	tick  = parts.Tick
 )
 
 // ID is the identity of a volume.
@@ -46,17 +48,16 @@ type Host struct {
 	*onloop.Fibers
 	volumes map[ID]*Volume
 	// rescues wait for their new logs, by token.
-	rescues map[uint64]*rescue
+	rescues rescue.Offers
 	// unit is the longest batch. Buffers and windows are multiples of it, so simulations can shrink them all.
-	unit int64
-	// inCaches counts the bytes of all logs that memory has.
-	inCaches int64
+	unit   int64
+	memory journal.Memory
 }
 
 // NewHost without volumes.
 func NewHost(c Config) *Host {
-	return &Host{Config: c, Fibers: onloop.New(c.Loop), volumes: map[ID]*Volume{}, rescues: map[uint64]*rescue{},
-		unit: MaxData}
+	return &Host{Config: c, Fibers: onloop.New(c.Loop), volumes: map[ID]*Volume{}, rescues: rescue.Offers{},
+		unit: MaxData, memory: journal.Memory{Spare: c.SpareCache}}
 }
 
 // Endpoint is the replica that has a log, or nil if there is none.
@@ -76,56 +77,13 @@ func (h *Host) replica(log []byte) *replica {
 	return nil
 }
 
-// together runs f for each item in a fiber, and returns the first error when all have ended.
-func together[T any](h *Host, items []T, f func(T) error) error {
-	items = slices.Clone(items) // the list may change before a fiber first runs
-	return h.Together(len(items), func(i int) error { return f(items[i]) })
-}
-
-// A transfer is requests that one fiber waits for.
-type transfer struct {
-	host *Host
-	left int
-	err  error
-}
-
-func (t *transfer) submit(to func(*block.Request), r *block.Request) {
-	t.left++
-	r.Owner = t
-	to(r)
-}
-
-// Completed implements [block.Owner].
-func (t *transfer) Completed(r *block.Request) {
-	t.left, t.err = t.left-1, cmp.Or(t.err, r.Err)
-	t.host.Wake()
-}
-
-// drain waits until at most so many requests are under way.
-func (t *transfer) drain(to int) error {
-	if t.left > to {
-		t.host.Until(func() bool { return t.left <= to })
-	}
-	return t.err
-}
-
 // do one request, and wait for it.
 func (h *Host) do(to func(*block.Request), r *block.Request) error {
-	t := transfer{host: h}
-	t.submit(to, r)
-	return t.drain(0)
-}
-
-func request(op block.Op, flags block.Flags, offset int64, data []byte) *block.Request {
-	return &block.Request{Op: op, Flags: flags, Offset: offset, Length: int64(len(data)), Data: data}
+	return transfer.Do(h.Fibers, to, r)
 }
 
 func (h *Host) random() uint64 { return h.Random() | 1 }
 
-func roundUpToPage(n int64) int64 { return (n + page - 1) / page * page }
-
 func without[T comparable](all []T, one T) []T {
 	return slices.DeleteFunc(all, func(x T) bool { return x == one })
 }
-
-func never() bool { return false }

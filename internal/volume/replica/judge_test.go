@@ -2,12 +2,14 @@ package replica
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 )
 
 const (
@@ -59,13 +61,13 @@ func (j *judge) tick() int { j.ticks++; return j.ticks }
 
 func fill(b []byte, id int) {
 	for i := 0; i < len(b); i += 8 {
-		le.PutUint64(b[i:], uint64(id)|0x77<<56)
+		binary.LittleEndian.PutUint64(b[i:], uint64(id)|0x77<<56)
 	}
 }
 
 // origin of a sector: its write, or nil for zeroes.
 func (j *judge) origin(b []byte) (*write, error) {
-	id := le.Uint64(b)
+	id := binary.LittleEndian.Uint64(b)
 	switch n := id &^ (0x77 << 56); {
 	case !bytes.Equal(b[:sector-8], b[8:sector]) || id != 0 && (n == id || n >= uint64(len(j.writes))):
 		return nil, fmt.Errorf("it has %x…, which nobody has written", b[:16])
@@ -192,7 +194,7 @@ func (s *site) open() {
 		return
 	}
 	r := s.core()
-	if s.reign != nil && (!r.primary() || r.header.Term != s.term) && s.flying == 0 {
+	if s.reign != nil && (!r.primary() || r.Header().Term != s.term) && s.flying == 0 {
 		s.reign = nil
 	}
 	if !r.primary() && !r.changing.Held() && s.debt != nil && s.debt.reign.site == s {
@@ -201,14 +203,14 @@ func (s *site) open() {
 	if s.reign != nil || s.opening || !r.primary() {
 		return
 	}
-	image, left, failed, term := make([]byte, 3*diskSize), 2, error(nil), r.header.Term
+	image, left, failed, term := make([]byte, 3*diskSize), 2, error(nil), r.Header().Term
 	s.opening = true
 	for n := range 2 {
-		s.submit(n+1, request(block.Read, 0, 0, image[n*diskSize:][:volumeSize]), func(err error) {
+		s.submit(n+1, transfer.Request(block.Read, 0, 0, image[n*diskSize:][:volumeSize]), func(err error) {
 			if failed, left = errors.Join(failed, err), left-1; left > 0 {
 				return
 			}
-			if s.opening = false; failed != nil || !s.leads() || s.core().header.Term != term {
+			if s.opening = false; failed != nil || !s.leads() || s.core().Header().Term != term {
 				return
 			}
 			s.w.say("%s begins to reign", s.name)
@@ -255,9 +257,9 @@ func (s *site) flush(then func(error)) {
 // check that a range has what was written last.
 func (s *site) check(volume int, offset, length int64, then func(error)) {
 	w, r, at, term := s.w, s.reign, s.w.tick(), s.term
-	q := request(block.Read, 0, offset, make([]byte, length))
+	q := transfer.Request(block.Read, 0, offset, make([]byte, length))
 	s.submit(volume, q, func(err error) {
-		same := s.leads() && s.core().header.Term == term
+		same := s.leads() && s.core().Header().Term == term
 		for i := int64(0); err == nil && same && i < length; i += sector {
 			if n := int(int64(volume-1)*diskSize+offset+i) / sector; judged(n) {
 				if err := w.fits(r, n, q.Data[i:], func(x *write) bool { return x.acknowledged < at }); err != nil {
@@ -273,7 +275,7 @@ func (s *site) check(volume int, offset, length int64, then func(error)) {
 // use the volumes once, at random.
 func (s *site) use() {
 	w := s.w
-	if s.open(); s.reign == nil || s.flying >= 6 || !s.leads() || s.core().header.Term != s.term {
+	if s.open(); s.reign == nil || s.flying >= 6 || !s.leads() || s.core().Header().Term != s.term {
 		return
 	}
 	if w.loop.Now() < s.commitsUntil {
@@ -291,7 +293,7 @@ func (s *site) use() {
 	}
 	length := int64(1+w.rand.IntN([]int{2, 16, 16, 160}[w.rand.IntN(4)])) * sector
 	offset := w.rand.Int64N([]int64{length + 16<<10, v.Length, v.Length}[w.rand.IntN(3)]-length+1) / sector * sector
-	q, ignore := request(block.Write, 0, offset, make([]byte, length)), func(error) {}
+	q, ignore := transfer.Request(block.Write, 0, offset, make([]byte, length)), func(error) {}
 	switch n := w.rand.IntN(20); {
 	case n < 3:
 		s.flush(ignore)

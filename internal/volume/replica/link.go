@@ -10,6 +10,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -189,12 +191,12 @@ func (l *link) send(f *replicapb.Frame, data []byte) {
 func (l *link) greet() {
 	r := l.replica
 	hello := &replicapb.Hello{}
-	h := r.header
+	h := r.Header()
 	if r.open {
 		hello = &replicapb.Hello{
-			Role: r.role, Term: h.Term, Primary: h.Primary, Epochs: r.head.epochs, End: r.written,
+			Role: r.role, Term: h.Term, Primary: h.Primary, Epochs: r.Head().Epochs, End: r.Written(),
 			Usable: r.usable(), Paused: r.table.Paused && !r.primary(), Offer: h.Offer, Horizon: h.Horizon,
-			Lineage: h.Lineage, Refused: h.Refused, Oldest: r.ring().oldest(r.head.offset), Time: r.head.time,
+			Lineage: h.Lineage, Refused: h.Refused, Oldest: r.Ring().Oldest(r.Head().Offset), Time: r.Head().Time,
 			Loss: r.lossWithoutPrimary(),
 		}
 		hello.Mends = true
@@ -227,7 +229,7 @@ func (r *replica) greetAll() {
 
 // checkHello refuses what the header could not keep.
 func checkHello(h *replicapb.Hello) error {
-	if proto.Size(h) > maxConfig || h.Term > maxSane || h.Horizon > maxSane || !saneLineage(h) {
+	if proto.Size(h) > maxConfig || h.Term > logformat.MaxSane || h.Horizon > logformat.MaxSane || !terms.Sane(h) {
 		return errors.New("a hello with values out of range")
 	}
 	return nil
@@ -239,7 +241,7 @@ func (l *link) hear(hello *replicapb.Hello, number uint32) {
 	l.heard = number
 	l.sender = nil
 	l.usable = hello.Usable
-	if hello.Usable && hello.Role == secondary && saneOffset(hello.End) {
+	if hello.Usable && hello.Role == secondary && logformat.SaneOffset(hello.End) {
 		// Damage to its last batch looks like a torn write, so it may lack what it has acknowledged, and not know.
 		l.acked = min(l.acked, hello.End)
 	}
@@ -272,7 +274,7 @@ func (e *end) Receive(f *replicapb.Frame, data []byte) {
 	case *replicapb.Frame_Borrow:
 		l.lend(f.Session, kind.Borrow)
 	case *replicapb.Frame_Lend:
-		l.takeLoan(f.Session, kind.Lend, data)
+		l.replica.mender.TakeLoan(lender{l}, f.Session, kind.Lend, data)
 	case *replicapb.Frame_Follow:
 		err = l.serve(f.Session, kind.Follow, data)
 	case *replicapb.Frame_Ack, *replicapb.Frame_Sums:

@@ -52,7 +52,7 @@ type peerProgress struct {
 
 // requestFlushEverywhere asks for the log to be durable up to an offset, here and on all members that flushes wait for.
 func (r *replica) requestFlushEverywhere(offset int64) {
-	r.requestFlush(offset)
+	r.RequestFlush(offset)
 	for _, l := range r.links {
 		if l.awaited && offset > l.flushTo {
 			if l.acked >= l.flushTo {
@@ -65,7 +65,7 @@ func (r *replica) requestFlushEverywhere(offset int64) {
 
 // safe is the offset up to which flushes may be answered.
 func (r *replica) safe() int64 {
-	offset := r.durable
+	offset := r.Durable()
 	if r.lacksPledgedMember() {
 		offset = min(offset, r.answeredFlush)
 	}
@@ -167,9 +167,9 @@ func (l *link) listStep() func(*link) {
 		return func(l *link) { l.slow = true }
 	case l.slow && l.acked >= l.flushTo:
 		return func(l *link) { l.slow = false }
-	case l.awaited && (!wanted || l.flushBlocker() != "" && !l.isRequired()) && !r.pledgeNeeds(l.name):
+	case l.awaited && (!wanted || l.flushBlocker() != "" && !l.isRequired()) && !r.pledger.Needs(l.name):
 		return (*link).unlist
-	case !l.awaited && wanted && l.streaming() && l.flushBlocker() == "" && r.head.offset-l.acked <= joinUnits*r.unit:
+	case !l.awaited && wanted && l.streaming() && l.flushBlocker() == "" && r.Head().Offset-l.acked <= joinUnits*r.unit:
 		return (*link).await
 	case l.awaited && !l.listed && l.acked >= l.joinAt:
 		return (*link).list
@@ -179,7 +179,7 @@ func (l *link) listStep() func(*link) {
 
 func (l *link) await() {
 	r := l.replica
-	l.awaited, l.joinAt = true, r.head.offset
+	l.awaited, l.joinAt = true, r.Head().Offset
 	r.requestFlushEverywhere(l.joinAt)
 }
 
@@ -214,7 +214,7 @@ func (r *replica) keepList() {
 		if !r.primary() || !r.leading {
 			return false
 		}
-		if r.pledgeIsDue() {
+		if r.pledger.IsDue() {
 			step = func(*link) { r.changePledge() }
 			return true
 		}
@@ -265,7 +265,7 @@ func (r *replica) linkRecords() (records []*replicapb.LinkRecord) {
 }
 
 func (r *replica) recordOf(l *link) *replicapb.LinkRecord {
-	for _, record := range r.header.Links {
+	for _, record := range r.Header().Links {
 		if record.Member == l.name {
 			return record
 		}
@@ -285,9 +285,9 @@ func (r *replica) restoreLinks() {
 	for _, l := range r.links {
 		l.peerProgress = peerProgress{graceUntil: r.Loop.Now() + l.timeout(), advanced: r.Loop.Now()}
 		if record := r.recordOf(l); record != nil {
-			l.acked = min(record.Offset, r.head.offset)
+			l.acked = min(record.Offset, r.Head().Offset)
 			l.ackedWrites = record.Writes
-			l.logged = l.acked >= r.ring().oldest(r.head.offset) && !record.Stale
+			l.logged = l.acked >= r.Ring().Oldest(r.Head().Offset) && !record.Stale
 			l.awaited = record.Listed
 			l.listed = record.Listed
 			l.stale = record.Stale

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/messaging"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -30,8 +31,8 @@ var (
 	unfreeze = &replicapb.Order{Kind: &replicapb.Order_Unfreeze{Unfreeze: "backup"}}
 )
 
-// messaging returns a world in which writes stand before and after a message, and what the volumes had at it.
-func messaging(t *testing.T, m *replicapb.Message) (w *world, a, b *site, then []byte) {
+// messagingWorld returns a world in which writes stand before and after a message, and what the volumes had at it.
+func messagingWorld(t *testing.T, m *replicapb.Message) (w *world, a, b *site, then []byte) {
 	w, a, b = synchronised(t, options{})
 	a.must(register("backup", 0))
 	a.puts(4)
@@ -50,7 +51,7 @@ func TestFreeze(t *testing.T) {
 		"time-out": func(w *world, _ *site) { w.runFor(21 * time.Second) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, a, b, then := messaging(t, &replicapb.Message{Freeze: true, FreezeTimeout: 20_000})
+			w, a, b, then := messagingWorld(t, &replicapb.Message{Freeze: true, FreezeTimeout: 20_000})
 			for range 2 { // a restart delivers it again
 				b.crash(true)
 				b.start()
@@ -74,7 +75,7 @@ func TestFreeze(t *testing.T) {
 }
 
 func TestSnapshotAtAMessage(t *testing.T) {
-	w, a, b, then := messaging(t, &replicapb.Message{Snapshot: "monday", SnapshotOnPrimary: true})
+	w, a, b, then := messagingWorld(t, &replicapb.Message{Snapshot: "monday", SnapshotOnPrimary: true})
 	w.converge() // nobody has received it, and nothing is frozen
 	if !bytes.HasPrefix(a.snapshots["monday"], then) || !bytes.HasPrefix(b.snapshots["monday"], then) {
 		t.Error("the snapshots are not at the message")
@@ -89,7 +90,7 @@ func TestSnapshotAtAMessage(t *testing.T) {
 
 func TestUndeliveredMessages(t *testing.T) {
 	t.Run("unregistered", func(t *testing.T) {
-		w, _, b, _ := messaging(t, &replicapb.Message{Freeze: true})
+		w, _, b, _ := messagingWorld(t, &replicapb.Message{Freeze: true})
 		if w.runFor(9 * time.Minute); b.state().Frozen == "" {
 			t.Fatal("it was dropped early")
 		}
@@ -97,13 +98,13 @@ func TestUndeliveredMessages(t *testing.T) {
 		w.converge()
 	})
 	t.Run("not received", func(t *testing.T) {
-		w, _, b, _ := messaging(t, &replicapb.Message{Freeze: true})
+		w, _, b, _ := messagingWorld(t, &replicapb.Message{Freeze: true})
 		b.must(register("backup", 5*time.Second))
 		w.converge()
 		b.refuses(receive, "EIBC_MSG_DROPPED: 1 ")
 	})
 	t.Run("takeover", func(t *testing.T) {
-		w, a, b, _ := messaging(t, &replicapb.Message{Freeze: true})
+		w, a, b, _ := messagingWorld(t, &replicapb.Message{Freeze: true})
 		b.debt = &debt{reign: a.reign, all: w.tick(), why: "behind a freeze"}
 		a.crash(true)
 		b.must(takeover(false))
@@ -114,7 +115,7 @@ func TestUndeliveredMessages(t *testing.T) {
 }
 
 func TestTakeoverNamesTheSnapshotsThatItSkips(t *testing.T) {
-	w, a, b, _ := messaging(t, &replicapb.Message{Freeze: true})
+	w, a, b, _ := messagingWorld(t, &replicapb.Message{Freeze: true})
 	a.must(send(&replicapb.Message{Snapshot: "monday"}))
 	w.runFor(time.Second)
 	a.crash(true)
@@ -135,7 +136,7 @@ func TestRegistrations(t *testing.T) {
 	a.refuses(unregister("app31"), "EIBC_NO_APPLICATION")
 	a.refuses(register(string(bytes.Repeat([]byte("x"), 33)), 0), "EIBC_RANGE")
 	a.refuses(send(&replicapb.Message{Application: "app0", To: "z"}), "EIBC_NO_RLINK")
-	a.refuses(send(&replicapb.Message{Application: "app0", Body: make([]byte, maxBody+1)}), "EIBC_MSG_LENGTH")
+	a.refuses(send(&replicapb.Message{Application: "app0", Body: make([]byte, messaging.MaxBody+1)}), "EIBC_MSG_LENGTH")
 	a.refuses(send(&replicapb.Message{Application: "app0", FreezeTimeout: -1}), "EIBC_RANGE")
 	b.refuses(send(&replicapb.Message{}), "only the Primary")
 }

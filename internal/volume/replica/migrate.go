@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -19,28 +22,6 @@ const (
 	answerPatience = 3 * time.Second
 )
 
-// A slow link causes these refusals of a migration. Each comes only after a wait, so a caller may repeat it at once.
-const (
-	inPass       = resynchronising + "; repeat this when it has caught up"
-	notFollowing = "it does not follow the log yet"
-	stillCopying = "volumes are still being added or grown"
-	reconfigures = "the configuration is being changed"
-	tooFarBehind = "it is too far behind; repeat this when it has caught up"
-	notExamined  = "it has not answered whether its disks work; repeat this"
-	notReceived  = "did not receive the last writes"
-)
-
-var slowLinkRefusals = []string{
-	inPass, notFollowing, stillCopying, reconfigures, tooFarBehind, notExamined, notReceived, flushIsLate,
-}
-
-// IsSlowLink says whether a migration was refused for a cause that passes by itself. It goes by the text, since the
-// refusal may come from another site.
-func IsSlowLink(refusal error) bool {
-	says := func(cause string) bool { return strings.Contains(refusal.Error(), cause) }
-	return refusal != nil && slices.ContainsFunc(slowLinkRefusals, says)
-}
-
 // migrate hands the role to a member: L10.
 func (r *replica) migrate(to string, dryRun bool) (*replicapb.Answer, error) {
 	defer r.Lock(&r.changing)()
@@ -48,17 +29,17 @@ func (r *replica) migrate(to string, dryRun bool) (*replicapb.Answer, error) {
 	switch {
 	case l == nil:
 		return nil, fmt.Errorf("%s is not another member of this replica", to)
-	case r.header.Offer.GetTo() == to && dryRun:
+	case r.Header().Offer.GetTo() == to && dryRun:
 		return &replicapb.Answer{}, nil
-	case r.header.Offer.GetTo() == to:
+	case r.Header().Offer.GetTo() == to:
 		return &replicapb.Answer{}, r.awaitAnswer(l)
 	case l.isBunker():
 		return nil, fmt.Errorf("%s is a bunker, and has no volumes", to)
 	case !r.primary():
-		return nil, fmt.Errorf("this site is not the Primary: run that at %s", r.header.Primary)
+		return nil, fmt.Errorf("this site is not the Primary: run that at %s", r.Header().Primary)
 	}
-	if why := r.awaitSuccessor(l); why != "" {
-		return nil, fmt.Errorf("%s can't take the role: %s", to, why)
+	if err := r.awaitSuccessor(l); err != nil {
+		return nil, fmt.Errorf("%s can't take the role: %w", to, err)
 	}
 	if dryRun {
 		return &replicapb.Answer{}, nil
@@ -68,52 +49,54 @@ func (r *replica) migrate(to string, dryRun bool) (*replicapb.Answer, error) {
 		return nil, err
 	}
 	r.announce("replica.secondary", "this site has handed its role to %s", to)
-	answer := &replicapb.Answer{Held: int64(r.Loop.Now() - began), Position: r.head.position()}
+	answer := &replicapb.Answer{Held: int64(r.Loop.Now() - began), Position: r.Head().Position()}
 	return answer, r.awaitAnswer(l)
 }
 
 // awaitSuccessor gives a member some time to examine itself and come close. It returns why the member can't get the
-// role, or "" if the member can.
-func (r *replica) awaitSuccessor(l *link) string {
+// role, or nil if the member can.
+func (r *replica) awaitSuccessor(l *link) error {
 	examined := l.askToExamine()
 	hopeless := func() bool { return l.end == nil || l.activity() != 0 || r.outranked() }
-	r.waitFor(catchUp, func() bool { return hopeless() || examined() && r.objection(l) == "" })
+	r.waitFor(catchUp, func() bool { return hopeless() || examined() && r.objection(l) == nil })
 	switch objection := r.objection(l); {
 	case r.closing():
-		return errStopped.Error()
-	case objection == "" && !examined():
-		return notExamined
+		return errStopped
+	case objection == nil && !examined():
+		return errtag.SlowLink.Errorf("it has not answered whether its disks work; repeat this")
 	default:
 		return objection
 	}
 }
 
-// objection says why a member can't get the role now, or returns "" if it can.
-func (r *replica) objection(l *link) string {
+// objection says why a member can't get the role now, or returns nil if it can.
+func (r *replica) objection(l *link) error {
 	copying := func(v *replicapb.Volume) bool { return v.Uncopied > 0 }
 	switch fitness := l.fitness(); {
 	case r.outranked():
-		return "another site has taken over"
+		return errors.New("another site has taken over")
 	case l.conflicts():
-		return "it has or follows another Primary"
+		return errors.New("it has or follows another Primary")
 	case l.end == nil && l.reachable(): // a Primary that has just started gives it time to connect
-		return "it is disconnected"
+		return errors.New("it is disconnected")
 	case l.isInPass():
-		return inPass
+		return errtag.SlowLink.Errorf("%s; repeat this when it has caught up", resynchronising)
 	case l.end != nil && fitness.Verdict != fit:
-		return strings.Join(fitness.Reasons, "; ")
+		return errors.New(strings.Join(fitness.Reasons, "; "))
+	case l.flushBlocker() == flushIsLate:
+		return errtag.SlowLink.Errorf(flushIsLate)
 	case l.flushBlocker() != "":
-		return l.flushBlocker()
+		return errors.New(l.flushBlocker())
 	case !l.streaming():
-		return notFollowing
-	case r.head.offset-l.acked > r.unit:
-		return tooFarBehind
-	case slices.ContainsFunc(r.head.config.Volumes, copying):
-		return stillCopying
+		return errtag.SlowLink.Errorf("it does not follow the log yet")
+	case r.Head().Offset-l.acked > r.unit:
+		return errtag.SlowLink.Errorf("it is too far behind; repeat this when it has caught up")
+	case slices.ContainsFunc(r.Head().Config.Volumes, copying):
+		return errtag.SlowLink.Errorf("volumes are still being added or grown")
 	case r.edited() || r.starting || l.acked < r.configEnd || l.condition.GetReconfiguring():
-		return reconfigures
+		return errtag.SlowLink.Errorf("the configuration is being changed")
 	}
-	return ""
+	return nil
 }
 
 // isInPass reports whether a resynchronisation that goes on by itself is all that keeps the role from the member.
@@ -129,7 +112,7 @@ func (l *link) isInPass() bool {
 func (r *replica) handOver(l *link) error {
 	r.appendHolds++
 	defer func() { r.appendHolds-- }()
-	end := r.head.offset
+	end := r.Head().Offset
 	r.requestFlushEverywhere(end)
 	l.flushTo = end
 	l.advanced = r.Loop.Now()
@@ -140,10 +123,11 @@ func (r *replica) handOver(l *link) error {
 		if i >= 0 {
 			late = r.links[i]
 		}
-		return fmt.Errorf("%s %s within %v; this site stays Primary", late.name, notReceived, handOver)
+		return errtag.SlowLink.Errorf("%s did not receive the last writes within %v; this site stays Primary",
+			late.name, handOver)
 	}
 	r.answer()
-	offer := &replicapb.Offer{To: l.name, At: r.head.position(), Links: r.linkRecords()}
+	offer := &replicapb.Offer{To: l.name, At: r.Head().Position(), Links: r.linkRecords()}
 	if !r.stepDown(func(h *replicapb.Header) { h.Offer = offer }) {
 		return cmp.Or(r.failure, errStopped)
 	}
@@ -172,14 +156,14 @@ func (r *replica) awaitAnswer(l *link) error {
 func (r *replica) offeredBy() *link {
 	for _, l := range r.links {
 		offer := l.hello.GetOffer()
-		if offer.GetTo() != r.table.Member || r.primary() || !termOf(l.hello).is(r.term()) {
+		if offer.GetTo() != r.table.Member || r.primary() || !terms.Of(l.hello).Is(r.Term()) {
 			continue
 		}
 		// A member that tells no condition knows no refusal either. Its offer stands until this one can accept it.
 		if l.hello.Condition == nil && !r.standsAt(offer.At) {
 			continue
 		}
-		if !samePosition(r.header.Refused.GetAt(), offer.At) {
+		if !logformat.SamePosition(r.Header().Refused.GetAt(), offer.At) {
 			return l
 		}
 	}
@@ -188,7 +172,7 @@ func (r *replica) offeredBy() *link {
 
 // standsAt reports whether this member has exactly the history up to a position.
 func (r *replica) standsAt(p *replicapb.Position) bool {
-	return r.usable() && samePosition(p, r.head.position())
+	return r.usable() && logformat.SamePosition(p, r.Head().Position())
 }
 
 // answerOffer durably, one way or the other.
@@ -210,10 +194,11 @@ func (r *replica) answerOffer(from *link) {
 // accept the role with the old Primary's list. The old Primary lacks nothing, so it begins on the list, too.
 func (r *replica) accept(from *link, offer *replicapb.Offer) {
 	records := []*replicapb.LinkRecord{{
-		Member: from.name, Offset: r.head.offset, Writes: r.head.writes, Listed: from.synchronous() != protectionOff,
+		Member: from.name, Offset: r.Head().Offset, Writes: r.Head().Writes,
+		Listed: from.synchronous() != protectionOff,
 	}}
 	for _, record := range offer.Links {
-		if r.link(record.GetMember()) != nil && saneOffset(record.Offset) {
+		if r.link(record.GetMember()) != nil && logformat.SaneOffset(record.Offset) {
 			records = append(records, record)
 		}
 	}
@@ -222,19 +207,19 @@ func (r *replica) accept(from *link, offer *replicapb.Offer) {
 
 // refusedBy returns the member that has durably refused this one's offer, or nil if there is none.
 func (r *replica) refusedBy() *link {
-	offer := r.header.Offer
+	offer := r.Header().Offer
 	if offer == nil {
 		return nil
 	}
 	l := r.link(offer.To)
-	if l == nil || !termOf(l.hello).is(r.term()) || !samePosition(l.hello.GetRefused().GetAt(), offer.At) {
+	if l == nil || !terms.Of(l.hello).Is(r.Term()) || !logformat.SamePosition(l.hello.GetRefused().GetAt(), offer.At) {
 		return nil
 	}
 	return l
 }
 
 // takeBack a role that was refused.
-func (r *replica) takeBack() { r.inherit(r.header.Offer.Links) }
+func (r *replica) takeBack() { r.inherit(r.Header().Offer.Links) }
 
 // inherit the role where the last Primary has stopped.
 func (r *replica) inherit(records []*replicapb.LinkRecord) {

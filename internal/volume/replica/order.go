@@ -50,12 +50,12 @@ func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
 	case *replicapb.Order_Foresee:
 		return r.dryRunTakeover(kind.Foresee)
 	case *replicapb.Order_Pledge:
-		return r.pledge(kind.Pledge), nil
+		return r.orderPledge(kind.Pledge), nil
 	case *replicapb.Order_Survey:
 		r.takeSurvey(kind.Survey)
 		return nil, nil
 	case *replicapb.Order_Proceed:
-		r.proceed(kind.Proceed)
+		r.needs.Proceed(kind.Proceed)
 		return nil, nil
 	case *replicapb.Order_Resume:
 		if l := r.link(kind.Resume); l != nil {
@@ -64,7 +64,7 @@ func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
 		}
 		return nil, fmt.Errorf("%s is not another member of this replica", kind.Resume)
 	case *replicapb.Order_Mend:
-		return nil, r.suspect(kind.Mend)
+		return nil, r.mender.Suspect(kind.Mend)
 	case *replicapb.Order_Waive:
 		return nil, r.waive(kind.Waive)
 	case *replicapb.Order_Accept:
@@ -72,26 +72,26 @@ func (r *replica) carryOut(o *replicapb.Order) (*replicapb.Answer, error) {
 	case *replicapb.Order_Position:
 		return r.position()
 	case *replicapb.Order_Register:
-		return nil, r.register(kind.Register)
+		return nil, r.inbox.Register(kind.Register)
 	case *replicapb.Order_Unregister:
-		return nil, r.unregister(kind.Unregister)
+		return nil, r.inbox.Unregister(kind.Unregister)
 	case *replicapb.Order_Unfreeze:
-		return nil, r.unfreeze(kind.Unfreeze)
+		return nil, r.inbox.Unfreeze(kind.Unfreeze)
 	case *replicapb.Order_Send:
-		return r.sendMessage(kind.Send)
+		return r.messages.Send(kind.Send)
 	case *replicapb.Order_Receive:
-		return r.receiveMessage(kind.Receive)
+		return r.messages.Receive(kind.Receive)
 	}
 	return nil, errors.New("the data path does not know this order: upgrade it")
 }
 
 func (r *replica) position() (*replicapb.Answer, error) {
 	if !r.waitFor(openPatience, func() bool { return r.leading || !r.primary() }) || !r.primary() {
-		return nil, fmt.Errorf("this site is not the Primary: run that at %s", r.header.Primary)
+		return nil, fmt.Errorf("this site is not the Primary: run that at %s", r.Header().Primary)
 	}
-	at := r.head
-	if !r.makeDurable(at.offset) {
+	at := r.Head()
+	if !r.MakeDurable(at.Offset) {
 		return nil, cmp.Or(r.failure, errStopped)
 	}
-	return &replicapb.Answer{Position: at.position(), Time: at.time}, nil
+	return &replicapb.Answer{Position: at.Position(), Time: at.Time}, nil
 }

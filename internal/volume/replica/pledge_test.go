@@ -1,12 +1,16 @@
 package replica
 
 import (
+	"encoding/binary"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/pledge"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -29,14 +33,14 @@ func pledged(t *testing.T) (w *world, a, b *site, id uint64) {
 // writeDurably returns where the outcome will be. It is errWaits until then.
 func (s *site) writeDurably() *error {
 	outcome := errWaits
-	s.submit(1, request(block.Write, block.FUA, 0, make([]byte, page)), func(err error) { outcome = err })
+	s.submit(1, transfer.Request(block.Write, block.FUA, 0, make([]byte, page)), func(err error) { outcome = err })
 	return &outcome
 }
 
 // L15.
 func TestFlushWaitsForTheTicket(t *testing.T) {
 	edit := func(a, b *site, change func(*replicapb.Member)) {
-		a.edit(func(c *replicapb.Config) { change(memberIn(c, b.name)) })
+		a.edit(func(c *replicapb.Config) { change(logformat.MemberIn(c, b.name)) })
 	}
 	for name, lose := range map[string]func(w *world, a, b *site){
 		"the link is cut": func(w *world, _, _ *site) { w.wires[0].cutOff() },
@@ -65,9 +69,9 @@ func TestFlushWaitsForTheTicket(t *testing.T) {
 			lose(w, a, b)
 			w.runFor(100 * ms)
 			outcome := a.writeDurably()
-			w.await("the end of the pledge", func() bool { return len(a.core().header.GetPledge().GetEnding()) > 0 })
+			w.await("the end of the pledge", func() bool { return len(a.core().Header().GetPledge().GetEnding()) > 0 })
 			ending := a.pledge(true, old)
-			if w.runFor(pledgePatience / 2); *outcome != errWaits || len(ending.GetMembers()) > 0 {
+			if w.runFor(pledge.Patience / 2); *outcome != errWaits || len(ending.GetMembers()) > 0 {
 				t.Fatalf("UNSAFE: the flush has ended with %v, and the pledge is %v", *outcome, ending)
 			}
 			a.pledge(true, ending.GetId())
@@ -99,7 +103,7 @@ func TestRequestsFailAfterTheDeadline(t *testing.T) {
 	expired := false
 	a.host.Expired = func(ticket string) bool { return expired && ticket == "db" }
 	try := func(op block.Op) error {
-		return a.outcome(func(done func(error)) { a.submit(1, request(op, 0, 0, make([]byte, page)), done) })
+		return a.outcome(func(done func(error)) { a.submit(1, transfer.Request(op, 0, 0, make([]byte, page)), done) })
 	}
 	w.wires[0].cutOff()
 	flush := a.writeDurably()
@@ -120,8 +124,8 @@ func TestRequestsFailAfterTheDeadline(t *testing.T) {
 // T15: a program that knows no pledges would answer flushes without the member.
 func TestOlderReleaseRefusesAPledge(t *testing.T) {
 	_, a, _, _ := pledged(t)
-	encoded, err := encodeHeader(ID{1}, a.core().header)
-	if err != nil || le.Uint32(encoded[12:]) <= lostVersion {
+	encoded, err := logformat.EncodeHeader(ID{1}, a.core().Header())
+	if err != nil || binary.LittleEndian.Uint32(encoded[12:]) <= logformat.LostVersion {
 		t.Fatalf("UNSAFE: an older release opens this log: %v", err)
 	}
 }
@@ -135,7 +139,7 @@ func TestTakeoverByTicket(t *testing.T) {
 	if took := w.loop.Now() - began; !b.leads() || took > 400*time.Millisecond {
 		t.Fatalf("after %v: %v", took, b.state())
 	}
-	if w.converge(); a.leads() || a.core().header.Pledge != nil {
+	if w.converge(); a.leads() || a.core().Header().Pledge != nil {
 		t.Fatalf("the old Primary: %v", a.state())
 	}
 

@@ -55,7 +55,7 @@ func (r *replica) sealPromptly() {
 		r.Wake()
 		return
 	}
-	diskHasRoom := func() bool { return len(r.writing) < sealedAtOnce }
+	diskHasRoom := func() bool { return r.Writing() < sealedAtOnce }
 	isFree := func() bool {
 		return len(r.notes) == 0 && r.throttle == throttle{} && r.strictestThrottle() == throttle{}
 	}
@@ -63,8 +63,8 @@ func (r *replica) sealPromptly() {
 		r.sealWrites()
 	}
 	isHeldUp := len(r.queue) > 0 && diskHasRoom()
-	if isHeldUp || r.fibersAreAwaited() || r.written-r.wokenAt >= routineBytes {
-		r.wokenAt = r.written
+	if isHeldUp || r.fibersAreAwaited() || r.Written()-r.wokenAt >= routineBytes {
+		r.wokenAt = r.Written()
 		r.Wake()
 	} else {
 		r.WakeWithin(routineDelay)
@@ -74,6 +74,6 @@ func (r *replica) sealPromptly() {
 // fibersAreAwaited reports whether a request or an order waits for a fiber that the log's progress may let go on.
 func (r *replica) fibersAreAwaited() bool {
 	mustAskForFlush := func(l *link) bool { return l.sender != nil && l.sender.flushIsUntold() }
-	return r.flushIsDue() || slices.ContainsFunc(r.links, mustAskForFlush) ||
-		len(r.notes) > 0 || r.appendHolds > 0 || r.logAwaiters > 0
+	return r.FlushIsDue() || slices.ContainsFunc(r.links, mustAskForFlush) ||
+		len(r.notes) > 0 || r.appendHolds > 0 || r.IsAwaited()
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -13,7 +14,7 @@ func (s *site) commit(left int) {
 	w, reign := s.w, s.reign
 	goesOn := func(err error) bool { return err == nil && s.reign == reign && s.leads() }
 	s.commitsUntil = w.loop.Now() + 5*ms
-	q := request(block.Write, 0, w.rand.Int64N(16)*page, make([]byte, page))
+	q := transfer.Request(block.Write, 0, w.rand.Int64N(16)*page, make([]byte, page))
 	s.write(int(s.table.Config.Volumes[0].Number), q, func(err error) {
 		if !goesOn(err) {
 			return
@@ -35,8 +36,8 @@ func TestExpectedFlush(t *testing.T) {
 		if err := a.put(0, 0); err != nil {
 			t.Fatal(err)
 		}
-		end := a.core().head.offset
-		return w.reaches(10*ms, func() bool { return a.core().durable >= end && b.core().durable >= end })
+		end := a.core().Head().Offset
+		return w.reaches(10*ms, func() bool { return a.core().Durable() >= end && b.core().Durable() >= end })
 	}
 	for n := range habitual + 2 {
 		if got := isFlushedUnasked(); got != (n >= habitual) {
@@ -66,7 +67,7 @@ func TestUnflushedWritesShareFrames(t *testing.T) {
 	}
 	const writes = 8
 	for n := range int64(writes) {
-		q := request(block.Write, 0, n*page, make([]byte, page))
+		q := transfer.Request(block.Write, 0, n*page, make([]byte, page))
 		if err := a.outcome(func(then func(error)) { a.write(1, q, then) }); err != nil {
 			t.Fatal(err)
 		}

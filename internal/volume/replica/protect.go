@@ -85,7 +85,7 @@ func (l *link) protected() bool { return l.logged && l.activity() != stopped }
 // behind reports whether the member lags beyond its marks: the high ones, or the low ones.
 func (l *link) behind(low bool) bool {
 	s, r := l.settings(), l.replica
-	if l.acked >= r.head.offset {
+	if l.acked >= r.Head().Offset {
 		return false
 	}
 	writes, tenths := s.HighWrites, int64(10)
@@ -93,8 +93,8 @@ func (l *link) behind(low bool) bool {
 		writes = min(s.LowWrites+1, s.HighWrites)
 		tenths = 9
 	}
-	tooManyWrites := s.HighWrites > 0 && r.head.writes-l.ackedWrites >= writes
-	tooManyBytes := s.HighBytes > 0 && r.head.offset-l.acked >= s.HighBytes*tenths/10
+	tooManyWrites := s.HighWrites > 0 && r.Head().Writes-l.ackedWrites >= writes
+	tooManyBytes := s.HighBytes > 0 && r.Head().Offset-l.acked >= s.HighBytes*tenths/10
 	tooOld := s.HighMilliseconds > 0 && l.lag().Milliseconds() >= s.HighMilliseconds*tenths/10
 	return tooManyWrites || tooManyBytes || tooOld
 }
@@ -115,9 +115,9 @@ func (l *link) byLog() throttle {
 	r := l.replica
 	room := r.unit
 	if r.throttle == (throttle{byLog, l.name, false}) { // go on with some room, not write by write
-		room += min(r.ring().Size/20, 20<<20)
+		room += min(r.Ring().Size/20, 20<<20)
 	}
-	if !l.protected() || r.head.offset+room <= r.ring().limit(l.acked) {
+	if !l.protected() || r.Head().Offset+room <= r.Ring().Limit(l.acked) {
 		return throttle{}
 	}
 	switch protection := l.settings().GetLogProtection(); {
@@ -137,7 +137,7 @@ func (l *link) byLog() throttle {
 // overrun turns the links to the change map whose part of the log a batch up to an offset overwrites: L8.
 func (r *replica) overrun(end int64) {
 	for _, l := range r.links {
-		if !l.logged || end <= r.ring().limit(l.acked) {
+		if !l.logged || end <= r.Ring().Limit(l.acked) {
 			continue
 		}
 		l.logged = false
@@ -159,7 +159,7 @@ func (r *replica) overrun(end int64) {
 // lag is the age of the oldest write that the member lacks.
 func (l *link) lag() time.Duration {
 	r := l.replica
-	if l.acked >= r.head.offset {
+	if l.acked >= r.Head().Offset {
 		return 0
 	}
 	return r.Loop.Now() - r.ages.of(l.acked, r.began)

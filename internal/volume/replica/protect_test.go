@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -42,7 +43,7 @@ func (s *site) outcome(submit func(then func(error))) error {
 // put writes the nth 16 KiB of volume 1.
 func (s *site) put(n int, flags block.Flags) error {
 	const size = 16 << 10
-	q := request(block.Write, flags, int64(n)*size%volumeSize, make([]byte, size))
+	q := transfer.Request(block.Write, flags, int64(n)*size%volumeSize, make([]byte, size))
 	return s.outcome(func(then func(error)) { s.write(1, q, then) })
 }
 
@@ -187,7 +188,7 @@ func TestStallEndsWithRoom(t *testing.T) {
 	stalled := a.state().End.Offset
 	w.wire(a, b).perKiB = ms
 	b.stall(false)
-	w.await("writes go on", func() bool { return a.core().head.offset > stalled })
+	w.await("writes go on", func() bool { return a.core().Head().Offset > stalled })
 	if free := 2<<20 - (stalled - a.core().link("b").acked); free < 2<<20/20 {
 		t.Errorf("writes go on with %d bytes free", free)
 	}

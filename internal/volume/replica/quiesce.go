@@ -43,7 +43,7 @@ func (h *Host) quiesce(s *Quiescence, volumes []ID, label string, done func(erro
 			mixed = true
 		case v.owner == nil:
 			unserved = fmt.Errorf("the log of volume %s is not served", v.table.Name)
-		case label == "" && v.owner.open && v.owner.usable() && v.owner.lacksContent(v.number()):
+		case label == "" && v.owner.open && v.owner.usable() && v.owner.copier.LacksContent(v.number()):
 			unserved = fmt.Errorf("volume %s is still being copied from the Primary: wait for that", v.table.Name)
 		case !slices.Contains(replicas, v.owner):
 			replicas = append(replicas, v.owner)
@@ -82,14 +82,14 @@ func (s *Quiescence) quiesceReplica(r *replica, label string, hold bool, undo *[
 	}
 	if label == "" {
 		r.applyWaiters++
-		target := r.visible()
+		target := r.reader.Visible()
 		reached := wait(func() bool {
-			return r.applied.offset >= target || r.atMessage && r.batches[0].end.offset >= target
+			return r.Applied().Offset >= target || r.messages.AtMessage() && r.Batches()[0].End.Offset >= target
 		})
 		if reached && hold && r.primary() {
 			r.appendHolds++
 			*undo = append(*undo, func() { r.appendHolds-- })
-			reached = wait(func() bool { return r.applied.offset >= r.head.offset })
+			reached = wait(func() bool { return r.Applied().Offset >= r.Head().Offset })
 		}
 		r.applyWaiters--
 		if !reached {
@@ -101,9 +101,9 @@ func (s *Quiescence) quiesceReplica(r *replica, label string, hold bool, undo *[
 	switch {
 	case !wait(func() bool { return !r.applying }):
 		return errStopped
-	case label != "" && (r.need == nil || r.need.GetSnapshot() != label):
+	case label != "" && (r.needs.Posted() == nil || r.needs.Posted().GetSnapshot() != label):
 		return fmt.Errorf("it no longer waits for snapshot %s", label)
-	case !r.usable() && (label == "" || !r.header.Repair.GetUnique()):
+	case !r.usable() && (label == "" || !r.Header().Repair.GetUnique()):
 		return errors.New("this copy is being resynchronised: wait for that")
 	case r.applyError != "":
 		return errors.New(r.applyError)

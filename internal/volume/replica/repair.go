@@ -6,6 +6,11 @@ import (
 	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/badblocks"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/mending"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/parts"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -27,7 +32,7 @@ type passReceiver struct {
 func (s *session) repair() error {
 	s.announced = s.inbox[0].frame.GetPass()
 	s.lastUpdate = nil
-	if s.announced.GetMark() == nil || s.announced.Base < -1 || !saneOffset(s.announced.Mark.Offset) {
+	if s.announced.GetMark() == nil || s.announced.Base < -1 || !logformat.SaneOffset(s.announced.Mark.Offset) {
 		return errors.New("it has sent a part of a pass that it has not announced")
 	}
 	if err := s.checkForeign(s.announced.Mark.Config); err != nil {
@@ -42,7 +47,7 @@ func (s *session) repair() error {
 	if !s.beginRepair() {
 		return nil
 	}
-	if s.retryWrites(s.alive, func() error { return s.clearSurplus(s.applied.config, s.alive) }) != nil {
+	if s.retryWrites(s.alive, func() error { return s.clearSurplus(s.Applied().Config, s.alive) }) != nil {
 		return nil
 	}
 	s.link.rate = meter{} // the time before says nothing about this pass
@@ -71,7 +76,7 @@ func (s *session) repair() error {
 
 // beginRepair applies the whole log, keeps that state in snapshots, and notes that the volumes are no longer it: L9.
 func (s *session) beginRepair() bool {
-	was, p := s.header.Repair, s.announced
+	was, p := s.Header().Repair, s.announced
 	repair := &replicapb.Repair{
 		Base: p.Base, Term: s.hello.Term, Primary: s.hello.Primary, Label: was.GetLabel(), Kept: was.GetKept(),
 		KeptLost: was.GetKeptLost(), Damage: was.GetDamage(),
@@ -82,8 +87,10 @@ func (s *session) beginRepair() bool {
 	}
 	if was == nil || was.Until > 0 { // after this no checkpoint ends the earlier repair behind its back
 		s.draining++
-		s.primaryDurable = s.head.offset
-		drained := s.makeDurable(s.head.offset) && s.await(func() bool { return s.applied.offset == s.head.offset })
+		s.primaryDurable = s.Head().Offset
+		drained := s.MakeDurable(s.Head().Offset) && s.await(func() bool {
+			return s.Applied().Offset == s.Head().Offset
+		})
 		s.draining--
 		if !drained || !s.checkpoint(nil) {
 			return false
@@ -108,8 +115,8 @@ func (s *session) beginRepair() bool {
 		forgetKept(repair)
 		branch = nil
 	}
-	at := s.applied
-	at.logContext = markOf(p.Mark).logContext
+	at := s.Applied()
+	at.Context = logformat.MarkOf(p.Mark).Context
 	saved := s.restart(at, func(h *replicapb.Header) {
 		h.Repair, h.Offer = repair, nil
 		if branch != nil {
@@ -119,12 +126,12 @@ func (s *session) beginRepair() bool {
 			h.Horizon = max(0, p.Base)
 		}
 	})
-	s.need = nil
+	s.needs.Clear()
 	if saved && branch != nil {
 		s.announce("replica.branch-kept", "writes to %d KiB never reached the new Primary; snapshots %s keep them",
 			branch.Bytes>>10, branch.Label)
 	}
-	return saved && s.await(func() bool { return s.wantedConfig() == nil && s.absent(at.config) == "" })
+	return saved && s.await(func() bool { return s.wantedConfig() == nil && s.absent(at.Config) == "" })
 }
 
 // branch describes the writes that only this member has, or nil if there are none.
@@ -132,9 +139,9 @@ func (s *session) branch() *replicapb.Branch {
 	if !s.diverged {
 		return nil
 	}
-	b := &replicapb.Branch{From: s.asked.From, To: s.head.offset, Time: s.head.time}
-	b.Uncopied = s.unsentContent()
-	b.Bytes = s.changes.bytesSince(s.head.config, b.From) + b.Uncopied
+	b := &replicapb.Branch{From: s.asked.From, To: s.Head().Offset, Time: s.Head().Time}
+	b.Uncopied = s.copier.UnsentContent()
+	b.Bytes = s.Changes().BytesSince(s.Head().Config, b.From) + b.Uncopied
 	if b.Bytes == 0 {
 		return nil
 	}
@@ -149,20 +156,20 @@ func (s *session) keepState(repair *replicapb.Repair, branch *replicapb.Branch) 
 		kind = "branch"
 		purpose = replicapb.Purpose_PURPOSE_BRANCH
 	}
-	repair.Label = fmt.Sprintf("%s-%04x-%x", kind, s.head.epoch().GetId()>>48, s.head.offset/page)
-	repair.KeptLost = s.lostBlocks()
-	repair.Kept = s.head.proto()
+	repair.Label = fmt.Sprintf("%s-%04x-%x", kind, s.Head().Epoch().GetId()>>48, s.Head().Offset/page)
+	repair.KeptLost = s.mender.Bad.Lost()
+	repair.Kept = s.Head().Proto()
 	if branch != nil {
 		branch.Label = repair.Label
 	}
 	if repair.Label == s.waived {
 		return true
 	}
-	n := s.post(&replicapb.Need{Kind: &replicapb.Need_Snapshot{Snapshot: repair.Label}, Purpose: purpose})
-	if !s.await(func() bool { return n.met }) {
-		s.need = nil
+	n := s.needs.Post(&replicapb.Need{Kind: &replicapb.Need_Snapshot{Snapshot: repair.Label}, Purpose: purpose})
+	if !s.await(n.Met) {
+		s.needs.Clear()
 	}
-	return s.need != nil
+	return s.needs.Posted() != nil
 }
 
 // BeforeRepairLabel begins the label of snapshots that keep volumes whose log was lost.
@@ -171,12 +178,12 @@ const BeforeRepairLabel = "before-repair"
 // keepBeforeRepair has snapshots taken of volumes that may have newer writes than the Primary. They are for people: no
 // takeover goes back to them.
 func (s *session) keepBeforeRepair() bool {
-	label := fmt.Sprintf("%s-%04x", BeforeRepairLabel, s.ring().Salt>>16)
-	n := s.post(&replicapb.Need{
+	label := fmt.Sprintf("%s-%04x", BeforeRepairLabel, s.Ring().Salt>>16)
+	n := s.needs.Post(&replicapb.Need{
 		Kind: &replicapb.Need_Snapshot{Snapshot: label}, Purpose: replicapb.Purpose_PURPOSE_MESSAGE,
 	})
-	defer func() { s.need = nil }()
-	return s.await(func() bool { return n.met })
+	defer s.needs.Clear()
+	return s.await(n.Met)
 }
 
 // waive the snapshots that keep the last usable state, because a person says so. The session begins again.
@@ -185,7 +192,7 @@ func (r *replica) waive(label string) error {
 	if !r.wait(func() bool { return r.session == nil }) {
 		return errStopped
 	}
-	if r.primary() || r.header.Repair.GetReverting() || label == "" {
+	if r.primary() || r.Header().Repair.GetReverting() || label == "" {
 		return errors.New("this site is not being resynchronised")
 	}
 	r.waived = label
@@ -209,7 +216,7 @@ func forgetKept(repair *replicapb.Repair) {
 
 // hasBranch reports whether this member has writes that its Primary never had, and has not kept them yet.
 func (r *replica) hasBranch() bool {
-	l := r.link(r.header.Primary)
+	l := r.link(r.Header().Primary)
 	if l == nil || l.hello.GetRole() != primary || !r.usable() {
 		return false
 	}
@@ -220,7 +227,7 @@ func (r *replica) hasBranch() bool {
 // endRepair goes on with the log from where the pass began. The volumes are consistent once it is applied up to until.
 func (s *session) endRepair(until int64) {
 	p := s.announced
-	s.restart(markOf(p.Mark), func(h *replicapb.Header) {
+	s.restart(logformat.MarkOf(p.Mark), func(h *replicapb.Header) {
 		h.Repair.Until = max(until, p.Mark.Offset)
 		h.Repair.Cursor = nil
 		if p.Base < 0 {
@@ -241,11 +248,11 @@ func (s *session) takeChunks(all []delivery, answered map[*replicapb.Frame]bool)
 			bytes += run.Length
 		}
 	}
-	if !s.awaitRoom(bytes, s.alive) || s.absent(s.applied.config) != "" {
+	if !s.needs.AwaitRoom(bytes, s.alive) || s.absent(s.Applied().Config) != "" {
 		return errors.New("its volumes are not served")
 	}
 	s.patching = true
-	err := together(s.Host, all, func(d delivery) error {
+	err := transfer.Each(s.Fibers, all, func(d delivery) error {
 		if p := d.frame.GetPatch(); p != nil {
 			return s.patch(p, d.data)
 		}
@@ -273,7 +280,7 @@ func (s *session) takeChunks(all []delivery, answered map[*replicapb.Frame]bool)
 // locate a chunk that another member has named.
 func (s *session) locate(c *replicapb.Chunk, longest int64) (*Volume, *replicapb.Volume, error) {
 	v := s.volume(c.GetVolume())
-	config := volumeIn(s.applied.config, c.GetVolume())
+	config := logformat.VolumeIn(s.Applied().Config, c.GetVolume())
 	if v == nil || config == nil || c.Offset < 0 || c.Offset%page != 0 || c.Length <= 0 || c.Length > longest ||
 		c.Length > config.Length-c.Offset || !v.has(c.Offset, c.Length) {
 		return nil, nil, errors.New("it has named a range that is outside the volumes")
@@ -292,11 +299,11 @@ func (s *session) sendSums(c *replicapb.Chunk) error {
 	if err != nil {
 		return fmt.Errorf("volume %s can't be read on the Secondary: %w", config.Name, err)
 	}
-	sums := make([]byte, 0, roundUpToPage(c.Length)/page*sumSize)
+	sums := make([]byte, 0, logformat.WholePages(c.Length)/page*sumSize)
 	at := c.Offset
 	for b := range slices.Chunk(buffer, page) {
 		sum := noSum
-		if !s.bad[blockAddress{c.Volume, at}] && !slices.Contains(unreadable, at) {
+		if !s.mender.Bad.IsLost(badblocks.Address{Volume: c.Volume, Offset: at}) && !slices.Contains(unreadable, at) {
 			sum = sumOf(b)
 		}
 		sums = append(sums, sum[:]...)
@@ -312,22 +319,22 @@ var noSum = [sumSize]byte(slices.Repeat([]byte{0xff}, sumSize))
 // readOwn reads a chunk for its sums, and returns the blocks that it could not read. Where snapshots keep the old
 // state, it mends bad blocks first: a patch would leave them in the snapshots for good.
 func (s *session) readOwn(v *Volume, offset int64, data []byte) (unreadable []int64, _ error) {
-	err := s.do(v.below, request(block.Read, 0, offset, data))
+	err := s.do(v.below, transfer.Request(block.Read, 0, offset, data))
 	if !errors.Is(err, block.ErrIO) {
 		return nil, err
 	}
-	kept := s.header.Repair.GetLabel() != ""
-	return s.eachBlock(offset, offset+int64(len(data)), func(at int64) error {
+	kept := s.Header().Repair.GetLabel() != ""
+	return s.mender.EachBlock(offset, offset+int64(len(data)), func(at int64) error {
 		if !kept || !s.alive() {
 			return err
 		}
-		_, err := s.mend(v, at, data[at-offset:min(at-offset+page, int64(len(data)))])
+		_, err := s.mender.Mend(v.bare(), at, data[at-offset:min(at-offset+page, int64(len(data)))])
 		return err
 	})
 }
 
 func (s *session) patch(p *replicapb.Patch, data []byte) error {
-	longest := holeUnits * s.unit
+	longest := parts.HoleUnits * s.unit
 	if p.Hole && len(p.Runs) == 0 {
 		longest = longHoleUnits * s.unit
 	}
@@ -336,37 +343,37 @@ func (s *session) patch(p *replicapb.Patch, data []byte) error {
 		return err
 	}
 	s.notePatched(v)
-	t := transfer{host: s.Host}
+	t := transfer.New(s.Fibers)
 	for _, run := range p.Runs {
 		if run.Offset < 0 || run.Offset%page != 0 || run.Length <= 0 || run.Length > p.Chunk.Length-run.Offset ||
 			!run.Zero && run.Length > int64(len(data)) || !v.has(p.Chunk.Offset+run.Offset, run.Length) {
-			_ = t.drain(0) // the link ends anyway
+			_ = t.Drain(0) // the link ends anyway
 			v.dirty = true
 			return errors.New("a patch does not fit its chunk")
 		}
 		q := &block.Request{Op: block.Zero, Flags: block.Unmap, Offset: p.Chunk.Offset + run.Offset, Length: run.Length}
 		if !run.Zero {
-			q = request(block.Write, 0, q.Offset, data[:run.Length])
+			q = transfer.Request(block.Write, 0, q.Offset, data[:run.Length])
 			data = data[run.Length:]
 		}
-		t.submit(v.below, q)
+		t.Submit(v.below, q)
 	}
-	err = t.drain(0)
+	err = t.Drain(0)
 	v.dirty = v.dirty || len(p.Runs) > 0
 	if err != nil {
 		return fmt.Errorf("volume %s %w on the Secondary: %w", config.Name, errUnwritable, err)
 	}
 	for _, run := range p.Runs {
-		s.overwritten(v, p.Chunk.Offset+run.Offset, p.Chunk.Offset+run.Offset+run.Length)
+		s.mender.Overwritten(v.bare(), p.Chunk.Offset+run.Offset, p.Chunk.Offset+run.Offset+run.Length)
 	}
 	for _, at := range p.Lost {
 		if at < 0 || at%page != 0 || at >= p.Chunk.Length {
 			return errors.New("a patch does not fit its chunk")
 		}
-		if !s.noteLost(v, p.Chunk.Offset+at) {
-			return fmt.Errorf("the Primary can't read more than %d blocks", maxLost)
+		if !s.mender.Bad.NoteLost(mending.BlockAt(v.bare(), p.Chunk.Offset+at)) {
+			return fmt.Errorf("the Primary can't read more than %d blocks", badblocks.MaxLost)
 		}
 	}
-	s.changes.note(config, p.Chunk.Offset, p.Chunk.Length, min(p.Changed, s.announced.Mark.Offset))
+	s.Changes().Note(config, p.Chunk.Offset, p.Chunk.Length, min(p.Changed, s.announced.Mark.Offset))
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/parts"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -68,16 +70,16 @@ func (t *takeoverCheck) beginReplay() bool {
 // describeReplay from a bunker.
 func (r *replica) describeReplay(bunker string) *replicapb.ReplayState {
 	s := &replicapb.ReplayState{Bunker: bunker}
-	if l := r.link(bunker); l != nil && l.known.GetEnd() > r.head.offset {
-		s.Missing = l.known.End - r.head.offset
-		s.MissingMilliseconds = max(0, time.Duration(l.known.Time-r.head.time).Milliseconds())
+	if l := r.link(bunker); l != nil && l.known.GetEnd() > r.Head().Offset {
+		s.Missing = l.known.End - r.Head().Offset
+		s.MissingMilliseconds = max(0, time.Duration(l.known.Time-r.Head().Time).Milliseconds())
 	}
 	return s
 }
 
 // replayState describes the replay that is under way, or returns nil.
 func (r *replica) replayState() *replicapb.ReplayState {
-	replay := r.header.Replay
+	replay := r.Header().Replay
 	if replay == nil {
 		return nil
 	}
@@ -92,7 +94,7 @@ func (r *replica) replayState() *replicapb.ReplayState {
 
 // replayObstacle says why the replay can't go on, or returns "".
 func (t *takeoverCheck) replayObstacle() string {
-	replay := t.replica.header.Replay
+	replay := t.replica.Header().Replay
 	if obstacle := t.sealObstacle(replay.Bunker); obstacle != "" && !t.primaryStandsIn() {
 		return obstacle
 	}
@@ -108,7 +110,7 @@ func (t *takeoverCheck) sealObstacle(name string) string {
 	if obstacle := t.bunkerObstacle(name); obstacle != "" {
 		return obstacle
 	}
-	if r := t.replica; !termOf(r.link(name).hello).is(r.term()) {
+	if r := t.replica; !terms.Of(r.link(name).hello).Is(r.Term()) {
 		return fmt.Sprintf("bunker %s has not accepted this site's term", name)
 	}
 	return ""
@@ -116,11 +118,11 @@ func (t *takeoverCheck) sealObstacle(name string) string {
 
 // primaryStandsIn reports whether the old Primary has returned, and can give all flushes that it has answered.
 func (t *takeoverCheck) primaryStandsIn() bool {
-	return t.sealObstacle(t.replica.header.Replay.Primary) == ""
+	return t.sealObstacle(t.replica.Header().Replay.Primary) == ""
 }
 
 func (r *replica) mayReplay() bool {
-	return r.header.Replay != nil && r.replayHolds == 0 && !r.outranked()
+	return r.Header().Replay != nil && r.replayHolds == 0 && !r.outranked()
 }
 
 func (r *replica) keepReplaying() {
@@ -135,10 +137,10 @@ func (r *replica) keepReplaying() {
 		}
 		unlock()
 		// Members that send nothing are passed over. If the replay can't do without them, it tries them again.
-		if r.header.Replay == nil || len(t.silent) > 0 && t.replayObstacle() != "" {
-			r.replayStalled = slices.Contains(t.silent, r.link(r.header.Replay.GetBunker()))
+		if r.Header().Replay == nil || len(t.silent) > 0 && t.replayObstacle() != "" {
+			r.replayStalled = slices.Contains(t.silent, r.link(r.Header().Replay.GetBunker()))
 			t.silent = nil
-			r.waitFor(tick, never)
+			r.waitFor(tick, parts.Never)
 		}
 	}
 }
@@ -148,13 +150,13 @@ func (t *takeoverCheck) replaySome() {
 	r := t.replica
 	source, _ := t.newerMembers()
 	if source == nil {
-		r.promote(r.term(), nil)
+		r.promote(r.Term(), nil)
 		return
 	}
-	began := r.head.offset
+	began := r.Head().Offset
 	f := &fetch{takeoverCheck: t, source: source}
 	f.wanted = func() bool {
-		r.replayStalled = r.replayStalled && r.head.offset == began
+		r.replayStalled = r.replayStalled && r.Head().Offset == began
 		return r.mayReplay()
 	}
 	f.run()
@@ -185,14 +187,14 @@ func (t *takeoverCheck) endReplay() (*replicapb.Answer, error) {
 	switch {
 	case r.primary():
 		return t.answer(nil), nil
-	case r.header.Replay == nil || r.outranked():
+	case r.Header().Replay == nil || r.outranked():
 		return nil, r.errOvertaken()
 	}
 	answer, err := t.answerDuringReplay()
 	if err != nil {
 		return nil, err
 	}
-	if !r.promote(r.term(), nil) {
+	if !r.promote(r.Term(), nil) {
 		return nil, cmp.Or(r.failure, errStopped)
 	}
 	return answer, r.overtaken()

@@ -2,13 +2,26 @@ package replica
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"path"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/base/fiber"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/adding"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/examining"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/inbox"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/journal"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/mending"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/messaging"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/needs"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/parts"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/pledge"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/reading"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/rescue"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/rounds"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/writefailure"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -17,7 +30,7 @@ const (
 	secondary = replicapb.Role_ROLE_SECONDARY
 )
 
-var errStopped = errors.New("the replica has stopped here")
+var errStopped = mending.ErrStopped
 
 // A replica is this member of a replicated set. It reads its log, works until something fails, and reads it again: a
 // failed write or flush leaves nothing that memory could be trusted about.
@@ -54,24 +67,21 @@ type replica struct {
 		salt   uint32
 	}
 
-	// survey is the volume manager's last report on the disk group, or nil if none has come.
-	survey *replicapb.Survey
-	// surveyWanted is the number of the last request for a new survey.
-	surveyWanted uint64
 	// moving fires when requests or the log's disk have given a Primary something to do.
-	moving       block.Timer
-	applications []*application
-	rate         meter
-	// freeAttempts keeps unused attempts, so that a read allocates nothing.
-	freeAttempts []*attempt
+	moving block.Timer
+	inbox  *inbox.Box
+	rate   meter
 
-	// rescue is what memory had of a Primary's log when that failed, or nil.
-	rescue *rescue
 	// reopenAfter is the time before which the replica does not open a failed log again.
 	reopenAfter time.Duration
-	// writeFailure is the last failed write of this member as a Secondary, or nil. hasWriteFailure says whether it
-	// still counts.
-	writeFailure *writeFailure
+	// These parts outlast a failure of the log.
+	base        *parts.Base
+	reader      *reading.Reader
+	rounds      *rounds.Writer
+	examiner    *examining.Examiner
+	rescuer     *rescue.Keeper
+	failedWrite *writefailure.Tracker
+
 	logState
 }
 
@@ -86,42 +96,11 @@ type logState struct {
 	// began is when the replica began to read the log.
 	began time.Duration
 
-	// header is the header as it is durable. After recovery only save replaces it.
-	header *replicapb.Header
-	// firstSlot is the offset of the copy that save writes first. The other copy is the one that recovery has used.
-	firstSlot int64
+	journal.Log
 	// saving is held by the fiber that writes the header.
 	saving fiber.Lock
 	// checkpointing is held by the fiber that moves header.Applied.
 	checkpointing fiber.Lock
-	changes       changeMap
-
-	// applied is the end of the last batch that the volumes have. The offsets keep the order applied ≤ durable ≤
-	// written ≤ head.
-	applied mark
-	// head is the end of the last batch that was appended.
-	head mark
-	// durable is the offset up to which the log survives a power failure.
-	durable int64
-	// written is the offset up to which the log's disk has answered all writes.
-	written int64
-	// wanted is the offset that somebody waits for durable to reach.
-	wanted int64
-	// logAwaiters counts the fibers that wait for durable to move.
-	logAwaiters int
-	// flushes is held during a flush of the log, so that no two overlap.
-	flushes fiber.Lock
-
-	// batches are all batches between applied and head, in order and without a gap.
-	batches []*batch
-	// cache is the tail of batches whose data the log keeps in memory.
-	cache []*batch
-	// writing is the tail of batches that lies beyond written.
-	writing []*batch
-	// configs are the configurations that the notes in batches carry.
-	configs    []*replicapb.Config
-	index      index
-	logReaders int
 
 	// role is the role in which the member acts. It differs from header.Role during a change of roles.
 	role replicapb.Role
@@ -131,21 +110,17 @@ type logState struct {
 	applier
 	follower
 	replayer
-	mender
+	mender   mending.Mender
+	copier   adding.Copier
+	needs    needs.Board
+	messages messaging.Courier
 
 	// volumeFlushFailed is set when a volume has failed a flush. The replica then keeps no rescue.
 	volumeFlushFailed bool
 	// waived is the label of the snapshots that a person has chosen to do without.
 	waived string
-	// logWriteFailed is set when the log has failed the write of a batch, or a flush.
-	logWriteFailed bool
-	// probing is held by the fiber that tests whether the log takes writes again.
-	probing fiber.Lock
 	// checkpointFailed is set when a checkpoint could not flush the volumes or write the change map.
 	checkpointFailed bool
-	// unreadable lists the volumes that have failed a flush. They may lack writes, so their reads fail until recovery
-	// has found these in the log again.
-	unreadable []*Volume
 }
 
 func (r *replica) primary() bool { return r.role == primary }
@@ -156,7 +131,7 @@ func (r *replica) name() string  { return r.table.Config.Name }
 
 // usable reports whether the volumes with the log are a state that a Primary had. What people are told needs more: see
 // [Judge].
-func (r *replica) usable() bool { return r.open && r.header.Repair == nil }
+func (r *replica) usable() bool { return r.open && r.Header().Repair == nil }
 
 // ref is how commands name the replica. The name of its log begins with that of the disk group.
 func (r *replica) ref() string { return path.Join(path.Dir(r.log.table.GetName()), r.name()) }
@@ -201,11 +176,11 @@ func (r *replica) run() {
 			r.fail(err)
 		} else if !r.closing() {
 			r.open = true
-			r.forgetRescue()
+			r.rescuer.Forget()
 			for _, run := range []func(){
-				r.keepFlushing, r.keepSealing, r.keepApplying, r.keepCheckpointing, r.keepRole, r.keepFollowing,
-				r.keepList, r.keepConfig, r.keepCopying, r.keepWatching, r.keepMending, r.keepExamining,
-				r.keepProbing, r.keepReplaying,
+				r.KeepFlushing, r.keepSealing, r.keepApplying, r.keepCheckpointing, r.keepRole, r.keepFollowing,
+				r.keepList, r.keepConfig, r.copier.Run, r.keepWatching, r.mender.Run, r.keepExamining,
+				r.failedWrite.KeepProbing, r.keepReplaying,
 			} {
 				r.startWorker(run)
 			}
@@ -216,7 +191,7 @@ func (r *replica) run() {
 		r.greetAll()
 		r.Until(func() bool { return r.workers == 0 })
 		if served {
-			r.keepRescue()
+			r.rescuer.Keep()
 		}
 		again := r.down != nil
 		r.discardLogState()
@@ -233,17 +208,15 @@ func (r *replica) run() {
 func (r *replica) discardLogState() {
 	if r.primary() {
 		r.promised.written = max(r.promised.written, r.acknowledged)
-		r.promised.durable = max(r.promised.durable, r.durable)
+		r.promised.durable = max(r.promised.durable, r.Durable())
 	} else if r.role == secondary {
 		r.journalled.offset = r.committed()
-		r.journalled.salt = r.ring().Salt
+		r.journalled.salt = r.Ring().Salt
 	}
-	for len(r.cache) > 0 {
-		r.uncache(r.cache[0])
-	}
-	repeated := r.recordWriteFailure()
+	r.FreeCache()
+	repeated := r.failedWrite.Record(r.checkpointFailed)
 	unanswered, failure := r.takeOps(nil), r.failure
-	r.logState = logState{}
+	r.resetLogState()
 	if failure != nil && !r.stopped {
 		if r.down == nil {
 			r.downSince = r.Loop.Now()
@@ -254,6 +227,17 @@ func (r *replica) discardLogState() {
 		r.down = failure
 	}
 	r.resubmit(unanswered)
+}
+
+func (r *replica) resetLogState() {
+	r.logState = logState{}
+	r.Log = journal.New(logOwner{r}, r.Fibers, r.Loop, &r.memory, r.log.id, r.unit)
+	r.mender = mending.New(mendedMember{r}, mendedApplier{r}, &r.Log, r.Fibers, r.Loop, r.chunkSize())
+	r.pledger = pledge.New(pledgingPrimary{r})
+	r.copier = adding.New(r.base, writerForParts{r}, r.reader)
+	r.needs = needs.New(r.base, volumesForParts{r})
+	r.messages = messaging.New(r.base, r.inbox, &r.needs, writerForParts{r}, applierForParts{r})
+	r.reader.AllowAll()
 }
 
 // resubmit the requests of users, and fail the replica's own.
@@ -272,7 +256,7 @@ func (r *replica) retable(t *replicapb.Table) {
 	r.table = t
 	r.relink()
 	for _, v := range r.bound {
-		if v.released && !t.Leaving && volumeIn(t.Config, v.number()) != nil { // another history has kept it
+		if v.released && !t.Leaving && logformat.VolumeIn(t.Config, v.number()) != nil { // another history has kept it
 			v.released, v.dirty = false, true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -85,7 +86,7 @@ func TestRescueEndsWhenTheOldLogGoesOn(t *testing.T) {
 func TestRenewedMemberForgetsItsSeed(t *testing.T) {
 	w, a, b := synchronised(t, options{})
 	b.disks[1].Garbage()
-	memberIn(b.table.Config, "b").Seed = a.state().End
+	logformat.MemberIn(b.table.Config, "b").Seed = a.state().End
 	b.replaceLog(&replicapb.Renewal{Reason: "a volume was replaced"})
 	w.converge()
 }

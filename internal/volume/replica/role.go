@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/base/invariant"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/pledge"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -28,7 +30,7 @@ func (r *replica) roleStep() func(*replica) {
 		return (*replica).learnTerm
 	case r.primary() && !r.leading && !r.table.Leaving:
 		return (*replica).beginEpoch
-	case r.header.Repair.GetReverting():
+	case r.Header().Repair.GetReverting():
 		return (*replica).revert
 	case r.offeredBy() != nil:
 		return func(r *replica) { r.answerOffer(r.offeredBy()) }
@@ -45,23 +47,23 @@ func (r *replica) lead(listenUntil time.Duration) {
 	r.starting = true
 	r.seamless = false
 	r.listenUntil = listenUntil
-	r.acknowledged = r.head.offset
-	r.answeredFlush = r.head.offset
+	r.acknowledged = r.Head().Offset
+	r.answeredFlush = r.Head().Offset
 	r.configEnd = 0
-	r.inherited = r.head.offset - r.applied.offset
+	r.inherited = r.Head().Offset - r.Applied().Offset
 	r.ages = nil
-	r.pledger = pledger{endingSince: r.Loop.Now()}
+	r.pledger = pledge.New(pledgingPrimary{r})
 	r.throttle = throttle{}
 	r.rate = meter{} // what the log took as a Secondary says nothing about the application
 	r.restoreLinks()
 }
 
 func (r *replica) beginEpoch() {
-	invariant.Check(r.header.Role == primary, "L11: only a durable Primary begins an epoch")
-	e := &replicapb.Epoch{Id: r.random(), Term: r.header.Term, Primary: r.table.Member}
+	invariant.Check(r.Header().Role == primary, "L11: only a durable Primary begins an epoch")
+	e := &replicapb.Epoch{Id: r.random(), Term: r.Header().Term, Primary: r.table.Member}
 	// The backlog may fill the log, so this can take a moment.
 	end := r.note(&replicapb.Note{Kind: &replicapb.Note_Epoch{Epoch: e}})
-	if end == nil || !r.makeDurable(end.Offset) {
+	if end == nil || !r.MakeDurable(end.Offset) {
 		return
 	}
 	r.leading = true
@@ -78,10 +80,10 @@ func (r *replica) stepDown(edit func(*replicapb.Header)) bool {
 		r.leading = false
 		r.starting = false
 		r.role = secondary
-		r.primaryDurable = r.head.offset
+		r.primaryDurable = r.Head().Offset
 		r.refuseOps(errSecondary)
 		r.greetAll()
-		if !r.awaitIdleLog() {
+		if !r.AwaitIdleLog() {
 			return false
 		}
 	}
@@ -89,7 +91,7 @@ func (r *replica) stepDown(edit func(*replicapb.Header)) bool {
 		edit(h)
 		if was {
 			h.Role = secondary
-			h.Bound = r.head.offset
+			h.Bound = r.Head().Offset
 			h.Links = nil
 			h.Pledge = nil
 		}
@@ -102,8 +104,8 @@ func (r *replica) stepDown(edit func(*replicapb.Header)) bool {
 }
 
 // claim a term of this member in a header.
-func claim(h *replicapb.Header, t term) {
-	t.record(h)
+func claim(h *replicapb.Header, t terms.Term) {
+	t.Record(h)
 	h.Offer = nil
 	h.Refused = nil
 	h.Links = nil
@@ -112,8 +114,8 @@ func claim(h *replicapb.Header, t term) {
 }
 
 // promote this member with its whole log (L6), and with records of the others. The caller has r.changing.
-func (r *replica) promote(t term, records []*replicapb.LinkRecord) bool {
-	if !r.wait(func() bool { return r.session == nil }) || !r.awaitIdleLog() {
+func (r *replica) promote(t terms.Term, records []*replicapb.LinkRecord) bool {
+	if !r.wait(func() bool { return r.session == nil }) || !r.AwaitIdleLog() {
 		return false
 	}
 	saved := r.save(func(h *replicapb.Header) {
@@ -131,7 +133,7 @@ func (r *replica) startAsPrimary(listenUntil time.Duration) bool {
 	r.lead(listenUntil)
 	r.beginEpoch()
 	if r.leading {
-		r.announce("replica.primary", "this site is Primary, in term %d", r.header.Term)
+		r.announce("replica.primary", "this site is Primary, in term %d", r.Header().Term)
 	}
 	return r.leading
 }

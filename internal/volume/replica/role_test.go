@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -21,7 +22,7 @@ func (s *site) refuses(o *replicapb.Order, words string) {
 }
 
 func (s *site) refusesWrites() bool {
-	q := request(block.Write, 0, 0, make([]byte, sector))
+	q := transfer.Request(block.Write, 0, 0, make([]byte, sector))
 	return errors.Is(s.outcome(func(then func(error)) { s.submit(1, q, then) }), block.ErrReadOnly)
 }
 
@@ -72,7 +73,7 @@ func TestOldPrimaryKeepsItsBranchAndGetsDifferences(t *testing.T) {
 func TestMigrateAnswersOnceTheNewPrimaryIsRecorded(t *testing.T) {
 	w, a, b := synchronised(t, options{})
 	var shown *replicapb.Header
-	a.volumes[0].Order(migrateTo(b), func(*replicapb.Answer, error) { shown = proto.CloneOf(a.core().header) })
+	a.volumes[0].Order(migrateTo(b), func(*replicapb.Answer, error) { shown = proto.CloneOf(a.core().Header()) })
 	if !w.reaches(10*time.Second, func() bool { return shown != nil }) || shown.Primary != b.name ||
 		shown.Offer != nil {
 		t.Errorf("at its answer the old Primary has recorded %v", shown)
@@ -181,7 +182,7 @@ func TestResyncWaitsForRoomAndResumes(t *testing.T) {
 		t.Fatalf("without room for the old state: %v", b.state())
 	}
 	b.noRoom, b.disks[1].Latency = false, time.Second
-	w.await("progress is durable", func() bool { return b.core().header.Repair.GetCursor().GetOffset() > 0 })
+	w.await("progress is durable", func() bool { return b.core().Header().Repair.GetCursor().GetOffset() > 0 })
 	b.crash(true)
 	x.tamper = func(f *replicapb.Frame, _ []byte) {
 		if c := f.GetCompare(); c.GetVolume() == 1 && c.Offset == 0 {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -96,14 +99,14 @@ func (x *rot) awaitSound() {
 // get the first blocks of volume 1.
 func (s *site) get(blocks int) (data []byte, err error) {
 	data, err = make([]byte, blocks*page), errWaits
-	s.submit(1, request(block.Read, 0, 0, data), func(e error) { err = e })
+	s.submit(1, transfer.Request(block.Read, 0, 0, data), func(e error) { err = e })
 	s.w.await("a read ends", func() bool { return err != errWaits })
 	return data, err
 }
 
 func (s *site) putAt(offset, length int64) {
 	s.w.t.Helper()
-	q := request(block.Write, block.FUA, offset, make([]byte, length))
+	q := transfer.Request(block.Write, block.FUA, offset, make([]byte, length))
 	if err := s.outcome(func(then func(error)) { s.write(1, q, then) }); err != nil {
 		s.w.t.Fatal(err)
 	}
@@ -218,7 +221,7 @@ func TestPassGetsABadBlockFromTheMemberThatItServes(t *testing.T) {
 	a.puts(1)
 	w.converge()
 	w.disconnect(a, b)
-	a.core().changes.note(testVolume(1), 0, page, a.core().head.offset+page) // as a write to its region does
+	a.core().Changes().Note(testVolume(1), 0, page, a.core().Head().Offset+page) // as a write to its region does
 	a.overflow()
 	x.spoil(a, 0)
 	w.wire(a, b).cut = false
@@ -246,7 +249,7 @@ func TestPassEndsWithoutABlockThatNobodyHas(t *testing.T) {
 	if b.state().Fitness.Verdict == fit && len(a.state().Bad) == 0 {
 		t.Error("UNSAFE: it is called fit, and the Primary is not known to lack the block")
 	}
-	if version := le.Uint32(b.disks[0].Bytes()[12:]); version == formatVersion {
+	if version := binary.LittleEndian.Uint32(b.disks[0].Bytes()[12:]); version == logformat.FormatVersion {
 		t.Error("UNSAFE: an older program would show it")
 	}
 	b.snapshot("", func([]byte) { t.Error("UNSAFE: a snapshot shows it") })
@@ -257,7 +260,7 @@ func TestPassEndsWithoutABlockThatNobodyHas(t *testing.T) {
 	x.awaitSound()
 	w.converge()
 	w.await("older programs read the log again", func() bool {
-		return le.Uint32(b.disks[0].Bytes()[12:]) == formatVersion
+		return binary.LittleEndian.Uint32(b.disks[0].Bytes()[12:]) == logformat.FormatVersion
 	})
 }
 
@@ -382,8 +385,8 @@ func (x *rot) recover() {
 	clear(x.bad)
 	for _, s := range x.sites {
 		if s.host != nil {
-			for _, p := range s.core().badPlaces() {
-				s.core().noteSound(p)
+			for _, p := range s.core().mender.Bad.Sorted() {
+				s.core().mender.Bad.NoteSound(p)
 			}
 		}
 	}
@@ -396,18 +399,5 @@ func (x *rot) strike(m *mischief, s *site) {
 	x.bad[spot{s, volume, offset}] = true
 	if x.rand.IntN(2) == 0 {
 		m.tell(s, mendAll(uint32(volume)), nil)
-	}
-}
-
-func TestFormatOfLostBlocks(t *testing.T) {
-	h, _ := sampleHeader(t)
-	h.Lost = []*replicapb.Cursor{{Volume: 1, Offset: 2 * page}}
-	encoded, err := encodeHeader(ID{1}, h)
-	if err != nil {
-		t.Fatal(err)
-	}
-	golden(t, "header-lost", encoded)
-	if got, err := decodeHeader(ID{1}, encoded); err != nil || len(got.Lost) != 1 {
-		t.Errorf("%v, %v", got, err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -16,7 +17,7 @@ import (
 func TestFlushWaitsForTheSecondarysDisk(t *testing.T) {
 	w, a, b := synchronised(t, options{settings: &replicapb.Settings{Synchronous: protectionOverride}})
 	a.puts(1)
-	w.await("b has written it", func() bool { return b.core().written == a.core().head.offset })
+	w.await("b has written it", func() bool { return b.core().Written() == a.core().Head().Offset })
 	if b.stall(true); a.outcome(a.flush) != errWaits {
 		t.Error("UNSAFE: a flush is answered, and b has not flushed")
 	}
@@ -28,7 +29,7 @@ func TestTentativeWritesAreNotApplied(t *testing.T) {
 	before := b.raw()
 	a.stall(true)
 	_ = a.put(0, 0) // it waits for the disk
-	if w.runFor(time.Second); b.core().durable != a.core().head.offset || !bytes.Equal(before, b.raw()) {
+	if w.runFor(time.Second); b.core().Durable() != a.core().Head().Offset || !bytes.Equal(before, b.raw()) {
 		t.Fatalf("UNSAFE: b has applied what a may lose, or has not logged it: %v", b.state())
 	}
 	a.crash(true)
@@ -46,9 +47,9 @@ func TestPatchesHaveOnlyWhatIsDurable(t *testing.T) {
 	patches := 0
 	x.cut, x.tamper = false, func(f *replicapb.Frame, _ []byte) {
 		if c := f.GetCompare(); c.GetVolume() == 2 && c.Offset == 0 {
-			w.after(0, func() { a.write(2, request(block.Write, 0, 0, make([]byte, page)), func(error) {}) })
+			w.after(0, func() { a.write(2, transfer.Request(block.Write, 0, 0, make([]byte, page)), func(error) {}) })
 		}
-		if p := f.GetPatch(); p.GetChanged() > a.core().durable {
+		if p := f.GetPatch(); p.GetChanged() > a.core().Durable() {
 			t.Error("UNSAFE: a crash could take back what a patch has")
 		} else if p.GetChanged() > 0 {
 			patches++
@@ -78,7 +79,7 @@ func TestStopAnswersNoFlush(t *testing.T) {
 	w, a, b := synchronised(t, options{settings: &replicapb.Settings{Synchronous: protectionFail}})
 	b.stall(true)
 	err := errWaits
-	a.write(1, request(block.Write, block.FUA, 0, make([]byte, page)), func(e error) { err = e })
+	a.write(1, transfer.Request(block.Write, block.FUA, 0, make([]byte, page)), func(e error) { err = e })
 	w.runFor(100 * ms)
 	a.volumes[0].Close(block.ErrGone)
 	if w.runFor(time.Second); err == nil {

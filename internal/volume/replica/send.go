@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -19,7 +20,7 @@ type sender struct {
 	*link
 	id     uint64
 	asked  *replicapb.Follow
-	theirs selection
+	theirs logformat.Selection
 	// ack is the member's last acknowledgement, or nil.
 	ack *replicapb.Ack
 	// next is the offset of the first batch that has not been sent.
@@ -35,10 +36,10 @@ func (l *link) serve(id uint64, f *replicapb.Follow, theirs []byte) error {
 	if !r.open || r.closing() || r.primary() && !r.leading || uint32(id>>32) != l.greetings {
 		return nil // it asks again after the next hello
 	}
-	if len(theirs) != 0 && len(theirs) != (len(r.changes.entries)+7)/8 {
+	if len(theirs) != 0 && len(theirs) != (len(r.Changes().Entries)+7)/8 {
 		return errors.New("a change map of the wrong size")
 	}
-	if f.From > r.head.offset || !saneOffset(f.From) && (f.From != -1 || !f.NeedsPass) {
+	if f.From > r.Head().Offset || !logformat.SaneOffset(f.From) && (f.From != -1 || !f.NeedsPass) {
 		return errors.New("a request for an offset that is not in this log")
 	}
 	s := &sender{link: l, id: id, asked: f, theirs: slices.Clone(theirs), next: f.From, said: &replicapb.Batches{}}
@@ -63,7 +64,7 @@ func (s *sender) wait(holds func() bool) bool {
 func (s *sender) waitTelling(holds func() bool) bool {
 	r := s.replica
 	relisted := func() bool { return s.hasAllFlushes() != s.said.Listed }
-	untold := func() bool { return s.held() && (relisted() || r.head.offset > s.said.End) }
+	untold := func() bool { return s.held() && (relisted() || r.Head().Offset > s.said.End) }
 	for r.wait(func() bool { return !s.alive() || untold() || !s.held() && holds() }) && s.alive() && untold() {
 		s.tellEnd()
 		r.waitFor(time.Second, func() bool { return !s.alive() || !s.held() || relisted() })
@@ -90,7 +91,7 @@ func (s *sender) receive(f *replicapb.Frame, data []byte) error {
 	case ack.Patches < 0 || ack.Patches > s.issued:
 		return errors.New("an acknowledgement of patches that were not sent")
 	case s.asked.NeedsPass || s.passing:
-	case !saneOffset(ack.Durable) || ack.Durable > s.next || ack.Written > s.next:
+	case !logformat.SaneOffset(ack.Durable) || ack.Durable > s.next || ack.Written > s.next:
 		return errors.New("an acknowledgement of what was not sent")
 	case r.primary():
 		if ack.Durable > s.acked || ack.Written > s.furthest {
@@ -111,7 +112,7 @@ func (s *sender) receive(f *replicapb.Frame, data []byte) error {
 
 func (s *sender) run() {
 	r := s.replica
-	has := func() bool { return s.next >= r.ring().oldest(r.head.offset) }
+	has := func() bool { return s.next >= r.Ring().Oldest(r.Head().Offset) }
 	if r.primary() {
 		s.logged = !s.asked.NeedsPass && has() && !s.stale
 		s.acked = max(s.next, 0)
@@ -137,13 +138,13 @@ func (s *sender) stream(has func() bool) {
 	defer r.Loop.Free(buffer)
 	batches := func() bool {
 		inWindow := s.next-max(s.ack.GetWritten(), s.asked.From) < windowUnits*r.unit
-		return s.next < r.head.offset && inWindow && s.next+r.unit <= s.sendLimit()
+		return s.next < r.Head().Offset && inWindow && s.next+r.unit <= s.sendLimit()
 	}
 	urgent := func() bool {
 		return !has() || batches() || r.primary() && (s.flushIsUntold() || s.hasAllFlushes() != s.said.Listed)
 	}
 	news := func() bool {
-		return urgent() || r.primary() && (r.durable > s.said.Durable || r.head.offset > s.said.End)
+		return urgent() || r.primary() && (r.Durable() > s.said.Durable || r.Head().Offset > s.said.End)
 	}
 	for s.waitTelling(news) {
 		if !urgent() {
@@ -162,9 +163,9 @@ func (s *sender) stream(has func() bool) {
 		if data != nil && r.primary() {
 			s.foretell()
 		}
-		s.said = &replicapb.Batches{End: r.head.offset}
+		s.said = &replicapb.Batches{End: r.Head().Offset}
 		if r.primary() {
-			s.said.Durable = r.durable
+			s.said.Durable = r.Durable()
 			s.said.Flush = s.flushTo
 			s.said.Listed = s.hasAllFlushes()
 		}
@@ -188,7 +189,7 @@ func (s *sender) gather() {
 		enough = r.unit / 8 // the next flush waits until that is sent
 	}
 	isUrgent := func() bool {
-		return !r.primary() || !s.alive() || s.flushIsUntold() || r.appendHolds > 0 || r.head.offset-s.next >= enough
+		return !r.primary() || !s.alive() || s.flushIsUntold() || r.appendHolds > 0 || r.Head().Offset-s.next >= enough
 	}
 	r.waitFor(gatherDelay, isUrgent)
 }
@@ -197,8 +198,8 @@ func (s *sender) gather() {
 // date meanwhile. A synchronous member that is close is spared the frame, which would delay each flush.
 func (s *sender) foretell() {
 	r := s.replica
-	isClose := s.awaited && r.head.offset-s.acked <= r.unit/16
-	if r.head.offset > s.said.End && !isClose {
+	isClose := s.awaited && r.Head().Offset-s.acked <= r.unit/16
+	if r.Head().Offset > s.said.End && !isClose {
 		s.tellEnd()
 	}
 }
@@ -206,7 +207,7 @@ func (s *sender) foretell() {
 // tellEnd of the log, and whether the member is on the list.
 func (s *sender) tellEnd() {
 	s.said = &replicapb.Batches{
-		Durable: s.said.Durable, End: s.replica.head.offset, Flush: s.said.Flush, Listed: s.hasAllFlushes(),
+		Durable: s.said.Durable, End: s.replica.Head().Offset, Flush: s.said.Flush, Listed: s.hasAllFlushes(),
 	}
 	s.say(&replicapb.Frame{Kind: &replicapb.Frame_Batches{Batches: s.said}}, nil)
 }
@@ -214,28 +215,28 @@ func (s *sender) tellEnd() {
 // fetch returns whole batches from the next one on, or nil if the log has overwritten or damaged that one.
 func (s *sender) fetch(buffer []byte) []byte {
 	r, n := s.replica, 0
-	if cached := r.cached(s.next); cached != nil {
-		if len(cached) == 1 || len(cached[0].data) > len(buffer)/2 { // copying would cost more than another frame
-			return cached[0].data
+	if cached := r.Cached(s.next); cached != nil {
+		if len(cached) == 1 || len(cached[0].Data) > len(buffer)/2 { // copying would cost more than another frame
+			return cached[0].Data
 		}
-		for i := 0; i < len(cached) && n+len(cached[i].data) <= len(buffer); i++ {
-			n += copy(buffer[n:], cached[i].data)
+		for i := 0; i < len(cached) && n+len(cached[i].Data) <= len(buffer); i++ {
+			n += copy(buffer[n:], cached[i].Data)
 		}
 		return buffer[:n]
 	}
-	data := buffer[:min(r.unit, max(0, r.written-s.next))]
-	salt := r.ring().Salt
+	data := buffer[:min(r.unit, max(0, r.Written()-s.next))]
+	salt := r.Ring().Salt
 	defer func() { r.noteRead(s.next, n) }()
-	if r.readChosen(s.next, data) != nil {
+	if r.ReadChosen(s.next, data) != nil {
 		return nil
 	}
-	var entries []entry
-	for h := batchHeader(data); h.at(s.next+int64(n), salt); h = data[n:] {
+	var entries []logformat.Entry
+	for h := logformat.BatchHeader(data); h.At(s.next+int64(n), salt); h = data[n:] {
 		var err error
-		if entries, err = decodeEntries(h, entries[:0]); err != nil {
+		if entries, err = logformat.DecodeEntries(h, entries[:0]); err != nil {
 			break
 		}
-		n += int(h.length())
+		n += int(h.Length())
 	}
 	if n == 0 {
 		return nil

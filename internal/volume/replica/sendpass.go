@@ -10,6 +10,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/parts"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -18,8 +21,6 @@ const (
 	// chunksAtOnce may be on their way, and readsAtOnce be read together.
 	chunksAtOnce = 4 * windowUnits
 	readsAtOnce  = 8
-	// holeUnits is the most that one patch zeroes.
-	holeUnits = 64
 )
 
 var zeroPage [page]byte
@@ -42,7 +43,7 @@ type pass struct {
 }
 
 type job struct {
-	span
+	logformat.Span
 	// sums are the member's hashes of the chunk, or nil until they arrive. A hole needs none.
 	sums []byte
 	hole bool
@@ -50,10 +51,6 @@ type job struct {
 	long  bool
 	patch *replicapb.Patch
 	data  []byte
-}
-
-func (s span) chunk() *replicapb.Chunk {
-	return &replicapb.Chunk{Volume: s.volume.Number, Offset: s.offset, Length: s.length}
 }
 
 func (h *Host) chunkSize() int64 { return max(h.unit/4, page) }
@@ -70,8 +67,8 @@ func sumOf(block []byte) (sum [sumSize]byte) {
 func isZero(block []byte) bool { return bytes.Equal(block, zeroPage[:len(block)]) }
 
 func (s *sender) takeSums(c *replicapb.Chunk, sums []byte) error {
-	i := slices.IndexFunc(s.jobs, func(j *job) bool { return j.volume.Number == c.Volume && j.offset == c.Offset })
-	if i < 0 || int64(len(sums)) != roundUpToPage(s.jobs[i].length)/page*sumSize {
+	i := slices.IndexFunc(s.jobs, func(j *job) bool { return j.Volume.Number == c.Volume && j.Offset == c.Offset })
+	if i < 0 || int64(len(sums)) != logformat.WholePages(s.jobs[i].Length)/page*sumSize {
 		return errors.New("checksums that were not requested")
 	}
 	s.jobs[i].sums = slices.Clone(sums)
@@ -80,42 +77,42 @@ func (s *sender) takeSums(c *replicapb.Chunk, sums []byte) error {
 
 func (s *sender) sendPass() {
 	r := s.replica
-	if !s.wait(func() bool { return !r.hasRivalConfig(s.hello) || len(r.notes) == 0 && !r.edited() }) {
+	if !s.wait(func() bool { return !r.HasRivalConfig(s.hello) || len(r.notes) == 0 && !r.edited() }) {
 		return
 	}
-	if r.hasRivalConfig(s.hello) {
-		next := proto.CloneOf(r.head.config)
-		next.Term = r.header.Term
+	if r.HasRivalConfig(s.hello) {
+		next := proto.CloneOf(r.Head().Config)
+		next.Term = r.Header().Term
 		r.note(&replicapb.Note{Kind: &replicapb.Note_Config{Config: next}})
 		if !s.alive() {
 			return
 		}
 	}
 	s.passing, s.ack = true, nil
-	from, base := r.head, s.next
-	if base < r.header.Horizon {
+	from, base := r.Head(), s.next
+	if base < r.Header().Horizon {
 		base = -1
 	}
 	pick := s.choose(base)
-	for x := range r.changes.spans(from.config, pick) {
-		s.total += x.length
+	for x := range r.Changes().Spans(from.Config, pick) {
+		s.total += x.Length
 	}
-	if !r.makeDurable(from.offset) {
+	if !r.MakeDurable(from.Offset) {
 		return
 	}
-	announcement := &replicapb.Pass{Mark: from.proto(), Base: base, Bytes: s.total}
+	announcement := &replicapb.Pass{Mark: from.Proto(), Base: base, Bytes: s.total}
 	s.say(&replicapb.Frame{Kind: &replicapb.Frame_Pass{Pass: announcement}}, nil)
 	if !s.wait(func() bool { return s.ack.GetReady() }) {
 		return
 	}
 	s.rate = meter{} // the time before says nothing about this pass
 	r.announce("replica.resync-started", "comparing %d MiB with %s", (s.total+1<<20-1)>>20, s.name)
-	err := s.sendSpans(from.config, pick)
-	if until := r.written; err == nil && r.makeDurable(until) {
+	err := s.sendSpans(from.Config, pick)
+	if until := r.Written(); err == nil && r.MakeDurable(until) {
 		s.say(&replicapb.Frame{Kind: &replicapb.Frame_PassEnd{PassEnd: &replicapb.PassEnd{Until: until}}}, nil)
 	} else if s.alive() {
 		s.reason = fmt.Sprint(err)
-		r.waitFor(retry, never)
+		r.waitFor(retry, parts.Never)
 		if s.alive() {
 			s.greet() // the member asks again, from where it is
 		}
@@ -124,17 +121,17 @@ func (s *sender) sendPass() {
 
 // choose the regions of a pass: those that have changed on either side since the base. Where an earlier pass has been,
 // only what has changed here since that began.
-func (s *sender) choose(base int64) func(*replicapb.Volume, int64) selection {
-	changes := &s.replica.changes
-	all := changes.since(base)
+func (s *sender) choose(base int64) func(*replicapb.Volume, int64) logformat.Selection {
+	changes := s.replica.Changes()
+	all := changes.Since(base)
 	for i := range s.theirs {
 		all[i] |= s.theirs[i]
 	}
 	cursor, recent := s.asked.Cursor, all
-	if cursor != nil && base == s.asked.From && s.asked.Since >= s.replica.header.Horizon {
-		recent = changes.since(s.asked.Since)
+	if cursor != nil && base == s.asked.From && s.asked.Since >= s.replica.Header().Horizon {
+		recent = changes.Since(s.asked.Since)
 	}
-	return func(v *replicapb.Volume, end int64) selection {
+	return func(v *replicapb.Volume, end int64) logformat.Selection {
 		if v.Number < cursor.GetVolume() || v.Number == cursor.GetVolume() && end <= cursor.Offset {
 			return recent
 		}
@@ -142,20 +139,20 @@ func (s *sender) choose(base int64) func(*replicapb.Volume, int64) selection {
 	}
 }
 
-func (s *sender) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, int64) selection) error {
+func (s *sender) sendSpans(c *replicapb.Config, pick func(*replicapb.Volume, int64) logformat.Selection) error {
 	r := s.replica
-	for x := range r.changes.spans(c, pick) {
-		for x.length > 0 {
+	for x := range r.Changes().Spans(c, pick) {
+		for x.Length > 0 {
 			if err := s.patchUntil(func() bool { return s.issued-s.ack.Patches < chunksAtOnce }); err != nil {
 				return err
 			}
 			j := s.cut(x)
 			if !j.hole {
-				s.say(&replicapb.Frame{Kind: &replicapb.Frame_Compare{Compare: j.chunk()}}, nil)
+				s.say(&replicapb.Frame{Kind: &replicapb.Frame_Compare{Compare: j.Chunk()}}, nil)
 			}
 			s.jobs, s.issued = append(s.jobs, j), s.issued+1
-			x.offset = x.offset + j.length
-			x.length = x.length - j.length
+			x.Offset = x.Offset + j.Length
+			x.Length = x.Length - j.Length
 		}
 	}
 	return s.patchUntil(func() bool { return len(s.jobs) == 0 })
@@ -174,20 +171,20 @@ func (s *sender) patchUntil(holds func() bool) error {
 			n++
 		}
 		jobs := s.jobs[:n]
-		err := together(r.Host, jobs, s.compare)
+		err := transfer.Each(r.Fibers, jobs, s.compare)
 		// A crash may take back what is not durable, and then no map would know that the member has it.
-		if err == nil && slices.ContainsFunc(jobs, func(j *job) bool { return j.patch.Changed > r.durable }) {
-			r.makeDurable(r.written)
+		if err == nil && slices.ContainsFunc(jobs, func(j *job) bool { return j.patch.Changed > r.Durable() }) {
+			r.MakeDurable(r.Written())
 		}
 		for _, j := range jobs {
 			if err == nil {
 				s.say(&replicapb.Frame{Kind: &replicapb.Frame_Patch{Patch: j.patch}}, j.data)
-				s.done = s.done + j.length
+				s.done = s.done + j.Length
 				s.copied = s.copied + int64(len(j.data))
-				s.advance = s.advance + j.length
+				s.advance = s.advance + j.Length
 			}
 			if j.data != nil {
-				r.Loop.Free(j.data[:j.length])
+				r.Loop.Free(j.data[:j.Length])
 			}
 		}
 		s.jobs = s.jobs[n:]
@@ -201,31 +198,31 @@ func (s *sender) patchUntil(holds func() bool) error {
 // compare a chunk with the member's sums, and make its patch.
 func (s *sender) compare(j *job) error {
 	r := s.replica
-	j.patch = &replicapb.Patch{Chunk: j.chunk()}
-	defer func() { j.patch.Changed = min(r.changes.last(j.volume, j.offset, j.length), r.written) }()
+	j.patch = &replicapb.Patch{Chunk: j.Chunk()}
+	defer func() { j.patch.Changed = min(r.Changes().Last(j.Volume, j.Offset, j.Length), r.Written()) }()
 	if j.hole && j.long {
 		j.patch.Hole = true
 		return nil
 	}
 	if j.hole {
-		j.patch.Runs = []*replicapb.Run{{Length: j.length, Zero: true}}
+		j.patch.Runs = []*replicapb.Run{{Length: j.Length, Zero: true}}
 		return nil
 	}
-	v := r.volume(j.volume.Number)
-	if v == nil || v.length() < j.offset+j.length {
-		return fmt.Errorf("volume %s is not served here", j.volume.Name)
+	v := r.volume(j.Volume.Number)
+	if v == nil || v.length() < j.Offset+j.Length {
+		return fmt.Errorf("volume %s is not served here", j.Volume.Name)
 	}
-	buffer := r.Loop.Alloc(int(j.length))
+	buffer := r.Loop.Alloc(int(j.Length))
 	j.data = buffer[:0]
 	if err := s.readChunk(v, j, buffer); err != nil {
-		return fmt.Errorf("volume %s can't be read here: %w", j.volume.Name, err)
+		return fmt.Errorf("volume %s can't be read here: %w", j.Volume.Name, err)
 	}
 	var last *replicapb.Run
-	for at := int64(0); at < j.length; at += page {
+	for at := int64(0); at < j.Length; at += page {
 		if slices.Contains(j.patch.Lost, at) {
 			continue
 		}
-		ours := buffer[at:min(at+page, j.length)]
+		ours := buffer[at:min(at+page, j.Length)]
 		theirs := [sumSize]byte(j.sums[at/page*sumSize:])
 		zero := isZero(ours)
 		theirsZero := theirs == [sumSize]byte{}
@@ -248,19 +245,19 @@ func (s *sender) compare(j *job) error {
 // readChunk for its patch. A block that no member can give does not stop the pass: the member learns that it lacks it.
 func (s *sender) readChunk(v *Volume, j *job, buffer []byte) error {
 	r := s.replica
-	err := r.readOnce(v, request(block.Read, 0, j.offset, buffer), r.visible())
+	err := r.reader.ReadOnce(v.bare(), transfer.Request(block.Read, 0, j.Offset, buffer), r.reader.Visible())
 	if !errors.Is(err, block.ErrIO) {
 		return err
 	}
-	failed, err := r.readBlocks(v, j.offset, buffer)
+	failed, err := r.mender.ReadBlocks(v.bare(), j.Offset, buffer)
 	if err != nil || len(failed) == 0 {
 		return err
 	}
-	if !s.hello.GetMends() || !r.responds(v) {
+	if !s.hello.GetMends() || !r.mender.Responds(v.bare()) {
 		return fmt.Errorf("%w: no member has the block at byte %d", block.ErrIO, failed[0])
 	}
 	for _, at := range failed {
-		j.patch.Lost = append(j.patch.Lost, at-j.offset)
+		j.patch.Lost = append(j.patch.Lost, at-j.Offset)
 	}
 	return nil
 }

@@ -277,8 +277,8 @@ func (m *mischief) migrate(p, to *site) {
 			wasFit("a migration")
 		}
 		if a.Position != nil && reign != nil && reign == m.lastReign(p) && to.reign == nil && to.leads() &&
-			to.core().header.Term == p.core().header.Term && to.lastReignBefore(reign) {
-			to.debt = &debt{reign: reign, all: m.tick(), why: "in a hand-over", term: to.core().header.Term}
+			to.core().Header().Term == p.core().Header().Term && to.lastReignBefore(reign) {
+			to.debt = &debt{reign: reign, all: m.tick(), why: "in a hand-over", term: to.core().Header().Term}
 		}
 	})
 }
@@ -302,7 +302,7 @@ func (m *mischief) takeOver(p, s *site, duration time.Duration) {
 	var owed *debt
 	if p != nil && p != s {
 		r := p.core()
-		if l := r.link(s.name); p.reign != nil && p.term == r.header.Term && l.listed && r.recordOf(l).GetListed() &&
+		if l := r.link(s.name); p.reign != nil && p.term == r.Header().Term && l.listed && r.recordOf(l).GetListed() &&
 			s.lastReignBefore(p.reign) && // else it has a history of its own, of which p has not heard
 			s.rotted == nil { // what a damaged log owes is in judgeFitness
 			owed = &debt{reign: p.reign, all: p.reign.flushed, fuas: m.tick(), why: "that it had synchronously"}
@@ -321,7 +321,7 @@ func (m *mischief) takeOver(p, s *site, duration time.Duration) {
 	}
 	m.orderTakeover(s, force, func(a *replicapb.Answer) {
 		if owed != nil && len(m.reigns) == reigns && a.Position != nil {
-			owed.term = s.core().header.Term
+			owed.term = s.core().Header().Term
 			s.debt = owed
 		}
 	})

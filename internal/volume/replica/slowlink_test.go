@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -12,7 +13,7 @@ func TestSecondaryKnowsThatABatchIsOnItsWay(t *testing.T) {
 		w.wire(a, b).perKiB = 80 * ms
 		a.puts(3)
 		w.runFor(10 * ms)
-		for b.core().durable < a.core().head.offset {
+		for b.core().Durable() < a.core().Head().Offset {
 			if b.linkTo(a).LagBytes == 0 {
 				t.Fatalf("%v: b calls itself up to date, and lacks %d bytes", protection, a.linkTo(b).LagBytes)
 			}
@@ -29,7 +30,7 @@ func (s *site) migrateWhileSlow(to *site) (refusals int, err error) {
 	for ; refusals < 100; refusals++ {
 		began := s.w.loop.Now()
 		_, err = s.order(migrateTo(to))
-		if !IsSlowLink(err) {
+		if !errtag.Of(err).Has(errtag.SlowLink) {
 			break
 		}
 		if s.w.loop.Now()-began < handOver {

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -14,9 +17,10 @@ func (v *Volume) State() *replicapb.State {
 	if r == nil {
 		return nil
 	}
-	s := &replicapb.State{Fitness: r.fitness(), Survey: r.survey, SurveyWanted: r.surveyWanted}
+	s := &replicapb.State{Fitness: r.fitness(), Survey: r.examiner.Survey(), SurveyWanted: r.examiner.SurveyWanted()}
 	if failure := cmp.Or(r.down, r.failure); failure != nil {
 		s.Error = failure.Error()
+		s.ErrorTags = errtag.Of(failure).Wire()
 	}
 	for _, v := range r.bound {
 		if v.isReleased() {
@@ -27,55 +31,47 @@ func (v *Volume) State() *replicapb.State {
 		}
 	}
 	if !r.open {
-		s.Rescuable = r.rescue != nil
+		s.Rescuable = r.rescuer.Has()
 		return s
 	}
-	h := r.header
+	h := r.Header()
 	s.Role = r.role
 	s.Term = h.Term
 	s.Primary = h.Primary
 	s.Starting = r.starting
 	s.Offered = h.Offer.GetTo()
 	s.Usable = r.usable()
-	s.Kept = r.kept()
+	s.Kept = r.needs.Kept()
 	s.KeptTime = h.Repair.GetKept().GetTime()
 	s.Damage = h.Repair.GetDamage()
-	s.End = r.head.position()
-	s.Time = r.head.time
-	s.Writes = r.head.writes
-	s.Durable, s.Applied = r.durable, r.applied.offset
-	s.LogSize = r.ring().Size
+	s.End = r.Head().Position()
+	s.Time = r.Head().Time
+	s.Writes = r.Head().Writes
+	s.Durable, s.Applied = r.Durable(), r.Applied().Offset
+	s.LogSize = r.Ring().Size
 	s.WriteRate = r.rate.perSecond()
-	s.Config = r.head.config
+	s.Config = r.Head().Config
 	s.Branch = h.Branch
 	s.Error = cmp.Or(s.Error, r.applyError)
-	s.Need = r.currentNeed()
+	s.Need = r.needs.Current()
 	s.Throttle = r.throttling().String()
 	s.Diverged = r.hasBranch()
-	s.Provisional = r.isProvisional()
+	s.Provisional = r.IsProvisional()
 	s.Bunker = r.bunkerLog()
 	s.Replay = r.replayState()
 	if s.ReliesOn = r.reliedOn(); s.ReliesOn != "" {
 		s.BunkerObstacle = (&takeoverCheck{replica: r}).bunkerObstacle(s.ReliesOn)
 	}
-	s.Bad = r.badRanges()
-	s.Mending = len(r.suspects) > 0
+	s.Bad = r.mender.Bad.Ranges()
+	s.Mending = r.mender.HasSuspects()
 	for _, v := range r.bound {
-		if !v.released && r.lacksContent(v.number()) {
+		if !v.released && r.copier.LacksContent(v.number()) {
 			s.Incomplete = append(s.Incomplete, v.number())
 		}
 	}
 	s.Mixed, s.MixedAhead = r.mixedVolumes()
-	if r.frozen != nil {
-		s.Frozen = r.frozen.Application
-	}
-	for _, a := range r.applications {
-		if a.registered || len(a.pending) > 0 {
-			s.Applications = append(s.Applications, &replicapb.Application{
-				Name: a.name, Registered: a.registered, Pending: uint32(len(a.pending)), Dropped: a.dropped,
-			})
-		}
-	}
+	s.Frozen = r.inbox.Frozen().GetApplication()
+	s.Applications = r.inbox.Applications()
 	for _, l := range r.links {
 		s.Links = append(s.Links, l.state())
 		if r.starting && l.bySynchronous().fails {
@@ -88,7 +84,7 @@ func (v *Volume) State() *replicapb.State {
 // mixedVolumes returns the volumes that hold a mix of two states now, and those that will on the way to the log's end.
 // Snapshots lie below the log, so its end does not tell what they get.
 func (r *replica) mixedVolumes() (now, ahead []uint32) {
-	for _, v := range r.applied.config.GetVolumes() {
+	for _, v := range r.Applied().Config.GetVolumes() {
 		if v.Restoring || v.Torn {
 			now = append(now, v.Number)
 		}
@@ -99,8 +95,8 @@ func (r *replica) mixedVolumes() (now, ahead []uint32) {
 			now = append(now, n)
 		}
 	}
-	for _, b := range r.batches {
-		for _, v := range b.note.GetConfig().GetVolumes() {
+	for _, b := range r.Batches() {
+		for _, v := range b.Note.GetConfig().GetVolumes() {
 			if v.Restoring && !slices.Contains(ahead, v.Number) {
 				ahead = append(ahead, v.Number)
 			}
@@ -118,18 +114,18 @@ func (l *link) state() *replicapb.LinkState {
 	}
 	switch {
 	case l.hello != nil && l.hello.Role == 0: // it does not work
-	case !r.term().succeeds(termOf(l.known)): // what it was before a takeover says nothing
+	case !r.Term().Succeeds(terms.Of(l.known)): // what it was before a takeover says nothing
 		s.Role = l.known.GetRole()
 	}
 	switch session := r.session; {
 	case r.primary():
 		l.describeSecondary(s)
-	case l.name == r.header.Primary:
+	case l.name == r.Header().Primary:
 		s.Listed = r.believesListed()
-		s.Unapplied = r.head.offset - r.applied.offset
+		s.Unapplied = r.Head().Offset - r.Applied().Offset
 		s.Reason = cmp.Or(r.applyBlocker(), s.Reason)
 		if r.usable() {
-			s.LagBytes = max(0, max(r.lastUpdate.GetEnd(), l.hello.GetEnd())-r.durable)
+			s.LagBytes = max(0, max(r.lastUpdate.GetEnd(), l.hello.GetEnd())-r.Durable())
 		}
 		if session != nil && session.announced != nil {
 			s.PassBytes = session.announced.Bytes
@@ -148,8 +144,8 @@ func (l *link) describeSecondary(s *replicapb.LinkState) {
 	}
 	s.Required = l.isRequired()
 	s.Overflowed = !l.logged
-	s.LagBytes = r.head.offset - l.acked
-	s.LagWrites = r.head.writes - l.ackedWrites
+	s.LagBytes = r.Head().Offset - l.acked
+	s.LagWrites = r.Head().Writes - l.ackedWrites
 	s.LagMilliseconds = l.lag().Milliseconds()
 	if l.synchronous() != protectionOff && !s.Listed {
 		s.Unlisted = cmp.Or(l.flushBlocker(), fmt.Sprintf("it is catching up, and lacks %d KiB", s.LagBytes>>10))
@@ -164,7 +160,7 @@ func (l *link) describeSecondary(s *replicapb.LinkState) {
 		s.PassDone = sender.done
 		s.PassCopied = sender.copied
 	} else if !l.logged && l.acked > 0 {
-		s.PassBytes = r.changes.bytesSince(r.head.config, l.acked)
+		s.PassBytes = r.Changes().BytesSince(r.Head().Config, l.acked)
 	}
 }
 
@@ -175,7 +171,7 @@ func (l *link) phase() replicapb.Phase {
 	switch {
 	case l.conflicts():
 		return replicapb.Phase_PHASE_CONFLICT
-	case !r.primary() && l.name != r.header.Primary:
+	case !r.primary() && l.name != r.Header().Primary:
 	case activity == stopped:
 		return replicapb.Phase_PHASE_STOPPED
 	case activity == paused || l.hello.GetPaused() || !r.primary() && r.table.Paused:
@@ -205,5 +201,5 @@ func (l *link) restraint() (activity replicapb.Activity, stale bool) {
 	case l.hello == nil || r.session != nil && r.session.announced != nil:
 		return 0, false
 	}
-	return memberIn(r.table.Config, r.table.Member).GetActivity(), false
+	return logformat.MemberIn(r.table.Config, r.table.Member).GetActivity(), false
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -14,7 +15,7 @@ func (s *site) growsAndFills() {
 		return s.edit(func(c *replicapb.Config) { c.Volumes[0].Length = diskSize })
 	})
 	for at := int64(volumeSize); at < diskSize; at += 4 * page {
-		q := request(block.Write, block.FUA, at, make([]byte, 4*page))
+		q := transfer.Request(block.Write, block.FUA, at, make([]byte, 4*page))
 		if err := s.outcome(func(then func(error)) { s.write(1, q, then) }); err != nil {
 			s.w.t.Fatal(err)
 		}

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/adding"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -34,10 +37,10 @@ func (r *replica) takeOver(o *replicapb.Takeover) (*replicapb.Answer, error) {
 		t.heardLoss = earlier.heardLoss
 		t.silent = earlier.silent
 	}
-	if r.header.Replay != nil && t.acceptLoss {
+	if r.Header().Replay != nil && t.acceptLoss {
 		return t.endReplay()
 	}
-	if r.header.Repair.GetReverting() || r.header.Replay != nil { // these have r.changing for as long as they take
+	if r.Header().Repair.GetReverting() || r.Header().Replay != nil { // these have r.changing for as long as they take
 		return t.decide()
 	}
 	for {
@@ -73,7 +76,7 @@ func (r *replica) failedExamination() error {
 func (t *takeoverCheck) conclude(answer *replicapb.Answer) (*replicapb.Answer, error) {
 	r := t.replica
 	switch {
-	case r.header.Repair.GetReverting(), r.header.Replay != nil:
+	case r.Header().Repair.GetReverting(), r.Header().Replay != nil:
 		return answer, nil
 	case r.primary() && t.force:
 		r.raiseTerm(t.nextTerm())
@@ -93,7 +96,7 @@ func (t *takeoverCheck) conclude(answer *replicapb.Answer) (*replicapb.Answer, e
 		}
 		answer = t.answer(nil)
 	}
-	if r.header.Repair != nil && !r.giveUpHistory() {
+	if r.Header().Repair != nil && !r.giveUpHistory() {
 		return nil, cmp.Or(r.failure, errStopped)
 	}
 	if !r.promote(t.nextTerm(), nil) {
@@ -121,25 +124,25 @@ func (r *replica) giveUpHistory() bool {
 	// What the log has is still the newest that there is.
 	saved := r.save(func(h *replicapb.Header) {
 		if h.Repair != nil {
-			h.Repair.Until, h.Repair.Term = maxOffset, 0
+			h.Repair.Until, h.Repair.Term = logformat.MaxOffset, 0
 		}
 	})
-	if !saved || r.header.Repair == nil { // the repair has just ended
+	if !saved || r.Header().Repair == nil { // the repair has just ended
 		return saved
 	}
-	r.primaryDurable = r.head.offset
-	if !r.wait(func() bool { return r.applied.offset == r.head.offset || r.applyError != "" }) {
+	r.primaryDurable = r.Head().Offset
+	if !r.wait(func() bool { return r.Applied().Offset == r.Head().Offset || r.applyError != "" }) {
 		return false
 	}
-	at := r.applied
-	at.logContext = &logContext{config: allTorn(cmp.Or(at.config, r.table.Config))}
-	return r.restart(at, func(h *replicapb.Header) { h.Repair.Until, h.Horizon = 0, at.offset })
+	at := r.Applied()
+	at.Context = &logformat.Context{Config: adding.AllTorn(cmp.Or(at.Config, r.table.Config))}
+	return r.restart(at, func(h *replicapb.Header) { h.Repair.Until, h.Horizon = 0, at.Offset })
 }
 
 // raiseTerm lets a Primary win against its rivals. It also ends a pledge whose cluster is gone.
-func (r *replica) raiseTerm(next term) {
+func (r *replica) raiseTerm(next terms.Term) {
 	saved := r.save(func(h *replicapb.Header) {
-		next.record(h)
+		next.Record(h)
 		h.Pledge = nil
 	})
 	if saved {
@@ -151,14 +154,14 @@ func (r *replica) raiseTerm(next term) {
 
 // beginRevert durably orders the volumes back to the state that was kept. It returns false if the repair has just
 // ended. The term is that of the order, however long going back takes.
-func (r *replica) beginRevert(next term) bool {
+func (r *replica) beginRevert(next terms.Term) bool {
 	saved := r.save(func(h *replicapb.Header) {
 		if h.Repair != nil {
 			claim(h, next)
 			h.Repair.Reverting = true
 		}
 	})
-	if saved && r.header.Repair == nil {
+	if saved && r.Header().Repair == nil {
 		return false
 	}
 	r.greetAll()
@@ -171,21 +174,21 @@ func (r *replica) revert() {
 	if !r.wait(func() bool { return r.session == nil && !r.applying }) {
 		return
 	}
-	repair := r.header.Repair
-	n := r.post(&replicapb.Need{Kind: &replicapb.Need_Restore{Restore: repair.Label}})
+	repair := r.Header().Repair
+	n := r.needs.Post(&replicapb.Need{Kind: &replicapb.Need_Restore{Restore: repair.Label}})
 	alive := func() bool { return !r.closing() }
 	clearSurplus := func() error { return r.clearSurplus(repair.Kept.GetConfig(), alive) }
-	restored := r.wait(func() bool { return n.met }) && r.retryWrites(alive, clearSurplus) == nil
-	reverted := restored && r.restart(markOf(repair.Kept), func(h *replicapb.Header) {
-		r.setLost(repair.KeptLost)
+	restored := r.wait(n.Met) && r.retryWrites(alive, clearSurplus) == nil
+	reverted := restored && r.restart(logformat.MarkOf(repair.Kept), func(h *replicapb.Header) {
+		r.mender.Bad.Load(repair.KeptLost)
 		h.Lost = repair.KeptLost
 		h.Repair = nil
 		if h.Primary == r.table.Member && !r.outranked() {
 			h.Role = primary
 		}
 	})
-	r.need = nil
-	if reverted && r.header.Role == primary {
+	r.needs.Clear()
+	if reverted && r.Header().Role == primary {
 		r.startAsPrimary(r.began + listenFirst)
 	} else if reverted {
 		r.greetAll()

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -48,7 +51,7 @@ func (r *replica) prepareTakeover(o *replicapb.Takeover) *takeoverCheck {
 		acceptLoss: o.GetAcceptLoss(), provisional: o.GetProvisional(), conflict: o.GetConflict(),
 		before: map[*link]*replicapb.Hello{},
 	}
-	if r.primary() || r.isBunker() || r.header.Repair.GetReverting() || r.header.Replay != nil {
+	if r.primary() || r.isBunker() || r.Header().Repair.GetReverting() || r.Header().Replay != nil {
 		return t
 	}
 	began := r.Loop.Now()
@@ -56,14 +59,14 @@ func (r *replica) prepareTakeover(o *replicapb.Takeover) *takeoverCheck {
 		t.before[l] = l.hello
 		l.send(&replicapb.Frame{Kind: &replicapb.Frame_Probe{Probe: &replicapb.Probe{}}}, nil)
 	}
-	r.examine()
+	r.examiner.Examine()
 	awaitAnswers := func(patience time.Duration, from func(*link) bool) {
 		pending := func(l *link) bool { return t.pending(l) && from(l) }
 		r.waitFor(began+patience-r.Loop.Now(), func() bool { return !slices.ContainsFunc(r.links, pending) })
 	}
-	awaitAnswers(forcePatience, func(l *link) bool { return !t.byTicket || l.name != r.header.Primary })
+	awaitAnswers(forcePatience, func(l *link) bool { return !t.byTicket || l.name != r.Header().Primary })
 	if !t.byTicket {
-		awaitAnswers(probePatience, func(l *link) bool { return !t.force || l.name != r.header.Primary })
+		awaitAnswers(probePatience, func(l *link) bool { return !t.force || l.name != r.Header().Primary })
 	}
 	return t
 }
@@ -98,18 +101,18 @@ func (t *takeoverCheck) decide() (*replicapb.Answer, error) {
 			"replays this log")
 	case t.checkElection() != nil:
 		return nil, t.checkElection()
-	case r.header.Replay != nil:
+	case r.Header().Replay != nil:
 		return t.answerDuringReplay()
 	case r.primary() && !t.force && (t.wasPrimary || !r.seamless):
 		// It may have waited behind a forced takeover, whose success says nothing about this copy.
 		return nil, errAlreadyPrimary
 	case r.primary():
-		return &replicapb.Answer{Position: r.head.position(), Time: r.head.time, Fitness: r.fitness()}, nil
-	case r.header.Repair.GetReverting() && !t.force && r.fitness().Verdict >= unfit:
+		return &replicapb.Answer{Position: r.Head().Position(), Time: r.Head().Time, Fitness: r.fitness()}, nil
+	case r.Header().Repair.GetReverting() && !t.force && r.fitness().Verdict >= unfit:
 		return nil, fmt.Errorf("an earlier takeover is under way, and this copy is not usable: %s",
 			strings.Join(r.fitness().Reasons, "; "))
-	case r.header.Repair.GetReverting():
-		return &replicapb.Answer{Reverting: true, Time: r.fallback().time, Fitness: r.fitness()}, nil
+	case r.Header().Repair.GetReverting():
+		return &replicapb.Answer{Reverting: true, Time: r.Fallback().Time, Fitness: r.fitness()}, nil
 	}
 	if err := t.checkNoPrimary(); err != nil && !t.force && !t.byTicket {
 		return nil, err
@@ -143,7 +146,7 @@ func (t *takeoverCheck) checkFitness(f *replicapb.Fitness) error {
 	case f.Verdict == impossible:
 		return fmt.Errorf("this copy can't take over: %s; take over at another site", reasons)
 	case f.Verdict == unfit && !t.force:
-		return fmt.Errorf("this copy is not usable: %s; take over at another site, or accept that with --force",
+		return forcible("this copy is not usable: %s; take over at another site, or accept that with --force",
 			reasons)
 	case f.Verdict != fit && t.byTicket:
 		return fmt.Errorf("this copy is not usable: %s", reasons)
@@ -153,11 +156,11 @@ func (t *takeoverCheck) checkFitness(f *replicapb.Fitness) error {
 
 func (t *takeoverCheck) refuseToPassOver(l *link) error {
 	if hazard := t.fetchHazard(l); hazard != "" {
-		return fmt.Errorf("%s has newer writes, but they would leave this copy unusable: there, %s; with --force this "+
+		return forcible("%s has newer writes, but they would leave this copy unusable: there, %s; with --force this "+
 			"site takes over as it is, without these writes", l.name, hazard)
 	}
 	if l.logFailed() {
-		return fmt.Errorf("%s has writes that this site lacks, but its log has failed: bring its disk back, or run "+
+		return forcible("%s has writes that this site lacks, but its log has failed: bring its disk back, or run "+
 			"holdfast replica repair %s there and follow its advice, or give the writes up with --force",
 			l.name, t.replica.ref())
 	}
@@ -165,7 +168,7 @@ func (t *takeoverCheck) refuseToPassOver(l *link) error {
 		return fmt.Errorf("bunker %s has writes that this site lacks and can't fetch: give them up with --accept-loss",
 			l.name)
 	}
-	return fmt.Errorf("%s has writes that this site lacks and can't fetch: take over there, or give them up "+
+	return forcible("%s has writes that this site lacks and can't fetch: take over there, or give them up "+
 		"with --force", l.name)
 }
 
@@ -193,7 +196,7 @@ func (t *takeoverCheck) checkNoPrimary() error {
 		}
 	}
 	// This site has no link to a Primary that was added while it was away, so it goes by the word of the others.
-	if name := r.header.Primary; name != "" && name != r.table.Member && r.link(name) == nil {
+	if name := r.Header().Primary; name != "" && name != r.table.Member && r.link(name) == nil {
 		for _, l := range r.links {
 			if l.end != nil && l.hello.GetPrimary() == name && !slices.Contains(l.condition.GetUnreached(), name) {
 				return fmt.Errorf("the Primary %s is still connected to %s: wait until this site has a link to it, "+
@@ -201,20 +204,20 @@ func (t *takeoverCheck) checkNoPrimary() error {
 			}
 		}
 	}
-	if to := r.link(r.header.Offer.GetTo()); to != nil && t.openOffer(r.header.Offer, r.term(), to) {
-		return fmt.Errorf("this site has offered its role to %s, which is connected and may have taken it: if "+
+	if to := r.link(r.Header().Offer.GetTo()); to != nil && t.openOffer(r.Header().Offer, r.Term(), to) {
+		return forcible("this site has offered its role to %s, which is connected and may have taken it: if "+
 			"holdfast replica status there shows that it does not work, take the role back with --force", to.name)
 	}
 	for _, l := range r.links {
-		if to := r.link(l.hello.GetOffer().GetTo()); to != nil && t.openOffer(l.hello.Offer, termOf(l.hello), to) {
+		if to := r.link(l.hello.GetOffer().GetTo()); to != nil && t.openOffer(l.hello.Offer, terms.Of(l.hello), to) {
 			return fmt.Errorf("%s is handing its role to %s, which is connected: wait for that, or use --force",
 				l.name, to.name)
 		}
 	}
 	for _, l := range r.links {
 		// A Primary that can't read its log is what takeovers are for.
-		if t.pending(l) && l.name != r.header.Primary {
-			return fmt.Errorf("%s is connected and may have newer writes, but does not answer: repeat this, or go "+
+		if t.pending(l) && l.name != r.Header().Primary {
+			return forcible("%s is connected and may have newer writes, but does not answer: repeat this, or go "+
 				"on without it with --force", l.name)
 		}
 	}
@@ -230,28 +233,28 @@ func (t *takeoverCheck) isPrimary(l *link) bool {
 	if l.hello.GetRole() != secondary {
 		return false
 	}
-	crowns := func(news term) bool { return news.primary == l.name && news.succeeds(termOf(l.hello)) }
-	return crowns(r.term()) || slices.ContainsFunc(r.links, func(o *link) bool { return crowns(termOf(o.hello)) })
+	crowns := func(news terms.Term) bool { return news.Primary == l.name && news.Succeeds(terms.Of(l.hello)) }
+	return crowns(r.Term()) || slices.ContainsFunc(r.links, func(o *link) bool { return crowns(terms.Of(o.hello)) })
 }
 
 // openOffer reports whether a connected member can still accept an offer that was made in a term.
-func (t *takeoverCheck) openOffer(offer *replicapb.Offer, made term, to *link) bool {
-	if offer.GetTo() != to.name || to.end == nil || termOf(to.hello).succeeds(made) {
+func (t *takeoverCheck) openOffer(offer *replicapb.Offer, made terms.Term, to *link) bool {
+	if offer.GetTo() != to.name || to.end == nil || terms.Of(to.hello).Succeeds(made) {
 		return false
 	}
-	return !samePosition(to.hello.GetRefused().GetAt(), offer.At)
+	return !logformat.SamePosition(to.hello.GetRefused().GetAt(), offer.At)
 }
 
 // newerMembers compares the connected Secondaries with the state that this member would begin with. It returns the one
 // with the most writes that can be fetched (or nil), and the names of those whose writes can't.
 func (t *takeoverCheck) newerMembers() (source *link, passedOver []string) {
-	r, own := t.replica, t.replica.fallback()
+	r, own := t.replica, t.replica.Fallback()
 	for _, l := range r.links {
 		hello := l.hello
 		if hello.GetRole() != secondary || !hello.Usable {
 			continue
 		}
-		common, _ := history{own.epochs, own.offset}.common(historyOf(hello))
+		common, _ := logformat.History{Epochs: own.Epochs, End: own.Offset}.Common(logformat.HistoryOf(hello))
 		if common >= hello.End || t.abandoned(l) {
 			continue
 		}
@@ -270,17 +273,17 @@ func (t *takeoverCheck) newerMembers() (source *link, passedOver []string) {
 // abandoned reports whether this member's history has gone on without the last writes of another member, by an
 // earlier takeover or restart.
 func (t *takeoverCheck) abandoned(l *link) bool {
-	own := t.replica.fallback()
+	own := t.replica.Fallback()
 	if l.conflicts() {
 		return false
 	}
-	return own.outlived(l.hello.Epochs) || lastEpoch(l.hello.Epochs).GetTerm() < own.epoch().GetTerm()
+	return own.Outlived(l.hello.Epochs) || logformat.LastEpoch(l.hello.Epochs).GetTerm() < own.Epoch().GetTerm()
 }
 
 // isNewer reports whether one member's history goes on from that of another one.
 func isNewer(one, other *replicapb.Hello) bool {
-	ours := lastEpoch(one.Epochs)
-	theirs := lastEpoch(other.Epochs)
+	ours := logformat.LastEpoch(one.Epochs)
+	theirs := logformat.LastEpoch(other.Epochs)
 	return cmp.Or(
 		cmp.Compare(ours.GetTerm(), theirs.GetTerm()),
 		cmp.Compare(ours.GetFrom(), theirs.GetFrom()),
@@ -292,18 +295,18 @@ func isNewer(one, other *replicapb.Hello) bool {
 // is.
 func (t *takeoverCheck) answer(source *link) *replicapb.Answer {
 	r := t.replica
-	state := r.fallback()
+	state := r.Fallback()
 	facts := r.facts()
 	heardLoss := t.heardLoss
-	answer := &replicapb.Answer{Position: state.position(), Time: state.time}
-	answer.Reverting = r.header.Repair.GetLabel() != ""
-	answer.Dropped = r.droppedByRevert()
-	answer.Untaken = r.untakenSnapshots()
+	answer := &replicapb.Answer{Position: state.Position(), Time: state.Time}
+	answer.Reverting = r.Header().Repair.GetLabel() != ""
+	answer.Dropped = r.copier.DroppedByRevert()
+	answer.Untaken = r.messages.UntakenSnapshots()
 	if source != nil {
 		answer.Source = source.name
 		answer.Time = max(answer.Time, source.hello.Time)
 		heardLoss = source.hello.Loss
-		facts.EarlierTerm = r.isEarlierTerm(lastEpoch(source.hello.Epochs))
+		facts.EarlierTerm = r.isEarlierTerm(logformat.LastEpoch(source.hello.Epochs))
 		facts.Flaws = flawsAfterFetch(facts.Flaws, source.condition.GetFlaws())
 	}
 	// What counts is the list when the Primary was lost. Whoever has all of a listed member is as good as listed.
@@ -337,16 +340,19 @@ func flawsAfterFetch(own, theirs []*replicapb.Flaw) (all []*replicapb.Flaw) {
 
 // nextTerm succeeds the terms of the members that were asked. With force or a ticket it ends all that this member has
 // heard of.
-func (t *takeoverCheck) nextTerm() term {
+func (t *takeoverCheck) nextTerm() terms.Term {
 	if t.provisional {
 		return t.replica.provisionalTerm()
 	}
-	var ended []term
+	var ended []terms.Term
 	for _, l := range t.replica.links {
-		ended = append(ended, termOf(l.hello))
+		ended = append(ended, terms.Of(l.hello))
 		if t.force || t.byTicket {
-			ended = append(ended, termOf(l.known))
+			ended = append(ended, terms.Of(l.known))
 		}
 	}
 	return t.replica.nextTerm(ended...)
 }
+
+// forcible returns a refusal that names --force as a way out.
+func forcible(format string, args ...any) error { return errtag.Forcible.Errorf(format, args...) }

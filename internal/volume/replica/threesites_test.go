@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -49,11 +51,13 @@ func TestMigrationsElsewhereDoNotEndATakeover(t *testing.T) {
 
 // A member of a release without lineages goes by the numbers, and so do the others with what it says.
 func TestTermsOfAnOlderRelease(t *testing.T) {
-	traced := term{3, "a", &replicapb.Lineage{Terms: map[string]uint64{"a": 3, "c": 2}}}
-	rival := term{2, "b", &replicapb.Lineage{Terms: map[string]uint64{"a": 1, "b": 2}}}
-	outdated := term{4, "c", traced.lineage} // it has kept the field that it does not know
-	if !traced.rivals(rival) || !(term{3, "a", nil}).succeeds(rival) || !outdated.succeeds(rival) ||
-		!(term{2, "c", nil}).rivals(rival) || !rival.succeeds(term{}) {
+	traced := terms.Term{Number: 3, Primary: "a", Lineage: &replicapb.Lineage{Terms: map[string]uint64{"a": 3, "c": 2}}}
+	rival := terms.Term{Number: 2, Primary: "b", Lineage: &replicapb.Lineage{Terms: map[string]uint64{"a": 1, "b": 2}}}
+	// It has kept the field that it does not know.
+	outdated := terms.Term{Number: 4, Primary: "c", Lineage: traced.Lineage}
+	if !traced.Rivals(rival) || !(terms.Term{Number: 3, Primary: "a", Lineage: nil}).Succeeds(rival) ||
+		!outdated.Succeeds(rival) ||
+		!(terms.Term{Number: 2, Primary: "c", Lineage: nil}).Rivals(rival) || !rival.Succeeds(terms.Term{}) {
 		t.Error("terms are in the wrong order")
 	}
 }
@@ -147,7 +151,7 @@ func TestTakeoverDoesNotFetchHalfOfAVolume(t *testing.T) {
 	b.refusesRole("c has newer writes, but they would leave this copy unusable")
 	b.must(takeover(true))
 	b.reigns()
-	if v := volumeIn(b.state().Config, 3); v != nil {
+	if v := logformat.VolumeIn(b.state().Config, 3); v != nil {
 		t.Errorf("UNSAFE: the only whole copy has fetched a part of %v", v)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -108,7 +109,7 @@ func TestForcedTakeoverAtEachStepOfTheFirstPass(t *testing.T) {
 			} else { // the repair ends while the order is carried out
 				w.await("the pass", func() bool { return b.core().open && b.linkTo(a).PassDone > 0 })
 				a.puts(1)
-				w.await("its end", func() bool { return b.core().header.Repair.GetUntil() > 0 })
+				w.await("its end", func() bool { return b.core().Header().Repair.GetUntil() > 0 })
 				w.runFor(time.Duration(n-8) * 300 * time.Microsecond)
 			}
 			w.wire(a, b).cut = true
@@ -150,7 +151,7 @@ func TestRevertYieldsToALaterTakeover(t *testing.T) {
 func TestRevertForgetsTheTroubleOfWhatItDrops(t *testing.T) {
 	w, a, b := halfRepaired(t, 2)
 	a.puts(2)
-	w.await("the pass has ended", func() bool { return b.core().header.Repair.GetUntil() > 0 })
+	w.await("the pass has ended", func() bool { return b.core().Header().Repair.GetUntil() > 0 })
 	b.disks[1].Fault = failingWrites
 	w.await("trouble", func() bool { return b.state().Error != "" })
 	a.crash(true)
@@ -193,7 +194,7 @@ func TestLateFollowCountsForNothing(t *testing.T) {
 	w, a, b := synchronised(t, options{settings: &replicapb.Settings{Synchronous: protectionFail}})
 	x := w.wire(a, b)
 	a.stall(true)
-	a.write(1, request(block.Write, 0, 0, make([]byte, page)), func(error) {})
+	a.write(1, transfer.Request(block.Write, 0, 0, make([]byte, page)), func(error) {})
 	w.runFor(10 * ms)
 	var late *replicapb.Frame
 	x.tamper = func(f *replicapb.Frame, _ []byte) {
@@ -204,7 +205,7 @@ func TestLateFollowCountsForNothing(t *testing.T) {
 	a.core().link("b").greet()
 	w.await("b asks", func() bool { return late != nil })
 	a.disks[0].FailAll(block.ErrIO)
-	a.disks[0].Put(make([]byte, 2*page), logStart+a.core().written)
+	a.disks[0].Put(make([]byte, 2*page), logStart+a.core().Written())
 	w.await("a new epoch", func() bool { return a.core().leading && a.core().starting })
 	x.ends[0].receiver.Receive(late, nil)
 	if w.runFor(ms / 2); !a.core().starting {
@@ -236,7 +237,7 @@ func TestWriteThatWaitsWhileItsVolumeLeaves(t *testing.T) {
 	b.stall(true)
 	a.puts(2)
 	data, err := bytes.Repeat([]byte{1}, page), errWaits
-	a.submit(2, request(block.Write, block.FUA, 0, data), func(e error) { err = e })
+	a.submit(2, transfer.Request(block.Write, block.FUA, 0, data), func(e error) { err = e })
 	a.edit(func(c *replicapb.Config) { c.Volumes = c.Volumes[:1] })
 	w.await("released", func() bool { return !a.bound[2] })
 	b.stall(false)
@@ -254,10 +255,10 @@ func TestReleasedVolumeReturnsWithAnotherHistory(t *testing.T) {
 	b.must(takeover(false))
 	w.wire(a, b).cut = false
 	w.await("snapshots are due", func() bool { return a.state().Need != nil })
-	a.core().proceed(a.state().Need.Id)
+	a.core().needs.Proceed(a.state().Need.Id)
 	w.runFor(time.Second)
 	a.adopt(a.state().Need.GetConfig())
-	q := request(block.Write, 0, 0, make([]byte, sector))
+	q := transfer.Request(block.Write, 0, 0, make([]byte, sector))
 	if err := a.outcome(func(then func(error)) { a.submit(2, q, then) }); !errors.Is(err, block.ErrReadOnly) {
 		t.Errorf("UNSAFE: a Secondary answers a write with %v", err)
 	}
@@ -280,7 +281,7 @@ func TestStartWithAFullLogAndAFailingVolume(t *testing.T) {
 	a.disks[1].Fault = failingWrites
 	a.start()
 	if w.runFor(2 * time.Second); !errors.Is(a.outcome(func(then func(error)) {
-		a.submit(2, request(block.Write, 0, 0, make([]byte, sector)), then)
+		a.submit(2, transfer.Request(block.Write, 0, 0, make([]byte, sector)), then)
 	}), block.ErrIO) {
 		t.Errorf("a request does not fail: %v", a.state())
 	}
@@ -327,7 +328,7 @@ func TestStopReportsWritesThatAFailedLogMayLack(t *testing.T) {
 func TestAbandonedVolumesGetNothingMore(t *testing.T) {
 	w, a, b := halfRepaired(t, 2)
 	a.puts(2)
-	w.await("the pass has ended", func() bool { return b.core().header.Repair.GetUntil() > 0 })
+	w.await("the pass has ended", func() bool { return b.core().Header().Repair.GetUntil() > 0 })
 	b.noRoom = true
 	w.await("a round waits", func() bool { return b.state().Need.GetRoom() > 0 })
 	b.table.Leaving, b.table.Abandoned = true, true
@@ -391,7 +392,7 @@ func TestOvertakenTakeoverFails(t *testing.T) {
 	w.await("b has its term", b.leads)
 	b.stall(true)
 	w.wire(a, b).cut = false
-	w.await("a has heard of it", func() bool { return a.core().header.Role == secondary })
+	w.await("a has heard of it", func() bool { return a.core().Header().Role == secondary })
 	a.must(takeover(true))
 	w.runFor(100 * ms)
 	b.stall(false)

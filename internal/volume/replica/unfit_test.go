@@ -7,6 +7,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/flaws"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/journal"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -34,9 +37,9 @@ type rottenPage struct {
 
 // lostIn reports whether a Primary has begun its epoch before the page, straight after the epoch that had it.
 func (p *rottenPage) lostIn(r *replica) bool {
-	index, end := history{r.head.epochs, r.head.offset}.find(p.epoch)
-	return index >= 0 && index == len(r.head.epochs)-2 && end <= p.offset && r.epochEnd-end <= testUnit &&
-		r.head.epoch().Term > r.head.epochs[index].Term
+	index, end := logformat.History{Epochs: r.Head().Epochs, End: r.Head().Offset}.Find(p.epoch)
+	return index >= 0 && index == len(r.Head().Epochs)-2 && end <= p.offset && r.epochEnd-end <= testUnit &&
+		r.Head().Epoch().Term > r.Head().Epochs[index].Term
 }
 
 // lacksRoom for a configuration.
@@ -50,7 +53,7 @@ func (s *site) lacksRoom(c *replicapb.Config) bool {
 func (s *site) survey(state *replicapb.State) {
 	survey := &replicapb.Survey{Number: state.SurveyWanted}
 	if s.lacksRoom(state.Config) {
-		survey.Flaws = append(survey.Flaws, flaw(replicapb.Flaw_KIND_NO_ROOM, "its disk group is full"))
+		survey.Flaws = append(survey.Flaws, flaws.New(replicapb.Flaw_KIND_NO_ROOM, "its disk group is full"))
 	}
 	if !proto.Equal(survey, state.Survey) {
 		order := &replicapb.Order{Kind: &replicapb.Order_Survey{Survey: survey}}
@@ -111,15 +114,15 @@ func (m *mischief) damageLog(p, s *site, duration time.Duration) {
 	if !r.open || r.role != secondary || !r.usable() || r.saving.Held() || r.changing.Held() {
 		return
 	}
-	for i, b := range r.batches {
-		witness := func(later *batch) bool {
-			return later.data != nil && later.end.offset <= min(r.durable, b.from+witnessUnits*testUnit) &&
-				batchHeader(later.data).durable() >= b.end.offset
+	for i, b := range r.Batches() {
+		witness := func(later *logformat.Batch) bool {
+			return later.Data != nil && later.End.Offset <= min(r.Durable(), b.From+journal.WitnessUnits*testUnit) &&
+				logformat.BatchHeader(later.Data).Durable() >= b.End.Offset
 		}
-		if b.from >= r.header.Bound && b.end.offset-b.from > page && slices.ContainsFunc(r.batches[i:], witness) {
-			m.say("%s: its log is damaged at %d", s.name, b.from)
-			s.rotted = &rottenPage{b.end.epoch().Id, b.from}
-			at, _ := r.ring().locate(b.from)
+		if b.From >= r.Header().Bound && b.End.Offset-b.From > page && slices.ContainsFunc(r.Batches()[i:], witness) {
+			m.say("%s: its log is damaged at %d", s.name, b.From)
+			s.rotted = &rottenPage{b.End.Epoch().Id, b.From}
+			at, _ := r.Ring().Locate(b.From)
 			s.crash(false)
 			s.disks[0].Put(make([]byte, sector), logStart+at)
 			s.start()

@@ -12,7 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
-	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/examining"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/parts"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
@@ -50,10 +52,8 @@ type Volume struct {
 	dirty bool
 	// waiting has the requests that are not admitted yet, in order.
 	waiting []*block.Request
-	// testing is true while test reads are under way.
-	testing bool
-	// failedTest is why the last test has failed, or nil.
-	failedTest error
+	// test is the last one by the examiner.
+	test examining.Test
 	// writeErr is why the replica could not apply its last writes to the volume. Users' writes fail with it.
 	writeErr error
 	// flushErr reports lost writes to the next flush of a user, once.
@@ -91,8 +91,8 @@ func (v *Volume) Check(t *tablepb.Table) error {
 	switch {
 	case b != nil && (t.Replica != nil || len(b.Log) != len(ID{}) || b.Number == 0):
 		return errors.New("a replicated volume must have a number, and another volume as its log")
-	case b != nil && t.GetRoot().GetLength() > maxVolume:
-		return fmt.Errorf("a replicated volume must not be larger than %d TiB", maxVolume>>40)
+	case b != nil && t.GetRoot().GetLength() > logformat.MaxVolume:
+		return fmt.Errorf("a replicated volume must not be larger than %d TiB", logformat.MaxVolume>>40)
 	case was != nil && !proto.Equal(b, was) && v.owner != nil && !v.isReleased():
 		return errors.New("its replica still has writes for it: try again")
 	case (was != nil && b != nil || v.replica != nil) && t.GetRoot().GetLength() < v.length():
@@ -105,7 +105,7 @@ func (v *Volume) Check(t *tablepb.Table) error {
 	if err := checkConfig(t.Replica.Config, v.host.unit); err != nil {
 		return err
 	}
-	least := mapStart + int64(t.Replica.Config.MapPages)*page + 4*v.host.unit
+	least := logformat.MapStart + int64(t.Replica.Config.MapPages)*page + 4*v.host.unit
 	if t.GetRoot().GetLength() < least {
 		return fmt.Errorf("the log of this replica needs at least %d KiB", least>>10)
 	}
@@ -122,6 +122,8 @@ func (v *Volume) Apply(t *tablepb.Table) (layered bool) {
 	}
 	if t.Replica != nil && v.replica == nil {
 		v.replica = &replica{Host: h, log: v, downSince: h.Loop.Now()}
+		v.replica.addParts()
+		v.replica.resetLogState()
 		h.Spawn(v.replica.run)
 	}
 	if v.replica != nil && !proto.Equal(v.replica.table, t.Replica) {
@@ -177,11 +179,11 @@ func (v *Volume) isFree() bool {
 func (v *Volume) prepare() {
 	h := v.host
 	for v.body.Bypassed() && v.closed == nil {
-		h.Within(time.Millisecond, never)
+		h.Within(time.Millisecond, parts.Never)
 	}
 	err := h.do(v.below, &block.Request{Op: block.Flush})
 	v.flushErr = cmp.Or(v.flushErr, err)
-	v.failedTest = err // an examination that is under way has not seen this volume
+	v.test.Err = err // an examination that is under way has not seen this volume
 	v.ready = true
 }
 
@@ -207,8 +209,9 @@ func (v *Volume) isReleased() bool {
 	case r.table.Leaving:
 		v.released = r.doneLeaving()
 	default:
-		v.released = volumeIn(r.head.config, n) == nil && volumeIn(r.table.Config, n) == nil && r.usable() &&
-			len(r.configs) == 0 && volumeIn(r.header.Applied.Config, n) == nil
+		v.released = logformat.VolumeIn(r.Head().Config, n) == nil && logformat.VolumeIn(r.table.Config, n) == nil &&
+			r.usable() &&
+			len(r.Configs()) == 0 && logformat.VolumeIn(r.Header().Applied.Config, n) == nil
 	}
 	return v.released
 }
@@ -265,7 +268,7 @@ func (v *Volume) admits(q *block.Request) bool {
 	case r.starting:
 		return r.unstartable() != nil
 	}
-	c := volumeIn(r.head.config, v.number())
+	c := logformat.VolumeIn(r.Head().Config, v.number())
 	return c != nil && (q.End() <= c.Length || q.Op == block.Read || q.Op == block.Status)
 }
 
@@ -279,12 +282,12 @@ func (v *Volume) take(q *block.Request) {
 			block.ErrIO, r.applyFault()))
 	case r.primary() && r.starting:
 		loop.Complete(q, cmp.Or(r.unstartable(), errExpired)) // guard may have renewed it since admits
-	case reads && (!r.usable() || r.lacksContent(v.number())):
+	case reads && (!r.usable() || r.copier.LacksContent(v.number())):
 		loop.Complete(q, fmt.Errorf("%w: this copy is not complete yet", block.ErrIO))
 	case reads && r.byDeadline().fails:
 		loop.Complete(q, errExpired)
 	case reads:
-		r.read(v, q)
+		r.reader.Read(v.bare(), q)
 	case !r.primary():
 		// A flush fails, too: it may be about writes from the time as Primary, which the new one does not have.
 		loop.Complete(q, errSecondary)
@@ -311,7 +314,7 @@ func (v *Volume) Stop(done func(error)) {
 			r.startWorker(func() {
 				r.applyPauses++
 				v.stopped = true
-				if !r.makeDurable(r.head.offset) {
+				if !r.MakeDurable(r.Head().Offset) {
 					lost = cmp.Or(lost, r.failure)
 				} else if r.wait(func() bool { return !r.applying && !r.patching }) {
 					r.checkpoint(nil) // it only shortens the next start
@@ -322,7 +325,7 @@ func (v *Volume) Stop(done func(error)) {
 		}
 		v.host.Until(func() bool { return !busy })
 		unflushedEarlier := r.promised.written > r.promised.durable
-		unflushedNow := r.failure != nil && r.primary() && r.acknowledged > r.durable
+		unflushedNow := r.failure != nil && r.primary() && r.acknowledged > r.Durable()
 		if unflushedEarlier || unflushedNow {
 			lost = cmp.Or(lost, r.failure, r.down)
 		}
@@ -361,13 +364,3 @@ func (v *Volume) Close(err error) {
 
 // Needs returns the log that a volume with this table uses, or nil if it uses none.
 func Needs(t *tablepb.Table) []byte { return t.GetBinding().GetLog() }
-
-func volumeIn(c *replicapb.Config, number uint32) *replicapb.Volume {
-	i, found := slices.BinarySearchFunc(c.GetVolumes(), number, func(v *replicapb.Volume, n uint32) int {
-		return cmp.Compare(v.Number, n)
-	})
-	if !found {
-		return nil
-	}
-	return c.Volumes[i]
-}

@@ -24,13 +24,15 @@ type stateSummary struct {
 }
 
 func (r *replica) summarize() stateSummary {
-	g := stateSummary{role: r.role, term: r.header.Term, usable: r.usable(), starting: r.starting, kept: r.kept()}
-	g.config = r.head.config
-	g.applied = r.applied.config
+	g := stateSummary{
+		role: r.role, term: r.Header().Term, usable: r.usable(), starting: r.starting, kept: r.needs.Kept(),
+	}
+	g.config = r.Head().Config
+	g.applied = r.Applied().Config
 	g.trouble = r.applyError
-	g.surveyWanted = r.surveyWanted
-	if r.need != nil || r.roomNeeded > 0 || r.wantedConfig() != nil {
-		g.need = r.currentNeed().GetId()
+	g.surveyWanted = r.examiner.SurveyWanted()
+	if r.needs.Posted() != nil || r.needs.AwaitsRoom() || r.wantedConfig() != nil {
+		g.need = r.needs.Current().GetId()
 	}
 	for _, v := range r.bound {
 		if v.released {
@@ -69,8 +71,8 @@ func (r *replica) keepWatching() {
 			told = throttle{}
 			r.announce("replica.unthrottled", "writes are no longer throttled")
 		}
-		r.expire()
-		r.rate.note(r.head.offset, r.Loop.Now())
+		r.inbox.Expire()
+		r.rate.note(r.Head().Offset, r.Loop.Now())
 		for _, l := range r.links {
 			l.watch()
 		}
@@ -103,10 +105,10 @@ func (l *link) watch() {
 	}
 	if begins(&l.told.conflict, l.conflicts()) {
 		r.announce("replica.conflict", "%s and %s have both become Primary: holdfast replica elect %s shows what each "+
-			"has written", r.header.Primary, l.hello.Primary, r.ref())
+			"has written", r.Header().Primary, l.hello.Primary, r.ref())
 	}
 	protected := r.primary() && l.protected()
-	percent := (r.head.offset - l.acked) * 100 / r.ring().Size
+	percent := (r.Head().Offset - l.acked) * 100 / r.Ring().Size
 	if begins(&l.told.filling, protected && (percent >= 80 || l.told.filling && percent >= 50)) {
 		r.announce("replica.log-filling", "writes that %s has not received fill %d %% of the log", l.name, percent)
 	}

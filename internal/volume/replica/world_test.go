@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 	"github.com/holdfast-ha/holdfast/internal/volume/volsim"
@@ -26,7 +27,7 @@ const (
 	volumeSize = 256 << 10
 	diskSize   = 384 << 10
 	largestLog = 2 << 20
-	logStart   = mapStart + page
+	logStart   = logformat.MapStart + page
 	ms         = time.Millisecond
 )
 
@@ -395,7 +396,7 @@ func resume(s *site) *replicapb.Order {
 // edit the configuration as a Primary's manager does; false: it may not now.
 func (s *site) edit(f func(c *replicapb.Config)) bool {
 	state := s.state()
-	if state.Role != primary || state.Need.GetConfig() != nil || !sameVersion(state.Config, s.table.Config) {
+	if state.Role != primary || state.Need.GetConfig() != nil || !logformat.SameVersion(state.Config, s.table.Config) {
 		return false
 	}
 	c := proto.CloneOf(s.table.Config)
@@ -405,7 +406,7 @@ func (s *site) edit(f func(c *replicapb.Config)) bool {
 	return true
 }
 
-func (s *site) isBunker() bool { return memberIn(s.table.Config, s.name).GetBunkerOf() != "" }
+func (s *site) isBunker() bool { return logformat.MemberIn(s.table.Config, s.name).GetBunkerOf() != "" }
 
 func (s *site) adopt(c *replicapb.Config) {
 	s.table.Config, s.lengths[0] = proto.CloneOf(c), max(s.lengths[0], c.LogSize)
@@ -623,7 +624,7 @@ func (w *world) agreed() bool {
 	}
 	p := w.sites[i].core()
 	busy := func(v *replicapb.Volume) bool { return v.Uncopied > 0 }
-	if p.starting || p.edited() || len(p.queue) > 0 || slices.ContainsFunc(p.head.config.Volumes, busy) {
+	if p.starting || p.edited() || len(p.queue) > 0 || slices.ContainsFunc(p.Head().Config.Volumes, busy) {
 		return false
 	}
 	for n, s := range w.sites {
@@ -633,9 +634,9 @@ func (w *world) agreed() bool {
 		if !s.whole() {
 			return false
 		}
-		if r := s.core(); !r.usable() || n != i && r.primary() || r.applied.offset != p.head.offset ||
-			r.head.sum != p.head.sum || r.wantedConfig() != nil || s.flying > 0 ||
-			n != i && p.link(s.name).acked != p.head.offset {
+		if r := s.core(); !r.usable() || n != i && r.primary() || r.Applied().Offset != p.Head().Offset ||
+			r.Head().Sum != p.Head().Sum || r.wantedConfig() != nil || s.flying > 0 ||
+			n != i && p.link(s.name).acked != p.Head().Offset {
 			return false
 		}
 	}
@@ -652,10 +653,10 @@ func (w *world) converge() {
 			continue
 		}
 		w.isPrefix(s.name+" at rest", s.raw())
-		if s.reign != nil && s.leads() && s.term == s.core().header.Term {
+		if s.reign != nil && s.leads() && s.term == s.core().Header().Term {
 			w.has(s.name+" at rest", s.raw(), s.reign, w.ticks)
 		}
-		for _, v := range s.core().head.config.Volumes {
+		for _, v := range s.core().Head().Config.Volumes {
 			a, b := first.disks[v.Number].Bytes()[:v.Length], s.disks[v.Number].Bytes()[:v.Length]
 			for at := 0; at < len(a); at += sector {
 				if !bytes.Equal(a[at:at+sector], b[at:at+sector]) {

@@ -7,6 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/logformat"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/pledge"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -50,17 +52,13 @@ type writer struct {
 	// inherited is what is left of the backlog with which this Primary began. hasRoom allows it on top of the usual
 	// one.
 	inherited int64
-	// copying is the range that copySpan reads and logs. No user's write that overlaps it is sealed meanwhile.
-	copying span
-	// additions counts the volumes that this member has added as a Primary.
-	additions int
 	// throttle is why writes wait or fail.
 	throttle throttle
 	// wokenAt is where the log's disk was when the fibers were last woken for it.
 	wokenAt int64
 	habit   habit
 	ages    ages
-	pledger pledger
+	pledger pledge.Keeper
 }
 
 // An op is a write, a zeroing or a flush.
@@ -128,7 +126,7 @@ func (r *replica) answer() {
 		return
 	}
 	n := 0
-	for ; n < len(r.sealed) && r.sealed[n].end <= r.written; n++ {
+	for ; n < len(r.sealed) && r.sealed[n].end <= r.Written(); n++ {
 		if o := r.sealed[n]; r.needsFlush(o) {
 			r.flushing = append(r.flushing, o)
 			r.requestFlushEverywhere(o.end)
@@ -190,7 +188,7 @@ func (r *replica) note(note *replicapb.Note) *replicapb.Position {
 
 func (r *replica) keepSealing() {
 	// Notes are not throttled by links: a pause or an epoch must get through to end that.
-	noteDue := func() bool { return len(r.notes) > 0 && r.notes[0].end == nil && r.fits(2*maxIndexed) }
+	noteDue := func() bool { return len(r.notes) > 0 && r.notes[0].end == nil && r.fits(2*logformat.MaxIndexed) }
 	writeDue := func() bool {
 		if !r.writeIsNext() {
 			return false
@@ -198,7 +196,7 @@ func (r *replica) keepSealing() {
 		t := r.strictestThrottle()
 		return t != r.throttle || t.fails || t == throttle{} && r.hasRoom()
 	}
-	due := func() bool { return r.primary() && len(r.writing) < sealedAtOnce && (noteDue() || writeDue()) }
+	due := func() bool { return r.primary() && r.Writing() < sealedAtOnce && (noteDue() || writeDue()) }
 	for r.wait(due) {
 		if noteDue() {
 			r.sealNote(r.notes[0])
@@ -214,7 +212,7 @@ func (r *replica) keepSealing() {
 		case r.throttle == throttle{} && r.hasRoom():
 			r.sealWrites()
 		case r.throttle.cause == byLog: // nobody may flush now, and only a flush shows that a member is too slow
-			r.requestFlushEverywhere(r.head.offset)
+			r.requestFlushEverywhere(r.Head().Offset)
 		}
 	}
 }
@@ -226,92 +224,93 @@ func (r *replica) writeIsNext() bool {
 
 // hasRoom bounds the backlog, so that a start has little to read. A takeover may begin with far more.
 func (r *replica) hasRoom() bool {
-	return r.fits(maxIndexed+maxIndexed/8) && r.head.offset-r.applied.offset < r.inherited+r.backlog()
+	return r.fits(logformat.MaxIndexed+logformat.MaxIndexed/8) &&
+		r.Head().Offset-r.Applied().Offset < r.inherited+r.backlog()
 }
 
 func (r *replica) collides(o *op) bool {
-	c := r.copying
-	return c.volume != nil && o.volume != nil && o.number == c.volume.Number &&
-		o.user.Offset < c.offset+c.length && c.offset < o.user.End()
+	c := r.copier.Copying()
+	return c.Volume != nil && o.volume != nil && o.number == c.Volume.Number &&
+		o.user.Offset < c.Offset+c.Length && c.Offset < o.user.End()
 }
 
 func (r *replica) sealNote(n *pendingNote) {
 	switch kind := n.note.Kind.(type) {
 	case *replicapb.Note_Epoch:
-		kind.Epoch.From = r.head.offset
+		kind.Epoch.From = r.Head().Offset
 	case *replicapb.Note_Message:
-		kind.Message.Offset = r.head.offset
+		kind.Message.Offset = r.Head().Offset
 	}
 	text, _ := proto.MarshalOptions{Deterministic: true}.Marshal(n.note) // its texts came as valid messages
-	b := &batch{note: n.note, entries: []entry{{length: uint32(len(text)), at: page}}}
-	b.data = r.Loop.Alloc(int(page + roundUpToPage(int64(len(text)))))
-	copy(b.data[page:], text)
-	r.requestFlush(r.head.offset + int64(len(b.data)))
-	before := r.head.config
-	r.seal(b, r.head.logContext.after(n.note), 0)
-	n.end, r.notes = r.head.position(), r.notes[1:]
+	b := &logformat.Batch{Note: n.note, Entries: []logformat.Entry{{Length: uint32(len(text)), At: page}}}
+	b.Data = r.Loop.Alloc(int(page + logformat.WholePages(int64(len(text)))))
+	copy(b.Data[page:], text)
+	r.RequestFlush(r.Head().Offset + int64(len(b.Data)))
+	before := r.Head().Config
+	r.seal(b, r.Head().Context.After(n.note), 0)
+	n.end, r.notes = r.Head().Position(), r.notes[1:]
 	if c := n.note.GetConfig(); c != nil { // nothing applies a write behind the note that ends its volume
-		r.configEnd = r.head.offset
+		r.configEnd = r.Head().Offset
 		r.noteBunkers(before)
-		r.resubmit(take(&r.queue, func(o *op) bool { return volumeIn(c, o.number) == nil }))
+		r.resubmit(take(&r.queue, func(o *op) bool { return logformat.VolumeIn(c, o.number) == nil }))
 	}
 }
 
 // sealWrites makes one batch of the requests that wait. A long one takes several.
 func (r *replica) sealWrites() {
-	b := &batch{entries: make([]entry, 0, min(len(r.queue), maxEntries))}
+	b := &logformat.Batch{Entries: make([]logformat.Entry, 0, min(len(r.queue), logformat.MaxEntries))}
 	size, whole := int64(page), 0
 	for _, o := range r.queue {
 		q := o.user
-		e := entry{volume: o.number, offset: q.Offset + o.sealed, at: uint32(size)}
+		e := logformat.Entry{Volume: o.number, Offset: q.Offset + o.sealed, At: uint32(size)}
 		left := q.Length - o.sealed
-		e.length = uint32(min(left, r.unit-size))
+		e.Length = uint32(min(left, r.unit-size))
 		if q.Op == block.Zero {
-			e.length = uint32(min(left, maxZero))
-			e.flags = flagZero
+			e.Length = uint32(min(left, logformat.MaxZero))
+			e.Flags = logformat.FlagZero
 			if q.Flags&block.Unmap != 0 {
-				e.flags |= flagUnmap
+				e.Flags |= logformat.FlagUnmap
 			}
 		}
-		if e.length == 0 || len(b.entries) == maxEntries || r.collides(o) {
+		if e.Length == 0 || len(b.Entries) == logformat.MaxEntries || r.collides(o) {
 			break
 		}
-		b.entries = append(b.entries, e)
+		b.Entries = append(b.Entries, e)
 		if q.Op == block.Write {
-			size += roundUpToPage(int64(e.length))
+			size += logformat.WholePages(int64(e.Length))
 		}
-		o.sealed += int64(e.length)
+		o.sealed += int64(e.Length)
 		if o.sealed < q.Length {
 			break
 		}
 		whole++
 	}
-	b.data = r.Loop.Alloc(int(size))
-	for i, e := range b.entries {
+	b.Data = r.Loop.Alloc(int(size))
+	for i, e := range b.Entries {
 		o := r.queue[i]
 		if o.user.Op == block.Write {
-			copy(e.in(b.data), o.user.Data[e.offset-o.user.Offset:])
+			copy(e.In(b.Data), o.user.Data[e.Offset-o.user.Offset:])
 		}
-		o.end = r.head.offset + size
+		o.end = r.Head().Offset + size
 		if i < whole && (o.flushExpected || r.needsFlush(o)) {
 			r.requestFlushEverywhere(o.end)
 		}
 	}
 	r.sealed = append(r.sealed, r.queue[:whole]...)
 	r.queue = slices.Delete(r.queue, 0, whole)
-	r.seal(b, r.head.logContext, int64(whole))
+	r.seal(b, r.Head().Context, int64(whole))
 }
 
-func (r *replica) seal(b *batch, e *logContext, writes int64) {
-	b.from, b.own = r.head.offset, true
-	b.end = mark{
-		offset: b.from + int64(len(b.data)), writes: r.head.writes + writes, time: r.Date().UnixNano(), logContext: e,
+func (r *replica) seal(b *logformat.Batch, e *logformat.Context, writes int64) {
+	b.From, b.Own = r.Head().Offset, true
+	b.End = logformat.Mark{
+		Offset: b.From + int64(len(b.Data)), Writes: r.Head().Writes + writes, Time: r.Date().UnixNano(), Context: e,
 	}
-	encodeBatch(b, r.head.sum)
-	r.ages.note(b.from, r.Loop.Now())
-	r.overrun(b.end.offset)
+	logformat.EncodeBatch(b, r.Head().Sum)
+	r.ages.note(b.From, r.Loop.Now())
+	r.overrun(b.End.Offset)
 	r.enter(b)
-	r.writeBatches(b)
+	r.WriteBatches(b)
 }
 
 // refuseOps ends all requests that have no answer.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/replica/transfer"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 )
 
@@ -52,7 +53,7 @@ func (x refusal) afflict(s *site) (failed *int) {
 func (s *site) pourPatiently(most int) error {
 	for n := range most {
 		err := errWaits
-		q := request(block.Write, block.FUA, int64(n)*4*page%volumeSize, make([]byte, 4*page))
+		q := transfer.Request(block.Write, block.FUA, int64(n)*4*page%volumeSize, make([]byte, 4*page))
 		s.write(1, q, func(e error) { err = e })
 		s.w.reaches(defaultTimeout+3*time.Second, func() bool { return !errors.Is(err, errWaits) })
 		if err != nil {

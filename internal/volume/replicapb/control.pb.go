@@ -1247,6 +1247,8 @@ type State struct {
 	Primary string `protobuf:"bytes,3,opt,name=primary,proto3" json:"primary,omitempty"`
 	// Why the log can't be read, written or applied now.
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
+	// See docs/formats/error-tags.md.
+	ErrorTags uint32 `protobuf:"varint,64,opt,name=error_tags,json=errorTags,proto3" json:"error_tags,omitempty"`
 	// Its volumes, with its log, are a state that a Primary had.
 	Usable bool `protobuf:"varint,5,opt,name=usable,proto3" json:"usable,omitempty"`
 	// Label of the snapshots that keep an older usable state while it is not, and that state's time.
@@ -1375,6 +1377,13 @@ func (x *State) GetError() string {
 		return x.Error
 	}
 	return ""
+}
+
+func (x *State) GetErrorTags() uint32 {
+	if x != nil {
+		return x.ErrorTags
+	}
+	return 0
 }
 
 func (x *State) GetUsable() bool {
@@ -2255,12 +2264,14 @@ const file_internal_volume_replicapb_control_proto_rawDesc = "" +
 	"\arestore\x18\x04 \x01(\tH\x00R\arestore\x12\x14\n" +
 	"\x04room\x18\x05 \x01(\x03H\x00R\x04room\x126\n" +
 	"\apurpose\x18\x06 \x01(\x0e2\x1c.holdfast.replica.v1.PurposeR\apurposeB\x06\n" +
-	"\x04kind\"\xbe\v\n" +
+	"\x04kind\"\xdd\v\n" +
 	"\x05State\x12-\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x19.holdfast.replica.v1.RoleR\x04role\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x18\n" +
 	"\aprimary\x18\x03 \x01(\tR\aprimary\x12\x14\n" +
-	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
+	"\x05error\x18\x04 \x01(\tR\x05error\x12\x1d\n" +
+	"\n" +
+	"error_tags\x18@ \x01(\rR\terrorTags\x12\x16\n" +
 	"\x06usable\x18\x05 \x01(\bR\x06usable\x12\x12\n" +
 	"\x04kept\x18\x06 \x01(\tR\x04kept\x12\x1b\n" +
 	"\tkept_time\x18\a \x01(\x03R\bkeptTime\x12-\n" +

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
@@ -89,7 +90,8 @@ func openLocked(ctx context.Context, path string, readOnly bool) (int, error) {
 	default:
 		return -1, fmt.Errorf("%s is neither a block device nor a file", path)
 	}
-	for pause := time.Millisecond; ; pause = min(2*pause, 20*time.Millisecond) {
+	pauses := backoff.Doubling(time.Millisecond, 20*time.Millisecond)
+	for {
 		fd, err := unix.Open(path, flags|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 		if err == nil && flags&unix.O_EXCL != 0 {
 			return fd, nil
@@ -110,7 +112,7 @@ func openLocked(ctx context.Context, path string, readOnly bool) (int, error) {
 		select {
 		case <-ctx.Done():
 			return -1, fmt.Errorf("%s: %w", path, ErrInUse)
-		case <-time.After(pause):
+		case <-time.After(pauses.Next()):
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/volume/replica"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
@@ -175,7 +176,7 @@ const (
 	pauseMost  = 500 * time.Millisecond
 )
 
-func longer(pause time.Duration) time.Duration { return min(max(2*pause, pauseFirst), pauseMost) }
+func longer(pause time.Duration) time.Duration { return backoff.Longer(pause, pauseFirst, pauseMost) }
 
 // errSpare ends a connection that nobody needs. It is no fault.
 var errSpare = errors.New("the other side has closed the connection")

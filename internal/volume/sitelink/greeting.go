@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
-	"unicode"
+
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 )
 
 const (
@@ -70,12 +70,5 @@ func mismatch(own string, g *greeting, other string) error {
 		"upgrade Holdfast at %s", other, g.Lowest, g.Highest, own, version, older)
 }
 
-// Printable makes the other side's words fit for a terminal.
-func Printable(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) || r == '\n' {
-			return r
-		}
-		return ' '
-	}, s[:min(len(s), maxText)])
-}
+// PeerText makes the other side's words fit for a terminal.
+func PeerText(s string) string { return printable.Lines(s[:min(len(s), maxText)]) }

@@ -159,7 +159,7 @@ func (l *link) take(n *lane, h header, body []byte) error {
 		l.traffic.RoundTrip = int64(max(l.microseconds()-h.number, 1))
 		return nil
 	case kindBye:
-		return errors.New(Printable(string(body)))
+		return errors.New(PeerText(string(body)))
 	case kindLZ4, kindZstd:
 		plain := l.Loop.Alloc(int(h.plain))
 		defer l.Loop.Free(plain)
@@ -209,7 +209,7 @@ func (l *link) end(why error) {
 
 // close the lanes. Each that is free tells the other side why: whichever it reads first ends the link there.
 func (l *link) close(why error) {
-	text := Printable(why.Error())
+	text := PeerText(why.Error())
 	bye := append(make([]byte, headerSize), text...)
 	header{kind: kindBye, length: uint32(len(text)), plain: uint32(len(text))}.put(bye)
 	for _, n := range l.lanes {

@@ -46,7 +46,7 @@ func TestOneLink(t *testing.T) {
 			b.do(func() { b.conn.Close(errors.New("its log\x1b is damaged")); b.conn = nil })
 			a.linked(2)
 			a.do(func() {
-				if a.whys[0] != "its log  is damaged" {
+				if a.whys[0] != "its log? is damaged" {
 					t.Errorf("a has heard %q", a.whys)
 				}
 			})

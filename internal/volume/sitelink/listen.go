@@ -202,5 +202,5 @@ func (d *Driver) admit(g *greeting, state tls.ConnectionState) (*peer, error) {
 		return p, nil
 	}
 	return nil, fmt.Errorf("%s does not know %s, with this key, as a member of the replica: "+
-		"compare the members at both sites", Printable(g.To), Printable(g.From))
+		"compare the members at both sites", PeerText(g.To), PeerText(g.From))
 }

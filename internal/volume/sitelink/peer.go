@@ -165,7 +165,7 @@ func (m meeting) call(ctx context.Context) error {
 		return err
 	}
 	if m.theirs.Refused != "" {
-		return refusal(Printable(m.theirs.Refused))
+		return refusal(PeerText(m.theirs.Refused))
 	}
 	if err := mismatch(m.own.From, m.theirs, m.own.To); err != nil {
 		return err

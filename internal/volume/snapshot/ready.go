@@ -4,25 +4,26 @@ import (
 	"cmp"
 	"fmt"
 
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
 // The states of a snapshot, as people and the API have them.
 const (
 	// Ready means that it is complete, and no block is known or suspected to be unreadable.
-	Ready = "ready"
+	Ready = states.SnapshotReady
 	// Filling means that it reads as it should, but still needs its source.
-	Filling     = "filling"
-	Restoring   = "restoring"
-	Reattaching = "reattaching"
+	Filling     = states.SnapshotFilling
+	Restoring   = states.SnapshotRestoring
+	Reattaching = states.SnapshotReattaching
 	// Damaged means that some blocks can't be read. Broken means that none can, for good.
-	Damaged = "damaged"
-	Broken  = "broken"
+	Damaged = states.SnapshotDamaged
+	Broken  = states.SnapshotBroken
 	// Torn means that it can be read, but may not show one moment.
-	Torn = "torn"
+	Torn = states.SnapshotTorn
 	// Unavailable means that something which it needs is away, or is being checked.
-	Unavailable = "unavailable"
-	Deleted     = "deleted"
+	Unavailable = states.SnapshotUnavailable
+	Deleted     = states.SnapshotDeleted
 )
 
 // Facts are what is known of a volume, and of those that it reads through.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -74,7 +75,8 @@ func (s *source) persistSuspect(m *moment, doubted bool) {
 
 // verifySuspect reads the suspect ranges of a moment until none is left.
 func (s *source) verifySuspect(m *moment) {
-	d, pause := &m.suspect, retry
+	d := &m.suspect
+	pauses := backoff.Doubling(retry, longestPause)
 	over := func() bool { return s.closing() || !m.readable() }
 	for len(d.ranges) > 0 && !over() {
 		at := d.ranges[0].Offset
@@ -86,8 +88,7 @@ func (s *source) verifySuspect(m *moment) {
 		d.failure = err
 		if err != nil {
 			s.persistSuspect(m, m.Doubted || m.whole() && errors.Is(err, block.ErrIO))
-			s.Within(pause, over)
-			pause = min(2*pause, longestPause)
+			s.Within(pauses.Next(), over)
 			continue
 		}
 		d.ranges[0] = Range{at + length, d.ranges[0].Length - length}

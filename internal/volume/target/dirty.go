@@ -3,6 +3,7 @@ package target
 import (
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
 
@@ -164,6 +165,7 @@ func (d *dirty) durable(first, last int64) bool {
 func (d *dirty) put(first, last int64) {
 	for r := first; r <= last; r++ {
 		s := &d.slots[d.slotOf[r]-1]
+		invariant.Check(s.writes > 0, "M5: a region stays dirty while it is written")
 		s.writes--
 		s.stamp = d.epoch
 	}
@@ -330,6 +332,7 @@ func (d *dirty) cleaned() {
 		d.leaving, d.cleaning = d.leaving[:0], false
 		d.zones.cleaned()
 	}
+	d.m.checkThoroughly()
 	d.resume()
 }
 

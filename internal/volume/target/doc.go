@@ -37,4 +37,6 @@
 //	    never overwrites a copy on a guess.
 //	M11 A hole of a mirror is one on all plexes in service, and its checksum is that of zeroes or unknown. Copies,
 //	    scrubs and discards pass over nothing else.
+//
+// invariants.go asserts what memory alone can show of these rules.
 package target

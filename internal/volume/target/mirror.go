@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/invariant"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -196,6 +197,7 @@ func (m *mirror) submit(r *block.Request) {
 
 // finish a request of the layer above.
 func (m *mirror) finish(r *block.Request, err error) {
+	m.checkAnswer(r, err)
 	m.inFlight--
 	if !m.leaving {
 		m.core.busy++
@@ -232,6 +234,7 @@ func (m *mirror) fail(p *plex, err error) {
 	if p.failed != nil || p.state == tablepb.PlexState_PLEX_STATE_DETACHED {
 		return
 	}
+	invariant.Check(!p.whole() || m.countWhole() > 1, "M6: the last whole plex stays in service")
 	p.failed = err
 	m.markUnflushedMissing(p.number)
 	m.summed &^= 1 << p.number
@@ -291,6 +294,7 @@ func (m *mirror) resume() {
 		m.leaving = false
 		m.core.busy -= m.inFlight
 	}
+	m.checkThoroughly()
 	m.suspended = false
 	if !m.failing() {
 		m.held.resume()

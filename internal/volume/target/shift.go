@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
@@ -90,7 +91,8 @@ func (b *builder) shift(conf *tablepb.Shift, info block.Info) (block.Device, err
 func (b *builder) extentOrMissing(e *tablepb.Extent, info block.Info) (block.Device, error) {
 	d, err := b.extent(e, info)
 	if err != nil {
-		return &missing{core: &b.volume.core, info: info, err: fmt.Errorf("%w: %v", block.ErrGone, err)}, err
+		gone := errtag.Of(err).Errorf("%w: %v", block.ErrGone, err)
+		return &missing{core: &b.volume.core, info: info, err: gone}, err
 	}
 	return d, nil
 }

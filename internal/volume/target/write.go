@@ -198,6 +198,7 @@ func (w *write) send() {
 		w.done(errNoPlex)
 		return
 	}
+	w.checkSend()
 	m.markWritten(w.first, w.last)
 	flags := w.user.Flags &^ block.Hint // copies and checksums need the zeroes
 	if len(m.damage.within(w.from, w.to)) > 0 {

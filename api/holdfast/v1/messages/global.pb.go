@@ -809,7 +809,11 @@ type GroupAtSite struct {
 	// Groups that run there, and would give way to it. They go offline if no other node can take them.
 	Displaces []string `protobuf:"bytes,10,rep,name=displaces,proto3" json:"displaces,omitempty"`
 	// Its preonline may veto a start there. No prediction and no drill runs that program.
-	MayVeto       bool `protobuf:"varint,11,opt,name=may_veto,json=mayVeto,proto3" json:"may_veto,omitempty"`
+	MayVeto bool `protobuf:"varint,11,opt,name=may_veto,json=mayVeto,proto3" json:"may_veto,omitempty"`
+	// That the site can take the group over. Unset at the site that has the ticket.
+	Promise *Promise `protobuf:"bytes,160,opt,name=promise,proto3" json:"promise,omitempty"`
+	// It is active there, but serves nothing: the ticket is gone, and its processes and addresses have been ended.
+	Remnant       bool `protobuf:"varint,161,opt,name=remnant,proto3" json:"remnant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -917,6 +921,20 @@ func (x *GroupAtSite) GetDisplaces() []string {
 func (x *GroupAtSite) GetMayVeto() bool {
 	if x != nil {
 		return x.MayVeto
+	}
+	return false
+}
+
+func (x *GroupAtSite) GetPromise() *Promise {
+	if x != nil {
+		return x.Promise
+	}
+	return nil
+}
+
+func (x *GroupAtSite) GetRemnant() bool {
+	if x != nil {
+		return x.Remnant
 	}
 	return false
 }
@@ -1033,6 +1051,8 @@ type InviteClusterRequest struct {
 	Addresses []string `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	// Tokens of SiteService.Invite that the new token carries along, by disk group.
 	ReplicaTokens map[string]string `protobuf:"bytes,2,rep,name=replica_tokens,json=replicaTokens,proto3" json:"replica_tokens,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Disk groups for which the daemon makes such tokens.
+	DiskGroups    []string `protobuf:"bytes,140,rep,name=disk_groups,json=diskGroups,proto3" json:"disk_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1081,11 +1101,20 @@ func (x *InviteClusterRequest) GetReplicaTokens() map[string]string {
 	return nil
 }
 
+func (x *InviteClusterRequest) GetDiskGroups() []string {
+	if x != nil {
+		return x.DiskGroups
+	}
+	return nil
+}
+
 type InviteClusterResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	ExpiresMs     int64                  `protobuf:"varint,2,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
-	Site          *GlobalSite            `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	Token     string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	ExpiresMs int64                  `protobuf:"varint,2,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"`
+	Site      *GlobalSite            `protobuf:"bytes,3,opt,name=site,proto3" json:"site,omitempty"`
+	// Those of the request. An older release leaves them out, and its token does not pair them.
+	DiskGroups    []string `protobuf:"bytes,140,rep,name=disk_groups,json=diskGroups,proto3" json:"disk_groups,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1137,6 +1166,13 @@ func (x *InviteClusterResponse) GetExpiresMs() int64 {
 func (x *InviteClusterResponse) GetSite() *GlobalSite {
 	if x != nil {
 		return x.Site
+	}
+	return nil
+}
+
+func (x *InviteClusterResponse) GetDiskGroups() []string {
+	if x != nil {
+		return x.DiskGroups
 	}
 	return nil
 }
@@ -1291,7 +1327,11 @@ func (x *RemoveClusterRequest) GetName() string {
 }
 
 type RemoveClusterResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The disk groups that still trust the site.
+	Pairings []*LeftPairing `protobuf:"bytes,160,rep,name=pairings,proto3" json:"pairings,omitempty"`
+	// Some disk groups could not be asked, so there may be more.
+	Incomplete    bool `protobuf:"varint,161,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1326,6 +1366,83 @@ func (*RemoveClusterResponse) Descriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{22}
 }
 
+func (x *RemoveClusterResponse) GetPairings() []*LeftPairing {
+	if x != nil {
+		return x.Pairings
+	}
+	return nil
+}
+
+func (x *RemoveClusterResponse) GetIncomplete() bool {
+	if x != nil {
+		return x.Incomplete
+	}
+	return false
+}
+
+// LeftPairing is that of a disk group with a site that the cluster has removed.
+type LeftPairing struct {
+	state     protoimpl.MessageState `protogen:"open.v1"`
+	DiskGroup string                 `protobuf:"bytes,1,opt,name=disk_group,json=diskGroup,proto3" json:"disk_group,omitempty"`
+	// What the disk group calls that site.
+	Site string `protobuf:"bytes,2,opt,name=site,proto3" json:"site,omitempty"`
+	// Those that go on replicating with it.
+	Replicas      []string `protobuf:"bytes,3,rep,name=replicas,proto3" json:"replicas,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LeftPairing) Reset() {
+	*x = LeftPairing{}
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LeftPairing) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LeftPairing) ProtoMessage() {}
+
+func (x *LeftPairing) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LeftPairing.ProtoReflect.Descriptor instead.
+func (*LeftPairing) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *LeftPairing) GetDiskGroup() string {
+	if x != nil {
+		return x.DiskGroup
+	}
+	return ""
+}
+
+func (x *LeftPairing) GetSite() string {
+	if x != nil {
+		return x.Site
+	}
+	return ""
+}
+
+func (x *LeftPairing) GetReplicas() []string {
+	if x != nil {
+		return x.Replicas
+	}
+	return nil
+}
+
 type SetClusterAddressesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Another site. Empty: this one, which tells the others.
@@ -1338,7 +1455,7 @@ type SetClusterAddressesRequest struct {
 
 func (x *SetClusterAddressesRequest) Reset() {
 	*x = SetClusterAddressesRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1350,7 +1467,7 @@ func (x *SetClusterAddressesRequest) String() string {
 func (*SetClusterAddressesRequest) ProtoMessage() {}
 
 func (x *SetClusterAddressesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[23]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1363,7 +1480,7 @@ func (x *SetClusterAddressesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterAddressesRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterAddressesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{23}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetClusterAddressesRequest) GetName() string {
@@ -1388,7 +1505,7 @@ type SetClusterAddressesResponse struct {
 
 func (x *SetClusterAddressesResponse) Reset() {
 	*x = SetClusterAddressesResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1400,7 +1517,7 @@ func (x *SetClusterAddressesResponse) String() string {
 func (*SetClusterAddressesResponse) ProtoMessage() {}
 
 func (x *SetClusterAddressesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[24]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1413,7 +1530,7 @@ func (x *SetClusterAddressesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterAddressesResponse.ProtoReflect.Descriptor instead.
 func (*SetClusterAddressesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{24}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{25}
 }
 
 type SwitchSiteRequest struct {
@@ -1432,7 +1549,7 @@ type SwitchSiteRequest struct {
 
 func (x *SwitchSiteRequest) Reset() {
 	*x = SwitchSiteRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1444,7 +1561,7 @@ func (x *SwitchSiteRequest) String() string {
 func (*SwitchSiteRequest) ProtoMessage() {}
 
 func (x *SwitchSiteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[25]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1457,7 +1574,7 @@ func (x *SwitchSiteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchSiteRequest.ProtoReflect.Descriptor instead.
 func (*SwitchSiteRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{25}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SwitchSiteRequest) GetGroup() string {
@@ -1505,7 +1622,7 @@ type SwitchSiteResponse struct {
 
 func (x *SwitchSiteResponse) Reset() {
 	*x = SwitchSiteResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1517,7 +1634,7 @@ func (x *SwitchSiteResponse) String() string {
 func (*SwitchSiteResponse) ProtoMessage() {}
 
 func (x *SwitchSiteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[26]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1530,7 +1647,7 @@ func (x *SwitchSiteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchSiteResponse.ProtoReflect.Descriptor instead.
 func (*SwitchSiteResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{26}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SwitchSiteResponse) GetOperation() *Operation {
@@ -1555,7 +1672,7 @@ type TakeoverGroupRequest struct {
 
 func (x *TakeoverGroupRequest) Reset() {
 	*x = TakeoverGroupRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1567,7 +1684,7 @@ func (x *TakeoverGroupRequest) String() string {
 func (*TakeoverGroupRequest) ProtoMessage() {}
 
 func (x *TakeoverGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[27]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1580,7 +1697,7 @@ func (x *TakeoverGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverGroupRequest.ProtoReflect.Descriptor instead.
 func (*TakeoverGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{27}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TakeoverGroupRequest) GetGroup() string {
@@ -1620,7 +1737,7 @@ type YieldGroupRequest struct {
 
 func (x *YieldGroupRequest) Reset() {
 	*x = YieldGroupRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1632,7 +1749,7 @@ func (x *YieldGroupRequest) String() string {
 func (*YieldGroupRequest) ProtoMessage() {}
 
 func (x *YieldGroupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[28]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1645,7 +1762,7 @@ func (x *YieldGroupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use YieldGroupRequest.ProtoReflect.Descriptor instead.
 func (*YieldGroupRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{28}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *YieldGroupRequest) GetGroup() string {
@@ -1663,7 +1780,7 @@ type YieldGroupResponse struct {
 
 func (x *YieldGroupResponse) Reset() {
 	*x = YieldGroupResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1675,7 +1792,7 @@ func (x *YieldGroupResponse) String() string {
 func (*YieldGroupResponse) ProtoMessage() {}
 
 func (x *YieldGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[29]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1688,20 +1805,22 @@ func (x *YieldGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use YieldGroupResponse.ProtoReflect.Descriptor instead.
 func (*YieldGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{29}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{30}
 }
 
 type TakeoverGroupResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What a person must make sure of. Empty: the ticket needs no force.
-	Risk          string `protobuf:"bytes,1,opt,name=risk,proto3" json:"risk,omitempty"`
+	Risk string `protobuf:"bytes,1,opt,name=risk,proto3" json:"risk,omitempty"`
+	// The group would start with old data.
+	OldData       bool `protobuf:"varint,140,opt,name=old_data,json=oldData,proto3" json:"old_data,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TakeoverGroupResponse) Reset() {
 	*x = TakeoverGroupResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1713,7 +1832,7 @@ func (x *TakeoverGroupResponse) String() string {
 func (*TakeoverGroupResponse) ProtoMessage() {}
 
 func (x *TakeoverGroupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[30]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1726,7 +1845,7 @@ func (x *TakeoverGroupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakeoverGroupResponse.ProtoReflect.Descriptor instead.
 func (*TakeoverGroupResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{30}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *TakeoverGroupResponse) GetRisk() string {
@@ -1734,6 +1853,13 @@ func (x *TakeoverGroupResponse) GetRisk() string {
 		return x.Risk
 	}
 	return ""
+}
+
+func (x *TakeoverGroupResponse) GetOldData() bool {
+	if x != nil {
+		return x.OldData
+	}
+	return false
 }
 
 type SetClusterRoleRequest struct {
@@ -1746,7 +1872,7 @@ type SetClusterRoleRequest struct {
 
 func (x *SetClusterRoleRequest) Reset() {
 	*x = SetClusterRoleRequest{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1758,7 +1884,7 @@ func (x *SetClusterRoleRequest) String() string {
 func (*SetClusterRoleRequest) ProtoMessage() {}
 
 func (x *SetClusterRoleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[31]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1771,7 +1897,7 @@ func (x *SetClusterRoleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterRoleRequest.ProtoReflect.Descriptor instead.
 func (*SetClusterRoleRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{31}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetClusterRoleRequest) GetName() string {
@@ -1796,7 +1922,7 @@ type SetClusterRoleResponse struct {
 
 func (x *SetClusterRoleResponse) Reset() {
 	*x = SetClusterRoleResponse{}
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1934,7 @@ func (x *SetClusterRoleResponse) String() string {
 func (*SetClusterRoleResponse) ProtoMessage() {}
 
 func (x *SetClusterRoleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_global_proto_msgTypes[32]
+	mi := &file_api_holdfast_v1_global_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,14 +1947,14 @@ func (x *SetClusterRoleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClusterRoleResponse.ProtoReflect.Descriptor instead.
 func (*SetClusterRoleResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{32}
+	return file_api_holdfast_v1_global_proto_rawDescGZIP(), []int{33}
 }
 
 var File_api_holdfast_v1_global_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\n" +
-	"\x1capi/holdfast/v1/global.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\x1a\x1fapi/holdfast/v1/siteplans.proto\"m\n" +
+	"\x1capi/holdfast/v1/global.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/health.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\x1a\x1fapi/holdfast/v1/siteplans.proto\"m\n" +
 	"\x0eRunPlanRequest\x12)\n" +
 	"\x04plan\x18\x01 \x01(\v2\x15.holdfast.v1.SitePlanR\x04plan\x12\x17\n" +
 	"\ato_site\x18\x02 \x01(\tR\x06toSite\x12\x17\n" +
@@ -1874,7 +2000,7 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12.\n" +
 	"\x05sites\x18\x04 \x03(\v2\x18.holdfast.v1.GroupAtSiteR\x05sites\x12\x1a\n" +
-	"\breplicas\x18\x05 \x03(\tR\breplicas\"\xc1\x02\n" +
+	"\breplicas\x18\x05 \x03(\tR\breplicas\"\x8d\x03\n" +
 	"\vGroupAtSite\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\bR\acurrent\x12\x16\n" +
@@ -1889,7 +2015,9 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\vprovisional\x18\t \x01(\bR\vprovisional\x12\x1c\n" +
 	"\tdisplaces\x18\n" +
 	" \x03(\tR\tdisplaces\x12\x19\n" +
-	"\bmay_veto\x18\v \x01(\bR\amayVeto\"/\n" +
+	"\bmay_veto\x18\v \x01(\bR\amayVeto\x12/\n" +
+	"\apromise\x18\xa0\x01 \x01(\v2\x14.holdfast.v1.PromiseR\apromise\x12\x19\n" +
+	"\aremnant\x18\xa1\x01 \x01(\bR\aremnant\"/\n" +
 	"\x11ListGlobalRequest\x12\x1a\n" +
 	"\barrivals\x18\x01 \x03(\tR\barrivals\"\xf9\x01\n" +
 	"\x12ListGlobalResponse\x12-\n" +
@@ -1898,18 +2026,22 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\acrowded\x18\x03 \x03(\v2,.holdfast.v1.ListGlobalResponse.CrowdedEntryR\acrowded\x1a:\n" +
 	"\fCrowdedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd8\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfa\x01\n" +
 	"\x14InviteClusterRequest\x12\x1c\n" +
 	"\taddresses\x18\x01 \x03(\tR\taddresses\x12`\n" +
-	"\x0ereplica_tokens\x18\x02 \x03(\v24.holdfast.v1.InviteClusterRequest.ReplicaTokensEntryB\x03\x80\x01\x01R\rreplicaTokens\x1a@\n" +
+	"\x0ereplica_tokens\x18\x02 \x03(\v24.holdfast.v1.InviteClusterRequest.ReplicaTokensEntryB\x03\x80\x01\x01R\rreplicaTokens\x12 \n" +
+	"\vdisk_groups\x18\x8c\x01 \x03(\tR\n" +
+	"diskGroups\x1a@\n" +
 	"\x12ReplicaTokensEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"~\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa0\x01\n" +
 	"\x15InviteClusterResponse\x12\x19\n" +
 	"\x05token\x18\x01 \x01(\tB\x03\x80\x01\x01R\x05token\x12\x1d\n" +
 	"\n" +
 	"expires_ms\x18\x02 \x01(\x03R\texpiresMs\x12+\n" +
-	"\x04site\x18\x03 \x01(\v2\x17.holdfast.v1.GlobalSiteR\x04site\"M\n" +
+	"\x04site\x18\x03 \x01(\v2\x17.holdfast.v1.GlobalSiteR\x04site\x12 \n" +
+	"\vdisk_groups\x18\x8c\x01 \x03(\tR\n" +
+	"diskGroups\"M\n" +
 	"\x12JoinClusterRequest\x12\x19\n" +
 	"\x05token\x18\x01 \x01(\tB\x03\x80\x01\x01R\x05token\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"u\n" +
@@ -1917,8 +2049,17 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\x05local\x18\x01 \x01(\v2\x17.holdfast.v1.GlobalSiteR\x05local\x12/\n" +
 	"\x06remote\x18\x02 \x01(\v2\x17.holdfast.v1.GlobalSiteR\x06remote\"*\n" +
 	"\x14RemoveClusterRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x17\n" +
-	"\x15RemoveClusterResponse\"N\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"o\n" +
+	"\x15RemoveClusterResponse\x125\n" +
+	"\bpairings\x18\xa0\x01 \x03(\v2\x18.holdfast.v1.LeftPairingR\bpairings\x12\x1f\n" +
+	"\n" +
+	"incomplete\x18\xa1\x01 \x01(\bR\n" +
+	"incomplete\"\\\n" +
+	"\vLeftPairing\x12\x1d\n" +
+	"\n" +
+	"disk_group\x18\x01 \x01(\tR\tdiskGroup\x12\x12\n" +
+	"\x04site\x18\x02 \x01(\tR\x04site\x12\x1a\n" +
+	"\breplicas\x18\x03 \x03(\tR\breplicas\"N\n" +
 	"\x1aSetClusterAddressesRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\"\x1d\n" +
@@ -1938,9 +2079,10 @@ const file_api_holdfast_v1_global_proto_rawDesc = "" +
 	"\vprovisional\x18\x04 \x01(\bR\vprovisional\")\n" +
 	"\x11YieldGroupRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"\x14\n" +
-	"\x12YieldGroupResponse\"+\n" +
+	"\x12YieldGroupResponse\"G\n" +
 	"\x15TakeoverGroupResponse\x12\x12\n" +
-	"\x04risk\x18\x01 \x01(\tR\x04risk\"R\n" +
+	"\x04risk\x18\x01 \x01(\tR\x04risk\x12\x1a\n" +
+	"\bold_data\x18\x8c\x01 \x01(\bR\aoldData\"R\n" +
 	"\x15SetClusterRoleRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x04role\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x04role\"\x18\n" +
@@ -1975,7 +2117,7 @@ func file_api_holdfast_v1_global_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_global_proto_rawDescData
 }
 
-var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_api_holdfast_v1_global_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_api_holdfast_v1_global_proto_goTypes = []any{
 	(*RunPlanRequest)(nil),              // 0: holdfast.v1.RunPlanRequest
 	(*RunPlanResponse)(nil),             // 1: holdfast.v1.RunPlanResponse
@@ -2000,78 +2142,82 @@ var file_api_holdfast_v1_global_proto_goTypes = []any{
 	(*JoinClusterResponse)(nil),         // 20: holdfast.v1.JoinClusterResponse
 	(*RemoveClusterRequest)(nil),        // 21: holdfast.v1.RemoveClusterRequest
 	(*RemoveClusterResponse)(nil),       // 22: holdfast.v1.RemoveClusterResponse
-	(*SetClusterAddressesRequest)(nil),  // 23: holdfast.v1.SetClusterAddressesRequest
-	(*SetClusterAddressesResponse)(nil), // 24: holdfast.v1.SetClusterAddressesResponse
-	(*SwitchSiteRequest)(nil),           // 25: holdfast.v1.SwitchSiteRequest
-	(*SwitchSiteResponse)(nil),          // 26: holdfast.v1.SwitchSiteResponse
-	(*TakeoverGroupRequest)(nil),        // 27: holdfast.v1.TakeoverGroupRequest
-	(*YieldGroupRequest)(nil),           // 28: holdfast.v1.YieldGroupRequest
-	(*YieldGroupResponse)(nil),          // 29: holdfast.v1.YieldGroupResponse
-	(*TakeoverGroupResponse)(nil),       // 30: holdfast.v1.TakeoverGroupResponse
-	(*SetClusterRoleRequest)(nil),       // 31: holdfast.v1.SetClusterRoleRequest
-	(*SetClusterRoleResponse)(nil),      // 32: holdfast.v1.SetClusterRoleResponse
-	nil,                                 // 33: holdfast.v1.ListGlobalResponse.CrowdedEntry
-	nil,                                 // 34: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	(*SitePlan)(nil),                    // 35: holdfast.v1.SitePlan
-	(*PlanRun)(nil),                     // 36: holdfast.v1.PlanRun
-	(*SiteDrill)(nil),                   // 37: holdfast.v1.SiteDrill
-	(Role)(0),                           // 38: holdfast.v1.Role
-	(*Operation)(nil),                   // 39: holdfast.v1.Operation
+	(*LeftPairing)(nil),                 // 23: holdfast.v1.LeftPairing
+	(*SetClusterAddressesRequest)(nil),  // 24: holdfast.v1.SetClusterAddressesRequest
+	(*SetClusterAddressesResponse)(nil), // 25: holdfast.v1.SetClusterAddressesResponse
+	(*SwitchSiteRequest)(nil),           // 26: holdfast.v1.SwitchSiteRequest
+	(*SwitchSiteResponse)(nil),          // 27: holdfast.v1.SwitchSiteResponse
+	(*TakeoverGroupRequest)(nil),        // 28: holdfast.v1.TakeoverGroupRequest
+	(*YieldGroupRequest)(nil),           // 29: holdfast.v1.YieldGroupRequest
+	(*YieldGroupResponse)(nil),          // 30: holdfast.v1.YieldGroupResponse
+	(*TakeoverGroupResponse)(nil),       // 31: holdfast.v1.TakeoverGroupResponse
+	(*SetClusterRoleRequest)(nil),       // 32: holdfast.v1.SetClusterRoleRequest
+	(*SetClusterRoleResponse)(nil),      // 33: holdfast.v1.SetClusterRoleResponse
+	nil,                                 // 34: holdfast.v1.ListGlobalResponse.CrowdedEntry
+	nil,                                 // 35: holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	(*SitePlan)(nil),                    // 36: holdfast.v1.SitePlan
+	(*PlanRun)(nil),                     // 37: holdfast.v1.PlanRun
+	(*SiteDrill)(nil),                   // 38: holdfast.v1.SiteDrill
+	(Role)(0),                           // 39: holdfast.v1.Role
+	(*Promise)(nil),                     // 40: holdfast.v1.Promise
+	(*Operation)(nil),                   // 41: holdfast.v1.Operation
 }
 var file_api_holdfast_v1_global_proto_depIdxs = []int32{
-	35, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
-	36, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
-	36, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
-	36, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
-	37, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
-	37, // 5: holdfast.v1.CancelDrillResponse.drill:type_name -> holdfast.v1.SiteDrill
-	37, // 6: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
-	38, // 7: holdfast.v1.GlobalSite.role:type_name -> holdfast.v1.Role
+	36, // 0: holdfast.v1.RunPlanRequest.plan:type_name -> holdfast.v1.SitePlan
+	37, // 1: holdfast.v1.RunPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	37, // 2: holdfast.v1.SteerPlanResponse.run:type_name -> holdfast.v1.PlanRun
+	37, // 3: holdfast.v1.ListPlansResponse.runs:type_name -> holdfast.v1.PlanRun
+	38, // 4: holdfast.v1.DrillSiteResponse.drill:type_name -> holdfast.v1.SiteDrill
+	38, // 5: holdfast.v1.CancelDrillResponse.drill:type_name -> holdfast.v1.SiteDrill
+	38, // 6: holdfast.v1.ListDrillsResponse.drills:type_name -> holdfast.v1.SiteDrill
+	39, // 7: holdfast.v1.GlobalSite.role:type_name -> holdfast.v1.Role
 	14, // 8: holdfast.v1.GlobalGroup.sites:type_name -> holdfast.v1.GroupAtSite
-	12, // 9: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
-	13, // 10: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
-	33, // 11: holdfast.v1.ListGlobalResponse.crowded:type_name -> holdfast.v1.ListGlobalResponse.CrowdedEntry
-	34, // 12: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
-	12, // 13: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
-	12, // 14: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
-	12, // 15: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
-	39, // 16: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
-	38, // 17: holdfast.v1.SetClusterRoleRequest.role:type_name -> holdfast.v1.Role
-	15, // 18: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
-	17, // 19: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
-	19, // 20: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
-	21, // 21: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
-	23, // 22: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
-	25, // 23: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
-	27, // 24: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
-	28, // 25: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
-	6,  // 26: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
-	8,  // 27: holdfast.v1.GlobalService.CancelDrill:input_type -> holdfast.v1.CancelDrillRequest
-	10, // 28: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
-	0,  // 29: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
-	2,  // 30: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
-	4,  // 31: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
-	31, // 32: holdfast.v1.GlobalService.SetRole:input_type -> holdfast.v1.SetClusterRoleRequest
-	16, // 33: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
-	18, // 34: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
-	20, // 35: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
-	22, // 36: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
-	24, // 37: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
-	26, // 38: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
-	30, // 39: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
-	29, // 40: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
-	7,  // 41: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
-	9,  // 42: holdfast.v1.GlobalService.CancelDrill:output_type -> holdfast.v1.CancelDrillResponse
-	11, // 43: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
-	1,  // 44: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
-	3,  // 45: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
-	5,  // 46: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
-	32, // 47: holdfast.v1.GlobalService.SetRole:output_type -> holdfast.v1.SetClusterRoleResponse
-	33, // [33:48] is the sub-list for method output_type
-	18, // [18:33] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	40, // 9: holdfast.v1.GroupAtSite.promise:type_name -> holdfast.v1.Promise
+	12, // 10: holdfast.v1.ListGlobalResponse.sites:type_name -> holdfast.v1.GlobalSite
+	13, // 11: holdfast.v1.ListGlobalResponse.groups:type_name -> holdfast.v1.GlobalGroup
+	34, // 12: holdfast.v1.ListGlobalResponse.crowded:type_name -> holdfast.v1.ListGlobalResponse.CrowdedEntry
+	35, // 13: holdfast.v1.InviteClusterRequest.replica_tokens:type_name -> holdfast.v1.InviteClusterRequest.ReplicaTokensEntry
+	12, // 14: holdfast.v1.InviteClusterResponse.site:type_name -> holdfast.v1.GlobalSite
+	12, // 15: holdfast.v1.JoinClusterResponse.local:type_name -> holdfast.v1.GlobalSite
+	12, // 16: holdfast.v1.JoinClusterResponse.remote:type_name -> holdfast.v1.GlobalSite
+	23, // 17: holdfast.v1.RemoveClusterResponse.pairings:type_name -> holdfast.v1.LeftPairing
+	41, // 18: holdfast.v1.SwitchSiteResponse.operation:type_name -> holdfast.v1.Operation
+	39, // 19: holdfast.v1.SetClusterRoleRequest.role:type_name -> holdfast.v1.Role
+	15, // 20: holdfast.v1.GlobalService.List:input_type -> holdfast.v1.ListGlobalRequest
+	17, // 21: holdfast.v1.GlobalService.Invite:input_type -> holdfast.v1.InviteClusterRequest
+	19, // 22: holdfast.v1.GlobalService.Join:input_type -> holdfast.v1.JoinClusterRequest
+	21, // 23: holdfast.v1.GlobalService.Remove:input_type -> holdfast.v1.RemoveClusterRequest
+	24, // 24: holdfast.v1.GlobalService.SetAddresses:input_type -> holdfast.v1.SetClusterAddressesRequest
+	26, // 25: holdfast.v1.GlobalService.Switch:input_type -> holdfast.v1.SwitchSiteRequest
+	28, // 26: holdfast.v1.GlobalService.Takeover:input_type -> holdfast.v1.TakeoverGroupRequest
+	29, // 27: holdfast.v1.GlobalService.Yield:input_type -> holdfast.v1.YieldGroupRequest
+	6,  // 28: holdfast.v1.GlobalService.Drill:input_type -> holdfast.v1.DrillSiteRequest
+	8,  // 29: holdfast.v1.GlobalService.CancelDrill:input_type -> holdfast.v1.CancelDrillRequest
+	10, // 30: holdfast.v1.GlobalService.ListDrills:input_type -> holdfast.v1.ListDrillsRequest
+	0,  // 31: holdfast.v1.GlobalService.RunPlan:input_type -> holdfast.v1.RunPlanRequest
+	2,  // 32: holdfast.v1.GlobalService.SteerPlan:input_type -> holdfast.v1.SteerPlanRequest
+	4,  // 33: holdfast.v1.GlobalService.ListPlans:input_type -> holdfast.v1.ListPlansRequest
+	32, // 34: holdfast.v1.GlobalService.SetRole:input_type -> holdfast.v1.SetClusterRoleRequest
+	16, // 35: holdfast.v1.GlobalService.List:output_type -> holdfast.v1.ListGlobalResponse
+	18, // 36: holdfast.v1.GlobalService.Invite:output_type -> holdfast.v1.InviteClusterResponse
+	20, // 37: holdfast.v1.GlobalService.Join:output_type -> holdfast.v1.JoinClusterResponse
+	22, // 38: holdfast.v1.GlobalService.Remove:output_type -> holdfast.v1.RemoveClusterResponse
+	25, // 39: holdfast.v1.GlobalService.SetAddresses:output_type -> holdfast.v1.SetClusterAddressesResponse
+	27, // 40: holdfast.v1.GlobalService.Switch:output_type -> holdfast.v1.SwitchSiteResponse
+	31, // 41: holdfast.v1.GlobalService.Takeover:output_type -> holdfast.v1.TakeoverGroupResponse
+	30, // 42: holdfast.v1.GlobalService.Yield:output_type -> holdfast.v1.YieldGroupResponse
+	7,  // 43: holdfast.v1.GlobalService.Drill:output_type -> holdfast.v1.DrillSiteResponse
+	9,  // 44: holdfast.v1.GlobalService.CancelDrill:output_type -> holdfast.v1.CancelDrillResponse
+	11, // 45: holdfast.v1.GlobalService.ListDrills:output_type -> holdfast.v1.ListDrillsResponse
+	1,  // 46: holdfast.v1.GlobalService.RunPlan:output_type -> holdfast.v1.RunPlanResponse
+	3,  // 47: holdfast.v1.GlobalService.SteerPlan:output_type -> holdfast.v1.SteerPlanResponse
+	5,  // 48: holdfast.v1.GlobalService.ListPlans:output_type -> holdfast.v1.ListPlansResponse
+	33, // 49: holdfast.v1.GlobalService.SetRole:output_type -> holdfast.v1.SetClusterRoleResponse
+	35, // [35:50] is the sub-list for method output_type
+	20, // [20:35] is the sub-list for method input_type
+	20, // [20:20] is the sub-list for extension type_name
+	20, // [20:20] is the sub-list for extension extendee
+	0,  // [0:20] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_global_proto_init() }
@@ -2079,6 +2225,7 @@ func file_api_holdfast_v1_global_proto_init() {
 	if File_api_holdfast_v1_global_proto != nil {
 		return
 	}
+	file_api_holdfast_v1_health_proto_init()
 	file_api_holdfast_v1_objects_proto_init()
 	file_api_holdfast_v1_sitedrills_proto_init()
 	file_api_holdfast_v1_siteplans_proto_init()
@@ -2088,7 +2235,7 @@ func file_api_holdfast_v1_global_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_global_proto_rawDesc), len(file_api_holdfast_v1_global_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -2546,7 +2546,11 @@ type ServiceOrigin struct {
 	// Ports that must be open for its clients, such as 80/tcp or 8000-8010/udp. Each node checks its firewalld.
 	ClientPorts []string `protobuf:"bytes,5,rep,name=client_ports,json=clientPorts,proto3" json:"client_ports,omitempty"`
 	// Ports that must be open between the first links of its nodes.
-	PeerPorts     []string `protobuf:"bytes,6,rep,name=peer_ports,json=peerPorts,proto3" json:"peer_ports,omitempty"`
+	PeerPorts []string `protobuf:"bytes,6,rep,name=peer_ports,json=peerPorts,proto3" json:"peer_ports,omitempty"`
+	// Stands for the recipe as it was. Empty: not known.
+	RecipeDigest string `protobuf:"bytes,7,opt,name=recipe_digest,json=recipeDigest,proto3" json:"recipe_digest,omitempty"`
+	// Its data grow by themselves up to this size, such as 500G. Empty: they do not.
+	GrowLimit     string `protobuf:"bytes,8,opt,name=grow_limit,json=growLimit,proto3" json:"grow_limit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2621,6 +2625,20 @@ func (x *ServiceOrigin) GetPeerPorts() []string {
 		return x.PeerPorts
 	}
 	return nil
+}
+
+func (x *ServiceOrigin) GetRecipeDigest() string {
+	if x != nil {
+		return x.RecipeDigest
+	}
+	return ""
+}
+
+func (x *ServiceOrigin) GetGrowLimit() string {
+	if x != nil {
+		return x.GrowLimit
+	}
+	return ""
 }
 
 // Package is a package as Serviceguard's administrators write it. When it is applied it becomes a group of the
@@ -3640,7 +3658,7 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x10_pre_online_vetoB\x14\n" +
 	"\x12_trigger_argumentsB\x1b\n" +
 	"\x19_cluster_fail_over_policyB\x10\n" +
-	"\x0e_site_drill_atJ\x04\b\x04\x10\x05\"\x9e\x02\n" +
+	"\x0e_site_drill_atJ\x04\b\x04\x10\x05\"\xe2\x02\n" +
 	"\rServiceOrigin\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12J\n" +
@@ -3650,7 +3668,10 @@ const file_api_holdfast_v1_groups_proto_rawDesc = "" +
 	"\x05ports\x18\x04 \x03(\rR\x05ports\x12!\n" +
 	"\fclient_ports\x18\x05 \x03(\tR\vclientPorts\x12\x1d\n" +
 	"\n" +
-	"peer_ports\x18\x06 \x03(\tR\tpeerPorts\x1a=\n" +
+	"peer_ports\x18\x06 \x03(\tR\tpeerPorts\x12#\n" +
+	"\rrecipe_digest\x18\a \x01(\tR\frecipeDigest\x12\x1d\n" +
+	"\n" +
+	"grow_limit\x18\b \x01(\tR\tgrowLimit\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x12\n" +

@@ -37,7 +37,16 @@ type AuditRequest struct {
 	// Unix milliseconds.
 	TimeMs int64 `protobuf:"varint,5,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// Set for what the volume manager has found or done by itself: the code of the event, whose message is object.
-	Event         string `protobuf:"bytes,6,opt,name=event,proto3" json:"event,omitempty"`
+	Event string `protobuf:"bytes,6,opt,name=event,proto3" json:"event,omitempty"`
+	// The command's event in parts. Older releases send none of these.
+	// Where the caller is; empty: on this node.
+	From string `protobuf:"bytes,150,opt,name=from,proto3" json:"from,omitempty"`
+	// "delete the volume dg/data".
+	Action string `protobuf:"bytes,151,opt,name=action,proto3" json:"action,omitempty"`
+	// "volume dg/data".
+	Target string `protobuf:"bytes,152,opt,name=target,proto3" json:"target,omitempty"`
+	// "force".
+	Details       []string `protobuf:"bytes,153,rep,name=details,proto3" json:"details,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -112,6 +121,34 @@ func (x *AuditRequest) GetEvent() string {
 		return x.Event
 	}
 	return ""
+}
+
+func (x *AuditRequest) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetAction() string {
+	if x != nil {
+		return x.Action
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *AuditRequest) GetDetails() []string {
+	if x != nil {
+		return x.Details
+	}
+	return nil
 }
 
 type AuditResponse struct {
@@ -700,14 +737,18 @@ var File_api_holdfast_v1_monitor_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_monitor_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/monitor.proto\x12\vholdfast.v1\"\x9f\x01\n" +
+	"\x1dapi/holdfast/v1/monitor.proto\x12\vholdfast.v1\"\x81\x02\n" +
 	"\fAuditRequest\x12\x10\n" +
 	"\x03who\x18\x01 \x01(\tR\x03who\x12\x1c\n" +
 	"\tprocedure\x18\x02 \x01(\tR\tprocedure\x12\x16\n" +
 	"\x06object\x18\x03 \x01(\tR\x06object\x12\x18\n" +
 	"\afailure\x18\x04 \x01(\tR\afailure\x12\x17\n" +
 	"\atime_ms\x18\x05 \x01(\x03R\x06timeMs\x12\x14\n" +
-	"\x05event\x18\x06 \x01(\tR\x05event\"\x0f\n" +
+	"\x05event\x18\x06 \x01(\tR\x05event\x12\x13\n" +
+	"\x04from\x18\x96\x01 \x01(\tR\x04from\x12\x17\n" +
+	"\x06action\x18\x97\x01 \x01(\tR\x06action\x12\x17\n" +
+	"\x06target\x18\x98\x01 \x01(\tR\x06target\x12\x19\n" +
+	"\adetails\x18\x99\x01 \x03(\tR\adetails\"\x0f\n" +
 	"\rAuditResponse\":\n" +
 	"\x11WatchViewsRequest\x12%\n" +
 	"\x0eanswers_within\x18\x01 \x01(\rR\ranswersWithin\")\n" +

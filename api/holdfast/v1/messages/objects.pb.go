@@ -2838,6 +2838,7 @@ type ResourceStatus struct {
 	// The account that it would run as on this node, by that drill: "postgres has uid 104".
 	Account string `protobuf:"bytes,83,opt,name=account,proto3" json:"account,omitempty"`
 	// The shared volumes whose only complete copy is on this node's own disks: "data/db, data/log". Empty: none.
+	// It is cut at 1 KiB; copies has the whole list.
 	SoleCopies string `protobuf:"bytes,84,opt,name=sole_copies,json=soleCopies,proto3" json:"sole_copies,omitempty"`
 	// Another copy of one of them is catching up. A stop of the node waits for that.
 	Copying bool `protobuf:"varint,85,opt,name=copying,proto3" json:"copying,omitempty"`
@@ -2846,7 +2847,15 @@ type ResourceStatus struct {
 	// What stands at the paths of a guest's disks on this node, by that drill. Only compare the values between nodes.
 	Disks map[string]string `protobuf:"bytes,87,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// A start has failed, and onlineRetryLimit has allowed another.
-	StartFailed   bool `protobuf:"varint,88,opt,name=start_failed,json=startFailed,proto3" json:"start_failed,omitempty"`
+	StartFailed bool `protobuf:"varint,88,opt,name=start_failed,json=startFailed,proto3" json:"start_failed,omitempty"`
+	// These two are set only while it is online.
+	Copies  *CopyFacts   `protobuf:"bytes,89,opt,name=copies,proto3" json:"copies,omitempty"`
+	Space   *FileSpace   `protobuf:"bytes,90,opt,name=space,proto3" json:"space,omitempty"`
+	Formats *DataFormats `protobuf:"bytes,91,opt,name=formats,proto3" json:"formats,omitempty"`
+	// Set if unready concerns only migrations.
+	MigrationObstacle *MigrationObstacle `protobuf:"bytes,170,opt,name=migration_obstacle,json=migrationObstacle,proto3" json:"migration_obstacle,omitempty"`
+	// Set with message, except by older releases.
+	MessageParts  *MessageParts `protobuf:"bytes,190,opt,name=message_parts,json=messageParts,proto3" json:"message_parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3068,6 +3077,41 @@ func (x *ResourceStatus) GetStartFailed() bool {
 		return x.StartFailed
 	}
 	return false
+}
+
+func (x *ResourceStatus) GetCopies() *CopyFacts {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *ResourceStatus) GetSpace() *FileSpace {
+	if x != nil {
+		return x.Space
+	}
+	return nil
+}
+
+func (x *ResourceStatus) GetFormats() *DataFormats {
+	if x != nil {
+		return x.Formats
+	}
+	return nil
+}
+
+func (x *ResourceStatus) GetMigrationObstacle() *MigrationObstacle {
+	if x != nil {
+		return x.MigrationObstacle
+	}
+	return nil
+}
+
+func (x *ResourceStatus) GetMessageParts() *MessageParts {
+	if x != nil {
+		return x.MessageParts
+	}
+	return nil
 }
 
 // Bid says how fit the copy of a promotable resource on one node is to lead.
@@ -3335,7 +3379,11 @@ type Event struct {
 	// The notifier that it is about. It is not told by that one.
 	Notifier string `protobuf:"bytes,11,opt,name=notifier,proto3" json:"notifier,omitempty"`
 	// The decision itself, in what nodes keep on their disks.
-	Decided       *Decision `protobuf:"bytes,12,opt,name=decided,proto3" json:"decided,omitempty"`
+	Decided *Decision `protobuf:"bytes,12,opt,name=decided,proto3" json:"decided,omitempty"`
+	// Of audit events: who has called which procedure, and on what. The object of a file system's event is its volume.
+	Caller        string `protobuf:"bytes,13,opt,name=caller,proto3" json:"caller,omitempty"`
+	Procedure     string `protobuf:"bytes,14,opt,name=procedure,proto3" json:"procedure,omitempty"`
+	Object        string `protobuf:"bytes,15,opt,name=object,proto3" json:"object,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3452,6 +3500,27 @@ func (x *Event) GetDecided() *Decision {
 		return x.Decided
 	}
 	return nil
+}
+
+func (x *Event) GetCaller() string {
+	if x != nil {
+		return x.Caller
+	}
+	return ""
+}
+
+func (x *Event) GetProcedure() string {
+	if x != nil {
+		return x.Procedure
+	}
+	return ""
+}
+
+func (x *Event) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
 }
 
 // Decision is one step that the planner took, and why.
@@ -3666,7 +3735,9 @@ type Operation struct {
 	// For an online that no administrator of this cluster has asked for: why it has begun.
 	Cause string `protobuf:"bytes,83,opt,name=cause,proto3" json:"cause,omitempty"`
 	// An administrator has cancelled this switch or evacuation.
-	Cancelled     bool `protobuf:"varint,84,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	Cancelled bool `protobuf:"varint,84,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	// This offline has failed, but holds its group offline. From protocol 4 on.
+	Held          bool `protobuf:"varint,85,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3841,6 +3912,13 @@ func (x *Operation) GetCancelled() bool {
 	return false
 }
 
+func (x *Operation) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
+}
+
 // FenceOperation is one attempt to switch a lost node off. The log keeps the last 256.
 type FenceOperation struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -3962,11 +4040,66 @@ func (x *FenceOperation) GetEndedMs() int64 {
 	return 0
 }
 
+// MessageParts serve those who show only a part of a resource's message.
+type MessageParts struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// What the agent has found, without what was being done and where the log is. Empty: the whole message.
+	Cause string `protobuf:"bytes,1,opt,name=cause,proto3" json:"cause,omitempty"`
+	// What a process printed last, if it has ended by itself.
+	LastLine      string `protobuf:"bytes,2,opt,name=last_line,json=lastLine,proto3" json:"last_line,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MessageParts) Reset() {
+	*x = MessageParts{}
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MessageParts) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MessageParts) ProtoMessage() {}
+
+func (x *MessageParts) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_objects_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MessageParts.ProtoReflect.Descriptor instead.
+func (*MessageParts) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_objects_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *MessageParts) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *MessageParts) GetLastLine() string {
+	if x != nil {
+		return x.LastLine
+	}
+	return ""
+}
+
 var File_api_holdfast_v1_objects_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/objects.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1bapi/holdfast/v1/rules.proto\"\xbd\x02\n" +
+	"\x1dapi/holdfast/v1/objects.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1capi/holdfast/v1/health.proto\x1a\x1bapi/holdfast/v1/rules.proto\"\xbd\x02\n" +
 	"\x06Timers\x12T\n" +
 	"\theartbeat\x18\x01 \x01(\v2\x19.google.protobuf.DurationB\x1b\xa2\xbb\x18\x17\n" +
 	"\theartbeat\x12\x031.6(<J\x035msR\theartbeat\x12Z\n" +
@@ -4171,8 +4304,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x06groups\x18\x03 \x03(\v2\x1d.holdfast.v1.User.GroupsEntryR\x06groups\x1aL\n" +
 	"\vGroupsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\x8a\n" +
-	"\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.RoleR\x05value:\x028\x01\"\xad\f\n" +
 	"\x0eResourceStatus\x120\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x1a.holdfast.v1.ResourceStateR\x05state\x129\n" +
 	"\bactivity\x18\x02 \x01(\x0e2\x1d.holdfast.v1.ResourceActivityR\bactivity\x12*\n" +
@@ -4208,7 +4340,12 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\acopying\x18U \x01(\bR\acopying\x12\x1c\n" +
 	"\tundrilled\x18V \x01(\bR\tundrilled\x12<\n" +
 	"\x05disks\x18W \x03(\v2&.holdfast.v1.ResourceStatus.DisksEntryR\x05disks\x12!\n" +
-	"\fstart_failed\x18X \x01(\bR\vstartFailed\x1a7\n" +
+	"\fstart_failed\x18X \x01(\bR\vstartFailed\x12.\n" +
+	"\x06copies\x18Y \x01(\v2\x16.holdfast.v1.CopyFactsR\x06copies\x12,\n" +
+	"\x05space\x18Z \x01(\v2\x16.holdfast.v1.FileSpaceR\x05space\x122\n" +
+	"\aformats\x18[ \x01(\v2\x18.holdfast.v1.DataFormatsR\aformats\x12N\n" +
+	"\x12migration_obstacle\x18\xaa\x01 \x01(\v2\x1e.holdfast.v1.MigrationObstacleR\x11migrationObstacle\x12?\n" +
+	"\rmessage_parts\x18\xbe\x01 \x01(\v2\x19.holdfast.v1.MessagePartsR\fmessageParts\x1a7\n" +
 	"\tInfoEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a=\n" +
@@ -4248,7 +4385,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_CURRENT\x10\x01\x12\x10\n" +
 	"\fSTATE_BEHIND\x10\x02\x12\x11\n" +
-	"\rSTATE_STALLED\x10\x03\"\xde\x02\n" +
+	"\rSTATE_STALLED\x10\x03\"\xac\x03\n" +
 	"\x05Event\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x121\n" +
@@ -4262,7 +4399,10 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\bdecision\x18\n" +
 	" \x01(\x04R\bdecision\x12\x1a\n" +
 	"\bnotifier\x18\v \x01(\tR\bnotifier\x12/\n" +
-	"\adecided\x18\f \x01(\v2\x15.holdfast.v1.DecisionR\adecided\"\xa0\x02\n" +
+	"\adecided\x18\f \x01(\v2\x15.holdfast.v1.DecisionR\adecided\x12\x16\n" +
+	"\x06caller\x18\r \x01(\tR\x06caller\x12\x1c\n" +
+	"\tprocedure\x18\x0e \x01(\tR\tprocedure\x12\x16\n" +
+	"\x06object\x18\x0f \x01(\tR\x06object\"\xa0\x02\n" +
 	"\bDecision\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x14\n" +
@@ -4279,7 +4419,7 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	" \x03(\tR\vwouldChange\"7\n" +
 	"\tRejection\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xb9\x04\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\xcd\x04\n" +
 	"\tOperation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12.\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x1a.holdfast.v1.OperationKindR\x04kind\x12\x14\n" +
@@ -4302,7 +4442,8 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\x04site\x18Q \x01(\tR\x04site\x12\x1b\n" +
 	"\tsite_node\x18R \x01(\tR\bsiteNode\x12\x14\n" +
 	"\x05cause\x18S \x01(\tR\x05cause\x12\x1c\n" +
-	"\tcancelled\x18T \x01(\bR\tcancelled\"\x9f\x02\n" +
+	"\tcancelled\x18T \x01(\bR\tcancelled\x12\x12\n" +
+	"\x04held\x18U \x01(\bR\x04held\"\x9f\x02\n" +
 	"\x0eFenceOperation\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x17\n" +
@@ -4316,7 +4457,10 @@ const file_api_holdfast_v1_objects_proto_rawDesc = "" +
 	"\n" +
 	"started_ms\x18\t \x01(\x03R\tstartedMs\x12\x19\n" +
 	"\bended_ms\x18\n" +
-	" \x01(\x03R\aendedMs*i\n" +
+	" \x01(\x03R\aendedMs\"A\n" +
+	"\fMessageParts\x12\x14\n" +
+	"\x05cause\x18\x01 \x01(\tR\x05cause\x12\x1b\n" +
+	"\tlast_line\x18\x02 \x01(\tR\blastLine*i\n" +
 	"\x0eFailFastAction\x12 \n" +
 	"\x1cFAIL_FAST_ACTION_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16FAIL_FAST_ACTION_RESET\x10\x01\x12\x19\n" +
@@ -4437,7 +4581,7 @@ func file_api_holdfast_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 17)
-var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_api_holdfast_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 40)
 var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(FailFastAction)(0),         // 0: holdfast.v1.FailFastAction
 	(SnmpVersion)(0),            // 1: holdfast.v1.SnmpVersion
@@ -4483,91 +4627,101 @@ var file_api_holdfast_v1_objects_proto_goTypes = []any{
 	(*Rejection)(nil),           // 41: holdfast.v1.Rejection
 	(*Operation)(nil),           // 42: holdfast.v1.Operation
 	(*FenceOperation)(nil),      // 43: holdfast.v1.FenceOperation
-	nil,                         // 44: holdfast.v1.Cluster.MeterWeightEntry
-	nil,                         // 45: holdfast.v1.OpenId.UsersEntry
-	nil,                         // 46: holdfast.v1.FenceDevice.ParametersEntry
-	nil,                         // 47: holdfast.v1.FenceDevice.PlugsEntry
-	nil,                         // 48: holdfast.v1.LockDiskPoint.PathsEntry
-	nil,                         // 49: holdfast.v1.Node.CapacityEntry
-	nil,                         // 50: holdfast.v1.Node.LimitsEntry
-	nil,                         // 51: holdfast.v1.Node.ReservedCapacityEntry
-	nil,                         // 52: holdfast.v1.User.GroupsEntry
-	nil,                         // 53: holdfast.v1.ResourceStatus.InfoEntry
-	nil,                         // 54: holdfast.v1.ResourceStatus.AttributesEntry
-	nil,                         // 55: holdfast.v1.ResourceStatus.DisksEntry
-	(*durationpb.Duration)(nil), // 56: google.protobuf.Duration
-	(*ResourceType)(nil),        // 57: holdfast.v1.ResourceType
-	(*Group)(nil),               // 58: holdfast.v1.Group
+	(*MessageParts)(nil),        // 44: holdfast.v1.MessageParts
+	nil,                         // 45: holdfast.v1.Cluster.MeterWeightEntry
+	nil,                         // 46: holdfast.v1.OpenId.UsersEntry
+	nil,                         // 47: holdfast.v1.FenceDevice.ParametersEntry
+	nil,                         // 48: holdfast.v1.FenceDevice.PlugsEntry
+	nil,                         // 49: holdfast.v1.LockDiskPoint.PathsEntry
+	nil,                         // 50: holdfast.v1.Node.CapacityEntry
+	nil,                         // 51: holdfast.v1.Node.LimitsEntry
+	nil,                         // 52: holdfast.v1.Node.ReservedCapacityEntry
+	nil,                         // 53: holdfast.v1.User.GroupsEntry
+	nil,                         // 54: holdfast.v1.ResourceStatus.InfoEntry
+	nil,                         // 55: holdfast.v1.ResourceStatus.AttributesEntry
+	nil,                         // 56: holdfast.v1.ResourceStatus.DisksEntry
+	(*durationpb.Duration)(nil), // 57: google.protobuf.Duration
+	(*ResourceType)(nil),        // 58: holdfast.v1.ResourceType
+	(*Group)(nil),               // 59: holdfast.v1.Group
+	(*CopyFacts)(nil),           // 60: holdfast.v1.CopyFacts
+	(*FileSpace)(nil),           // 61: holdfast.v1.FileSpace
+	(*DataFormats)(nil),         // 62: holdfast.v1.DataFormats
+	(*MigrationObstacle)(nil),   // 63: holdfast.v1.MigrationObstacle
 }
 var file_api_holdfast_v1_objects_proto_depIdxs = []int32{
-	56, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
-	56, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
-	56, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
+	57, // 0: holdfast.v1.Timers.heartbeat:type_name -> google.protobuf.Duration
+	57, // 1: holdfast.v1.Timers.peertrouble:type_name -> google.protobuf.Duration
+	57, // 2: holdfast.v1.Timers.peerinact:type_name -> google.protobuf.Duration
 	17, // 3: holdfast.v1.Cluster.timers:type_name -> holdfast.v1.Timers
-	56, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
+	57, // 4: holdfast.v1.Cluster.engine_down_limit:type_name -> google.protobuf.Duration
 	2,  // 5: holdfast.v1.Cluster.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	56, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	57, // 6: holdfast.v1.Cluster.preferred_fencing_delay:type_name -> google.protobuf.Duration
 	27, // 7: holdfast.v1.Cluster.fence_devices:type_name -> holdfast.v1.FenceDevice
 	22, // 8: holdfast.v1.Cluster.notifiers:type_name -> holdfast.v1.Notifier
-	44, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
-	56, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
+	45, // 9: holdfast.v1.Cluster.meter_weight:type_name -> holdfast.v1.Cluster.MeterWeightEntry
+	57, // 10: holdfast.v1.Cluster.minimum_residence:type_name -> google.protobuf.Duration
 	0,  // 11: holdfast.v1.Cluster.fail_fast_action:type_name -> holdfast.v1.FailFastAction
 	21, // 12: holdfast.v1.Cluster.group_grants:type_name -> holdfast.v1.GroupGrant
 	19, // 13: holdfast.v1.Cluster.console:type_name -> holdfast.v1.Console
-	56, // 14: holdfast.v1.Console.session_length:type_name -> google.protobuf.Duration
+	57, // 14: holdfast.v1.Console.session_length:type_name -> google.protobuf.Duration
 	20, // 15: holdfast.v1.Console.openid:type_name -> holdfast.v1.OpenId
-	45, // 16: holdfast.v1.OpenId.users:type_name -> holdfast.v1.OpenId.UsersEntry
+	46, // 16: holdfast.v1.OpenId.users:type_name -> holdfast.v1.OpenId.UsersEntry
 	11, // 17: holdfast.v1.Notifier.severity:type_name -> holdfast.v1.Severity
-	56, // 18: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
+	57, // 18: holdfast.v1.Notifier.give_up_after:type_name -> google.protobuf.Duration
 	23, // 19: holdfast.v1.Notifier.program:type_name -> holdfast.v1.ProgramNotifier
 	24, // 20: holdfast.v1.Notifier.mail:type_name -> holdfast.v1.MailNotifier
 	25, // 21: holdfast.v1.Notifier.snmp:type_name -> holdfast.v1.SnmpNotifier
 	26, // 22: holdfast.v1.Notifier.webhook:type_name -> holdfast.v1.WebhookNotifier
-	56, // 23: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
+	57, // 23: holdfast.v1.ProgramNotifier.timeout:type_name -> google.protobuf.Duration
 	1,  // 24: holdfast.v1.SnmpNotifier.version:type_name -> holdfast.v1.SnmpVersion
-	56, // 25: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
-	46, // 26: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
-	47, // 27: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
-	56, // 28: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
+	57, // 25: holdfast.v1.WebhookNotifier.timeout:type_name -> google.protobuf.Duration
+	47, // 26: holdfast.v1.FenceDevice.parameters:type_name -> holdfast.v1.FenceDevice.ParametersEntry
+	48, // 27: holdfast.v1.FenceDevice.plugs:type_name -> holdfast.v1.FenceDevice.PlugsEntry
+	57, // 28: holdfast.v1.FenceDevice.timeout:type_name -> google.protobuf.Duration
 	30, // 29: holdfast.v1.CoordinationPoint.arbiter:type_name -> holdfast.v1.ArbiterPoint
 	31, // 30: holdfast.v1.CoordinationPoint.lock_disk:type_name -> holdfast.v1.LockDiskPoint
-	48, // 31: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
+	49, // 31: holdfast.v1.LockDiskPoint.paths:type_name -> holdfast.v1.LockDiskPoint.PathsEntry
 	32, // 32: holdfast.v1.Node.links:type_name -> holdfast.v1.Link
 	28, // 33: holdfast.v1.Node.fence_levels:type_name -> holdfast.v1.FenceLevel
-	49, // 34: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
-	50, // 35: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
-	51, // 36: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
-	56, // 37: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
+	50, // 34: holdfast.v1.Node.capacity:type_name -> holdfast.v1.Node.CapacityEntry
+	51, // 35: holdfast.v1.Node.limits:type_name -> holdfast.v1.Node.LimitsEntry
+	52, // 36: holdfast.v1.Node.reserved_capacity:type_name -> holdfast.v1.Node.ReservedCapacityEntry
+	57, // 37: holdfast.v1.Node.load_time_threshold:type_name -> google.protobuf.Duration
 	18, // 38: holdfast.v1.Configuration.cluster:type_name -> holdfast.v1.Cluster
 	33, // 39: holdfast.v1.Configuration.nodes:type_name -> holdfast.v1.Node
-	57, // 40: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
-	58, // 41: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
+	58, // 40: holdfast.v1.Configuration.types:type_name -> holdfast.v1.ResourceType
+	59, // 41: holdfast.v1.Configuration.groups:type_name -> holdfast.v1.Group
 	3,  // 42: holdfast.v1.User.role:type_name -> holdfast.v1.Role
-	52, // 43: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
+	53, // 43: holdfast.v1.User.groups:type_name -> holdfast.v1.User.GroupsEntry
 	4,  // 44: holdfast.v1.ResourceStatus.state:type_name -> holdfast.v1.ResourceState
 	5,  // 45: holdfast.v1.ResourceStatus.activity:type_name -> holdfast.v1.ResourceActivity
 	8,  // 46: holdfast.v1.ResourceStatus.verdict:type_name -> holdfast.v1.Verdict
 	9,  // 47: holdfast.v1.ResourceStatus.admin_wait:type_name -> holdfast.v1.AdminWait
-	53, // 48: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
-	54, // 49: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
+	54, // 48: holdfast.v1.ResourceStatus.info:type_name -> holdfast.v1.ResourceStatus.InfoEntry
+	55, // 49: holdfast.v1.ResourceStatus.attributes:type_name -> holdfast.v1.ResourceStatus.AttributesEntry
 	37, // 50: holdfast.v1.ResourceStatus.bid:type_name -> holdfast.v1.Bid
 	7,  // 51: holdfast.v1.ResourceStatus.transit:type_name -> holdfast.v1.Transit
-	55, // 52: holdfast.v1.ResourceStatus.disks:type_name -> holdfast.v1.ResourceStatus.DisksEntry
-	6,  // 53: holdfast.v1.Bid.replication:type_name -> holdfast.v1.Replication
-	38, // 54: holdfast.v1.Bid.followers:type_name -> holdfast.v1.Follower
-	16, // 55: holdfast.v1.Follower.state:type_name -> holdfast.v1.Follower.State
-	11, // 56: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
-	40, // 57: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
-	41, // 58: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
-	12, // 59: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
-	13, // 60: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
-	15, // 61: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
-	3,  // 62: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	56, // 52: holdfast.v1.ResourceStatus.disks:type_name -> holdfast.v1.ResourceStatus.DisksEntry
+	60, // 53: holdfast.v1.ResourceStatus.copies:type_name -> holdfast.v1.CopyFacts
+	61, // 54: holdfast.v1.ResourceStatus.space:type_name -> holdfast.v1.FileSpace
+	62, // 55: holdfast.v1.ResourceStatus.formats:type_name -> holdfast.v1.DataFormats
+	63, // 56: holdfast.v1.ResourceStatus.migration_obstacle:type_name -> holdfast.v1.MigrationObstacle
+	44, // 57: holdfast.v1.ResourceStatus.message_parts:type_name -> holdfast.v1.MessageParts
+	6,  // 58: holdfast.v1.Bid.replication:type_name -> holdfast.v1.Replication
+	38, // 59: holdfast.v1.Bid.followers:type_name -> holdfast.v1.Follower
+	16, // 60: holdfast.v1.Follower.state:type_name -> holdfast.v1.Follower.State
+	11, // 61: holdfast.v1.Event.severity:type_name -> holdfast.v1.Severity
+	40, // 62: holdfast.v1.Event.decided:type_name -> holdfast.v1.Decision
+	41, // 63: holdfast.v1.Decision.rejections:type_name -> holdfast.v1.Rejection
+	12, // 64: holdfast.v1.Operation.kind:type_name -> holdfast.v1.OperationKind
+	13, // 65: holdfast.v1.Operation.state:type_name -> holdfast.v1.OperationState
+	15, // 66: holdfast.v1.FenceOperation.result:type_name -> holdfast.v1.FenceResult
+	3,  // 67: holdfast.v1.User.GroupsEntry.value:type_name -> holdfast.v1.Role
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_objects_proto_init() }
@@ -4576,6 +4730,7 @@ func file_api_holdfast_v1_objects_proto_init() {
 		return
 	}
 	file_api_holdfast_v1_groups_proto_init()
+	file_api_holdfast_v1_health_proto_init()
 	file_api_holdfast_v1_rules_proto_init()
 	file_api_holdfast_v1_objects_proto_msgTypes[1].OneofWrappers = []any{}
 	file_api_holdfast_v1_objects_proto_msgTypes[5].OneofWrappers = []any{
@@ -4595,7 +4750,7 @@ func file_api_holdfast_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_objects_proto_rawDesc), len(file_api_holdfast_v1_objects_proto_rawDesc)),
 			NumEnums:      17,
-			NumMessages:   39,
+			NumMessages:   40,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

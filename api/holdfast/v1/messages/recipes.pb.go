@@ -190,7 +190,7 @@ func (x RecipeParameter_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use RecipeParameter_Kind.Descriptor instead.
 func (RecipeParameter_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{1, 0}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{2, 0}
 }
 
 type ServiceRun_State int32
@@ -253,7 +253,7 @@ func (x ServiceRun_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ServiceRun_State.Descriptor instead.
 func (ServiceRun_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{17, 0}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{21, 0}
 }
 
 type ServiceCheck_Result int32
@@ -305,7 +305,7 @@ func (x ServiceCheck_Result) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ServiceCheck_Result.Descriptor instead.
 func (ServiceCheck_Result) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{18, 0}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{22, 0}
 }
 
 type ServiceStep_State int32
@@ -361,7 +361,7 @@ func (x ServiceStep_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ServiceStep_State.Descriptor instead.
 func (ServiceStep_State) EnumDescriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{19, 0}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{23, 0}
 }
 
 // Recipe says how a kind of service is made. ${NAME} in its texts stands for a value; its scripts get the values as
@@ -418,7 +418,15 @@ type Recipe struct {
 	// Files that those programs must read and write, and directories with a / at their end.
 	AppArmorPaths []string `protobuf:"bytes,26,rep,name=app_armor_paths,json=appArmorPaths,proto3" json:"app_armor_paths,omitempty"`
 	// For SELinux: its directories, each with the path whose labels it gets, such as ${data}: /var/lib/mysql.
-	LabelLike     map[string]string `protobuf:"bytes,27,rep,name=label_like,json=labelLike,proto3" json:"label_like,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	LabelLike map[string]string `protobuf:"bytes,27,rep,name=label_like,json=labelLike,proto3" json:"label_like,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Its programs listen only at its address. So two services of this recipe may have the same port.
+	ListensAtAddress bool `protobuf:"varint,28,opt,name=listens_at_address,json=listensAtAddress,proto3" json:"listens_at_address,omitempty"`
+	// Script that fits the data to changed values while the service is stopped. $old_NAME is the value before.
+	Reconfigure string `protobuf:"bytes,29,opt,name=reconfigure,proto3" json:"reconfigure,omitempty"`
+	// Script that gives the running service the new $password. It may be repeated.
+	SetPassword string `protobuf:"bytes,30,opt,name=set_password,json=setPassword,proto3" json:"set_password,omitempty"`
+	// Unset: holdfast service upgrade refuses.
+	Upgrade       *RecipeUpgrade `protobuf:"bytes,31,opt,name=upgrade,proto3" json:"upgrade,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -642,6 +650,116 @@ func (x *Recipe) GetLabelLike() map[string]string {
 	return nil
 }
 
+func (x *Recipe) GetListensAtAddress() bool {
+	if x != nil {
+		return x.ListensAtAddress
+	}
+	return false
+}
+
+func (x *Recipe) GetReconfigure() string {
+	if x != nil {
+		return x.Reconfigure
+	}
+	return ""
+}
+
+func (x *Recipe) GetSetPassword() string {
+	if x != nil {
+		return x.SetPassword
+	}
+	return ""
+}
+
+func (x *Recipe) GetUpgrade() *RecipeUpgrade {
+	if x != nil {
+		return x.Upgrade
+	}
+	return nil
+}
+
+// RecipeUpgrade has the scripts that take a service to a newer version. $to is the major version that it will have.
+type RecipeUpgrade struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Prints the version that runs, such as 15.4.
+	Running string `protobuf:"bytes,1,opt,name=running,proto3" json:"running,omitempty"`
+	// Prints the version of a node's programs for $to, or fails and says what to install.
+	Installed string `protobuf:"bytes,2,opt,name=installed,proto3" json:"installed,omitempty"`
+	// How many of a version's numbers make the major version. Unset: one.
+	MajorNumbers uint32 `protobuf:"varint,3,opt,name=major_numbers,json=majorNumbers,proto3" json:"major_numbers,omitempty"`
+	// Converts the data of the stopped service, and checks them. Unset: the major version can't change.
+	Convert string `protobuf:"bytes,4,opt,name=convert,proto3" json:"convert,omitempty"`
+	// Runs when the converted service has started. It may be repeated.
+	Finish        string `protobuf:"bytes,5,opt,name=finish,proto3" json:"finish,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecipeUpgrade) Reset() {
+	*x = RecipeUpgrade{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecipeUpgrade) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecipeUpgrade) ProtoMessage() {}
+
+func (x *RecipeUpgrade) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecipeUpgrade.ProtoReflect.Descriptor instead.
+func (*RecipeUpgrade) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *RecipeUpgrade) GetRunning() string {
+	if x != nil {
+		return x.Running
+	}
+	return ""
+}
+
+func (x *RecipeUpgrade) GetInstalled() string {
+	if x != nil {
+		return x.Installed
+	}
+	return ""
+}
+
+func (x *RecipeUpgrade) GetMajorNumbers() uint32 {
+	if x != nil {
+		return x.MajorNumbers
+	}
+	return 0
+}
+
+func (x *RecipeUpgrade) GetConvert() string {
+	if x != nil {
+		return x.Convert
+	}
+	return ""
+}
+
+func (x *RecipeUpgrade) GetFinish() string {
+	if x != nil {
+		return x.Finish
+	}
+	return ""
+}
+
 // RecipeParameter is a value that the user of a recipe sets.
 type RecipeParameter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -661,7 +779,7 @@ type RecipeParameter struct {
 
 func (x *RecipeParameter) Reset() {
 	*x = RecipeParameter{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -673,7 +791,7 @@ func (x *RecipeParameter) String() string {
 func (*RecipeParameter) ProtoMessage() {}
 
 func (x *RecipeParameter) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -686,7 +804,7 @@ func (x *RecipeParameter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeParameter.ProtoReflect.Descriptor instead.
 func (*RecipeParameter) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RecipeParameter) GetName() string {
@@ -744,7 +862,7 @@ type RecipeProgram struct {
 
 func (x *RecipeProgram) Reset() {
 	*x = RecipeProgram{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -756,7 +874,7 @@ func (x *RecipeProgram) String() string {
 func (*RecipeProgram) ProtoMessage() {}
 
 func (x *RecipeProgram) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -769,7 +887,7 @@ func (x *RecipeProgram) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeProgram.ProtoReflect.Descriptor instead.
 func (*RecipeProgram) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RecipeProgram) GetName() string {
@@ -802,7 +920,7 @@ type RecipeCheck struct {
 
 func (x *RecipeCheck) Reset() {
 	*x = RecipeCheck{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -814,7 +932,7 @@ func (x *RecipeCheck) String() string {
 func (*RecipeCheck) ProtoMessage() {}
 
 func (x *RecipeCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -827,7 +945,7 @@ func (x *RecipeCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecipeCheck.ProtoReflect.Descriptor instead.
 func (*RecipeCheck) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RecipeCheck) GetName() string {
@@ -866,7 +984,7 @@ type ListRecipesRequest struct {
 
 func (x *ListRecipesRequest) Reset() {
 	*x = ListRecipesRequest{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -878,7 +996,7 @@ func (x *ListRecipesRequest) String() string {
 func (*ListRecipesRequest) ProtoMessage() {}
 
 func (x *ListRecipesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -891,7 +1009,7 @@ func (x *ListRecipesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecipesRequest.ProtoReflect.Descriptor instead.
 func (*ListRecipesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{5}
 }
 
 type ListRecipesResponse struct {
@@ -905,7 +1023,7 @@ type ListRecipesResponse struct {
 
 func (x *ListRecipesResponse) Reset() {
 	*x = ListRecipesResponse{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +1035,7 @@ func (x *ListRecipesResponse) String() string {
 func (*ListRecipesResponse) ProtoMessage() {}
 
 func (x *ListRecipesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +1048,7 @@ func (x *ListRecipesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecipesResponse.ProtoReflect.Descriptor instead.
 func (*ListRecipesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListRecipesResponse) GetRecipes() []*Recipe {
@@ -948,14 +1066,16 @@ func (x *ListRecipesResponse) GetFaults() []string {
 }
 
 type ListServicesRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also judge each service's promises.
+	Promises      bool `protobuf:"varint,1,opt,name=promises,proto3" json:"promises,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListServicesRequest) Reset() {
 	*x = ListServicesRequest{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -967,7 +1087,7 @@ func (x *ListServicesRequest) String() string {
 func (*ListServicesRequest) ProtoMessage() {}
 
 func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -980,20 +1100,29 @@ func (x *ListServicesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesRequest.ProtoReflect.Descriptor instead.
 func (*ListServicesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ListServicesRequest) GetPromises() bool {
+	if x != nil {
+		return x.Promises
+	}
+	return false
 }
 
 type ListServicesResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Source        *Source                `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	Services      []*ServiceInfo         `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Source   *Source                `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Services []*ServiceInfo         `protobuf:"bytes,2,rep,name=services,proto3" json:"services,omitempty"`
+	// Data of services that were deleted, or never finished.
+	Kept          []*KeptData `protobuf:"bytes,3,rep,name=kept,proto3" json:"kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListServicesResponse) Reset() {
 	*x = ListServicesResponse{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1005,7 +1134,7 @@ func (x *ListServicesResponse) String() string {
 func (*ListServicesResponse) ProtoMessage() {}
 
 func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1018,7 +1147,7 @@ func (x *ListServicesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServicesResponse.ProtoReflect.Descriptor instead.
 func (*ListServicesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListServicesResponse) GetSource() *Source {
@@ -1035,6 +1164,13 @@ func (x *ListServicesResponse) GetServices() []*ServiceInfo {
 	return nil
 }
 
+func (x *ListServicesResponse) GetKept() []*KeptData {
+	if x != nil {
+		return x.Kept
+	}
+	return nil
+}
+
 type ServiceInfo struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1045,14 +1181,32 @@ type ServiceInfo struct {
 	Node  string     `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`
 	Nodes []string   `protobuf:"bytes,6,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	// With its prefix length. Empty: none.
-	Address       string `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`
+	Address string `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`
+	// What is wrong with its groups, the worst first.
+	Troubles []string `protobuf:"bytes,8,rep,name=troubles,proto3" json:"troubles,omitempty"`
+	// Of its file system, while that is mounted.
+	Space *FileSpace `protobuf:"bytes,9,opt,name=space,proto3" json:"space,omitempty"`
+	// Bytes of its mirror. 0: it has none, or that is not known.
+	Size int64 `protobuf:"varint,10,opt,name=size,proto3" json:"size,omitempty"`
+	// The nodes that have a complete copy of it.
+	Copies []string `protobuf:"bytes,11,rep,name=copies,proto3" json:"copies,omitempty"`
+	// Where its data are. Unset: it has none.
+	Storage RecipeStorage `protobuf:"varint,12,opt,name=storage,proto3,enum=holdfast.v1.RecipeStorage" json:"storage,omitempty"`
+	// How many nodes should have a copy of its mirror. 0: as for size.
+	WantedCopies uint32 `protobuf:"varint,13,opt,name=wanted_copies,json=wantedCopies,proto3" json:"wanted_copies,omitempty"`
+	// When its newest snapshot that is not known to be broken was taken, in Unix milliseconds. 0: there is none.
+	SnapshotMs int64 `protobuf:"varint,14,opt,name=snapshot_ms,json=snapshotMs,proto3" json:"snapshot_ms,omitempty"`
+	// The other sites that can run it.
+	OtherSites []string `protobuf:"bytes,15,rep,name=other_sites,json=otherSites,proto3" json:"other_sites,omitempty"`
+	// Only in a list, and only if they were asked for.
+	Promises      []*Promise `protobuf:"bytes,16,rep,name=promises,proto3" json:"promises,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceInfo) Reset() {
 	*x = ServiceInfo{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1064,7 +1218,7 @@ func (x *ServiceInfo) String() string {
 func (*ServiceInfo) ProtoMessage() {}
 
 func (x *ServiceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1077,7 +1231,7 @@ func (x *ServiceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceInfo.ProtoReflect.Descriptor instead.
 func (*ServiceInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ServiceInfo) GetName() string {
@@ -1129,15 +1283,288 @@ func (x *ServiceInfo) GetAddress() string {
 	return ""
 }
 
+func (x *ServiceInfo) GetTroubles() []string {
+	if x != nil {
+		return x.Troubles
+	}
+	return nil
+}
+
+func (x *ServiceInfo) GetSpace() *FileSpace {
+	if x != nil {
+		return x.Space
+	}
+	return nil
+}
+
+func (x *ServiceInfo) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *ServiceInfo) GetCopies() []string {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *ServiceInfo) GetStorage() RecipeStorage {
+	if x != nil {
+		return x.Storage
+	}
+	return RecipeStorage_RECIPE_STORAGE_UNSPECIFIED
+}
+
+func (x *ServiceInfo) GetWantedCopies() uint32 {
+	if x != nil {
+		return x.WantedCopies
+	}
+	return 0
+}
+
+func (x *ServiceInfo) GetSnapshotMs() int64 {
+	if x != nil {
+		return x.SnapshotMs
+	}
+	return 0
+}
+
+func (x *ServiceInfo) GetOtherSites() []string {
+	if x != nil {
+		return x.OtherSites
+	}
+	return nil
+}
+
+func (x *ServiceInfo) GetPromises() []*Promise {
+	if x != nil {
+		return x.Promises
+	}
+	return nil
+}
+
+type KeptData struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Recipe string                 `protobuf:"bytes,2,opt,name=recipe,proto3" json:"recipe,omitempty"`
+	// Bytes.
+	Size          int64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeptData) Reset() {
+	*x = KeptData{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeptData) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeptData) ProtoMessage() {}
+
+func (x *KeptData) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeptData.ProtoReflect.Descriptor instead.
+func (*KeptData) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *KeptData) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *KeptData) GetRecipe() string {
+	if x != nil {
+		return x.Recipe
+	}
+	return ""
+}
+
+func (x *KeptData) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+type ShowServiceRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Put the password into the client's line. Only administrators may.
+	Password      bool `protobuf:"varint,2,opt,name=password,proto3" json:"password,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShowServiceRequest) Reset() {
+	*x = ShowServiceRequest{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShowServiceRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShowServiceRequest) ProtoMessage() {}
+
+func (x *ShowServiceRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShowServiceRequest.ProtoReflect.Descriptor instead.
+func (*ShowServiceRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ShowServiceRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ShowServiceRequest) GetPassword() bool {
+	if x != nil {
+		return x.Password
+	}
+	return false
+}
+
+type ShowServiceResponse struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Source  *Source                `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	Service *ServiceInfo           `protobuf:"bytes,2,opt,name=service,proto3" json:"service,omitempty"`
+	// Applying it changes nothing.
+	Document *Service `protobuf:"bytes,3,opt,name=document,proto3" json:"document,omitempty"`
+	// The line that a client needs.
+	Client string `protobuf:"bytes,4,opt,name=client,proto3" json:"client,omitempty"`
+	// Oldest first, by the names that operations on the service take.
+	Snapshots []*SnapshotInfo `protobuf:"bytes,5,rep,name=snapshots,proto3" json:"snapshots,omitempty"`
+	Promises  []*Promise      `protobuf:"bytes,6,rep,name=promises,proto3" json:"promises,omitempty"`
+	// What was changed by hand, and what is not known now.
+	Notes         []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShowServiceResponse) Reset() {
+	*x = ShowServiceResponse{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShowServiceResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShowServiceResponse) ProtoMessage() {}
+
+func (x *ShowServiceResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShowServiceResponse.ProtoReflect.Descriptor instead.
+func (*ShowServiceResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ShowServiceResponse) GetSource() *Source {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *ShowServiceResponse) GetService() *ServiceInfo {
+	if x != nil {
+		return x.Service
+	}
+	return nil
+}
+
+func (x *ShowServiceResponse) GetDocument() *Service {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+func (x *ShowServiceResponse) GetClient() string {
+	if x != nil {
+		return x.Client
+	}
+	return ""
+}
+
+func (x *ShowServiceResponse) GetSnapshots() []*SnapshotInfo {
+	if x != nil {
+		return x.Snapshots
+	}
+	return nil
+}
+
+func (x *ShowServiceResponse) GetPromises() []*Promise {
+	if x != nil {
+		return x.Promises
+	}
+	return nil
+}
+
+func (x *ShowServiceResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 type CreateServiceRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Recipe string                 `protobuf:"bytes,1,opt,name=recipe,proto3" json:"recipe,omitempty"`
 	Name   string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// NODE:PATH.
 	Disks []string `protobuf:"bytes,3,rep,name=disks,proto3" json:"disks,omitempty"`
-	// Those that may run it, beside the nodes of the disks. Without both: all nodes.
+	// Those that may run it, beside the nodes of the disks. Without both: all nodes, or those that the pool chooses.
 	Nodes []string `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// Of the mirror, such as "100G". Empty: all that the disks hold.
+	// Of the mirror, such as "100G". Empty: three quarters of what the disks hold.
 	Size string `protobuf:"bytes,5,opt,name=size,proto3" json:"size,omitempty"`
 	// With its prefix length.
 	Address string `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`
@@ -1154,14 +1581,18 @@ type CreateServiceRequest struct {
 	// A recipe in YAML, in place of one that the node has.
 	RecipeText []byte `protobuf:"bytes,13,opt,name=recipe_text,json=recipeText,proto3" json:"recipe_text,omitempty"`
 	// Neither open nor check its ports.
-	NoFirewall    bool `protobuf:"varint,14,opt,name=no_firewall,json=noFirewall,proto3" json:"no_firewall,omitempty"`
+	NoFirewall bool `protobuf:"varint,14,opt,name=no_firewall,json=noFirewall,proto3" json:"no_firewall,omitempty"`
+	// With a size and without disks, the space comes from the pool. This is as in TakeFromPoolRequest.
+	Copies uint32 `protobuf:"varint,30,opt,name=copies,proto3" json:"copies,omitempty"`
+	// Only prepare the nodes and an empty mirror, for a service of another site.
+	Original      *ServiceOriginal `protobuf:"bytes,40,opt,name=original,proto3" json:"original,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *CreateServiceRequest) Reset() {
 	*x = CreateServiceRequest{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1604,7 @@ func (x *CreateServiceRequest) String() string {
 func (*CreateServiceRequest) ProtoMessage() {}
 
 func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1617,7 @@ func (x *CreateServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateServiceRequest.ProtoReflect.Descriptor instead.
 func (*CreateServiceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CreateServiceRequest) GetRecipe() string {
@@ -1287,6 +1718,20 @@ func (x *CreateServiceRequest) GetNoFirewall() bool {
 	return false
 }
 
+func (x *CreateServiceRequest) GetCopies() uint32 {
+	if x != nil {
+		return x.Copies
+	}
+	return 0
+}
+
+func (x *CreateServiceRequest) GetOriginal() *ServiceOriginal {
+	if x != nil {
+		return x.Original
+	}
+	return nil
+}
+
 type TestServiceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of the service.
@@ -1300,7 +1745,7 @@ type TestServiceRequest struct {
 
 func (x *TestServiceRequest) Reset() {
 	*x = TestServiceRequest{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1312,7 +1757,7 @@ func (x *TestServiceRequest) String() string {
 func (*TestServiceRequest) ProtoMessage() {}
 
 func (x *TestServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[10]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1325,7 +1770,7 @@ func (x *TestServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestServiceRequest.ProtoReflect.Descriptor instead.
 func (*TestServiceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{10}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *TestServiceRequest) GetGroup() string {
@@ -1363,7 +1808,7 @@ type DeleteServiceRequest struct {
 
 func (x *DeleteServiceRequest) Reset() {
 	*x = DeleteServiceRequest{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1375,7 +1820,7 @@ func (x *DeleteServiceRequest) String() string {
 func (*DeleteServiceRequest) ProtoMessage() {}
 
 func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[11]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1388,7 +1833,7 @@ func (x *DeleteServiceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteServiceRequest.ProtoReflect.Descriptor instead.
 func (*DeleteServiceRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{11}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeleteServiceRequest) GetName() string {
@@ -1428,7 +1873,7 @@ type GetServiceRunRequest struct {
 
 func (x *GetServiceRunRequest) Reset() {
 	*x = GetServiceRunRequest{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1440,7 +1885,7 @@ func (x *GetServiceRunRequest) String() string {
 func (*GetServiceRunRequest) ProtoMessage() {}
 
 func (x *GetServiceRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[12]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1453,7 +1898,7 @@ func (x *GetServiceRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetServiceRunRequest.ProtoReflect.Descriptor instead.
 func (*GetServiceRunRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{12}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *GetServiceRunRequest) GetId() string {
@@ -1472,7 +1917,7 @@ type CancelServiceRunRequest struct {
 
 func (x *CancelServiceRunRequest) Reset() {
 	*x = CancelServiceRunRequest{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1484,7 +1929,7 @@ func (x *CancelServiceRunRequest) String() string {
 func (*CancelServiceRunRequest) ProtoMessage() {}
 
 func (x *CancelServiceRunRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[13]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1497,7 +1942,7 @@ func (x *CancelServiceRunRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelServiceRunRequest.ProtoReflect.Descriptor instead.
 func (*CancelServiceRunRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{13}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CancelServiceRunRequest) GetId() string {
@@ -1515,7 +1960,7 @@ type ListServiceRunsRequest struct {
 
 func (x *ListServiceRunsRequest) Reset() {
 	*x = ListServiceRunsRequest{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1527,7 +1972,7 @@ func (x *ListServiceRunsRequest) String() string {
 func (*ListServiceRunsRequest) ProtoMessage() {}
 
 func (x *ListServiceRunsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[14]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1540,7 +1985,7 @@ func (x *ListServiceRunsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceRunsRequest.ProtoReflect.Descriptor instead.
 func (*ListServiceRunsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{14}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{18}
 }
 
 type ListServiceRunsResponse struct {
@@ -1552,7 +1997,7 @@ type ListServiceRunsResponse struct {
 
 func (x *ListServiceRunsResponse) Reset() {
 	*x = ListServiceRunsResponse{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +2009,7 @@ func (x *ListServiceRunsResponse) String() string {
 func (*ListServiceRunsResponse) ProtoMessage() {}
 
 func (x *ListServiceRunsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +2022,7 @@ func (x *ListServiceRunsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListServiceRunsResponse.ProtoReflect.Descriptor instead.
 func (*ListServiceRunsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{15}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListServiceRunsResponse) GetRuns() []*ServiceRun {
@@ -1596,7 +2041,7 @@ type ServiceRunResponse struct {
 
 func (x *ServiceRunResponse) Reset() {
 	*x = ServiceRunResponse{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +2053,7 @@ func (x *ServiceRunResponse) String() string {
 func (*ServiceRunResponse) ProtoMessage() {}
 
 func (x *ServiceRunResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +2066,7 @@ func (x *ServiceRunResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceRunResponse.ProtoReflect.Descriptor instead.
 func (*ServiceRunResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{16}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ServiceRunResponse) GetRun() *ServiceRun {
@@ -1656,16 +2101,18 @@ type ServiceRun struct {
 	// Of a test: the switch and the switch back.
 	Pauses []*ServicePause `protobuf:"bytes,12,rep,name=pauses,proto3" json:"pauses,omitempty"`
 	// Who has begun it, and when, in Unix milliseconds.
-	User          string `protobuf:"bytes,13,opt,name=user,proto3" json:"user,omitempty"`
-	StartedMs     int64  `protobuf:"varint,14,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
-	EndedMs       int64  `protobuf:"varint,15,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
+	User      string `protobuf:"bytes,13,opt,name=user,proto3" json:"user,omitempty"`
+	StartedMs int64  `protobuf:"varint,14,opt,name=started_ms,json=startedMs,proto3" json:"started_ms,omitempty"`
+	EndedMs   int64  `protobuf:"varint,15,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
+	// Of a dry run with an original: the main group that this site would need.
+	Standby       *Group `protobuf:"bytes,40,opt,name=standby,proto3" json:"standby,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ServiceRun) Reset() {
 	*x = ServiceRun{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1677,7 +2124,7 @@ func (x *ServiceRun) String() string {
 func (*ServiceRun) ProtoMessage() {}
 
 func (x *ServiceRun) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1690,7 +2137,7 @@ func (x *ServiceRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceRun.ProtoReflect.Descriptor instead.
 func (*ServiceRun) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{17}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ServiceRun) GetId() string {
@@ -1798,6 +2245,13 @@ func (x *ServiceRun) GetEndedMs() int64 {
 	return 0
 }
 
+func (x *ServiceRun) GetStandby() *Group {
+	if x != nil {
+		return x.Standby
+	}
+	return nil
+}
+
 type ServiceCheck struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Result ServiceCheck_Result    `protobuf:"varint,1,opt,name=result,proto3,enum=holdfast.v1.ServiceCheck_Result" json:"result,omitempty"`
@@ -1810,7 +2264,7 @@ type ServiceCheck struct {
 
 func (x *ServiceCheck) Reset() {
 	*x = ServiceCheck{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1822,7 +2276,7 @@ func (x *ServiceCheck) String() string {
 func (*ServiceCheck) ProtoMessage() {}
 
 func (x *ServiceCheck) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1835,7 +2289,7 @@ func (x *ServiceCheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceCheck.ProtoReflect.Descriptor instead.
 func (*ServiceCheck) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{18}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ServiceCheck) GetResult() ServiceCheck_Result {
@@ -1876,7 +2330,7 @@ type ServiceStep struct {
 
 func (x *ServiceStep) Reset() {
 	*x = ServiceStep{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2342,7 @@ func (x *ServiceStep) String() string {
 func (*ServiceStep) ProtoMessage() {}
 
 func (x *ServiceStep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2355,7 @@ func (x *ServiceStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServiceStep.ProtoReflect.Descriptor instead.
 func (*ServiceStep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{19}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ServiceStep) GetTitle() string {
@@ -1958,7 +2412,7 @@ type ServicePause struct {
 
 func (x *ServicePause) Reset() {
 	*x = ServicePause{}
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1970,7 +2424,7 @@ func (x *ServicePause) String() string {
 func (*ServicePause) ProtoMessage() {}
 
 func (x *ServicePause) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1983,7 +2437,7 @@ func (x *ServicePause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServicePause.ProtoReflect.Descriptor instead.
 func (*ServicePause) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{20}
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ServicePause) GetFrom() string {
@@ -2007,11 +2461,510 @@ func (x *ServicePause) GetPause() *durationpb.Duration {
 	return nil
 }
 
+type ListPoolRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Also look for disks that could be added.
+	Unused        bool `protobuf:"varint,1,opt,name=unused,proto3" json:"unused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPoolRequest) Reset() {
+	*x = ListPoolRequest{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPoolRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPoolRequest) ProtoMessage() {}
+
+func (x *ListPoolRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPoolRequest.ProtoReflect.Descriptor instead.
+func (*ListPoolRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *ListPoolRequest) GetUnused() bool {
+	if x != nil {
+		return x.Unused
+	}
+	return false
+}
+
+type ListPoolResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nodes         []*NodePool            `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListPoolResponse) Reset() {
+	*x = ListPoolResponse{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListPoolResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListPoolResponse) ProtoMessage() {}
+
+func (x *ListPoolResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListPoolResponse.ProtoReflect.Descriptor instead.
+func (*ListPoolResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *ListPoolResponse) GetNodes() []*NodePool {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+type AddToPoolRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whole disks or directories, as NODE:PATH.
+	Disks []string `protobuf:"bytes,1,rep,name=disks,proto3" json:"disks,omitempty"`
+	// Those of the disks that may have data.
+	Erase         []string `protobuf:"bytes,2,rep,name=erase,proto3" json:"erase,omitempty"`
+	DryRun        bool     `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddToPoolRequest) Reset() {
+	*x = AddToPoolRequest{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddToPoolRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddToPoolRequest) ProtoMessage() {}
+
+func (x *AddToPoolRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddToPoolRequest.ProtoReflect.Descriptor instead.
+func (*AddToPoolRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *AddToPoolRequest) GetDisks() []string {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *AddToPoolRequest) GetErase() []string {
+	if x != nil {
+		return x.Erase
+	}
+	return nil
+}
+
+func (x *AddToPoolRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type AddToPoolResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddToPoolResponse) Reset() {
+	*x = AddToPoolResponse{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddToPoolResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddToPoolResponse) ProtoMessage() {}
+
+func (x *AddToPoolResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddToPoolResponse.ProtoReflect.Descriptor instead.
+func (*AddToPoolResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{28}
+}
+
+type RemoveFromPoolRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As NODE:PATH.
+	Disks         []string `protobuf:"bytes,1,rep,name=disks,proto3" json:"disks,omitempty"`
+	DryRun        bool     `protobuf:"varint,2,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveFromPoolRequest) Reset() {
+	*x = RemoveFromPoolRequest{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveFromPoolRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveFromPoolRequest) ProtoMessage() {}
+
+func (x *RemoveFromPoolRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveFromPoolRequest.ProtoReflect.Descriptor instead.
+func (*RemoveFromPoolRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *RemoveFromPoolRequest) GetDisks() []string {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *RemoveFromPoolRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type RemoveFromPoolResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemoveFromPoolResponse) Reset() {
+	*x = RemoveFromPoolResponse{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemoveFromPoolResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemoveFromPoolResponse) ProtoMessage() {}
+
+func (x *RemoveFromPoolResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemoveFromPoolResponse.ProtoReflect.Descriptor instead.
+func (*RemoveFromPoolResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{30}
+}
+
+type TakeFromPoolRequest struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Service string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Bytes of its data. Room for snapshots is added. What the service has already counts.
+	Size int64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	// Further bytes on each node, as for a replica's log.
+	Extra int64 `protobuf:"varint,3,opt,name=extra,proto3" json:"extra,omitempty"`
+	// To choose from. Empty: all.
+	Nodes []string `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// On how many nodes. 0: on each of nodes that has a pool, or else on two.
+	Copies        uint32 `protobuf:"varint,5,opt,name=copies,proto3" json:"copies,omitempty"`
+	DryRun        bool   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TakeFromPoolRequest) Reset() {
+	*x = TakeFromPoolRequest{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TakeFromPoolRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TakeFromPoolRequest) ProtoMessage() {}
+
+func (x *TakeFromPoolRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TakeFromPoolRequest.ProtoReflect.Descriptor instead.
+func (*TakeFromPoolRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *TakeFromPoolRequest) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *TakeFromPoolRequest) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *TakeFromPoolRequest) GetExtra() int64 {
+	if x != nil {
+		return x.Extra
+	}
+	return 0
+}
+
+func (x *TakeFromPoolRequest) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *TakeFromPoolRequest) GetCopies() uint32 {
+	if x != nil {
+		return x.Copies
+	}
+	return 0
+}
+
+func (x *TakeFromPoolRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type TakeFromPoolResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Nodes []string               `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	// The service's slices that are in no disk group yet, as NODE:PATH. A dry run has none.
+	Disks         []string `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TakeFromPoolResponse) Reset() {
+	*x = TakeFromPoolResponse{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TakeFromPoolResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TakeFromPoolResponse) ProtoMessage() {}
+
+func (x *TakeFromPoolResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TakeFromPoolResponse.ProtoReflect.Descriptor instead.
+func (*TakeFromPoolResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *TakeFromPoolResponse) GetNodes() []string {
+	if x != nil {
+		return x.Nodes
+	}
+	return nil
+}
+
+func (x *TakeFromPoolResponse) GetDisks() []string {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+// ServiceOriginal is what a site must fit to stand by for a service.
+type ServiceOriginal struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// "UID:GID" by name.
+	Users map[string]string `protobuf:"bytes,1,rep,name=users,proto3" json:"users,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The major version of its data. Empty: its recipe knows none.
+	Version string `protobuf:"bytes,2,opt,name=version,proto3" json:"version,omitempty"`
+	// Both sites may have the same one.
+	Address      string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`
+	RecipeDigest string `protobuf:"bytes,4,opt,name=recipe_digest,json=recipeDigest,proto3" json:"recipe_digest,omitempty"`
+	// Bytes that the replica's log needs beside the data.
+	LogSize       int64 `protobuf:"varint,5,opt,name=log_size,json=logSize,proto3" json:"log_size,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ServiceOriginal) Reset() {
+	*x = ServiceOriginal{}
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ServiceOriginal) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ServiceOriginal) ProtoMessage() {}
+
+func (x *ServiceOriginal) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipes_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ServiceOriginal.ProtoReflect.Descriptor instead.
+func (*ServiceOriginal) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipes_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *ServiceOriginal) GetUsers() map[string]string {
+	if x != nil {
+		return x.Users
+	}
+	return nil
+}
+
+func (x *ServiceOriginal) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ServiceOriginal) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *ServiceOriginal) GetRecipeDigest() string {
+	if x != nil {
+		return x.RecipeDigest
+	}
+	return ""
+}
+
+func (x *ServiceOriginal) GetLogSize() int64 {
+	if x != nil {
+		return x.LogSize
+	}
+	return 0
+}
+
 var File_api_holdfast_v1_recipes_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\n" +
-	"\x1dapi/holdfast/v1/recipes.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1eapi/holdfast/v1/services.proto\x1a\x1egoogle/protobuf/duration.proto\"\xff\b\n" +
+	"\x1dapi/holdfast/v1/recipes.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1capi/holdfast/v1/health.proto\x1a\x1aapi/holdfast/v1/pool.proto\x1a!api/holdfast/v1/serviceruns.proto\x1a\x1eapi/holdfast/v1/services.proto\x1a\x1fapi/holdfast/v1/snapshots.proto\x1a\x1egoogle/protobuf/duration.proto\"\xa8\n" +
+	"\n" +
 	"\x06Recipe\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x124\n" +
@@ -2046,13 +2999,23 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x12app_armor_profiles\x18\x19 \x03(\tR\x10appArmorProfiles\x12&\n" +
 	"\x0fapp_armor_paths\x18\x1a \x03(\tR\rappArmorPaths\x12A\n" +
 	"\n" +
-	"label_like\x18\x1b \x03(\v2\".holdfast.v1.Recipe.LabelLikeEntryR\tlabelLike\x1a;\n" +
+	"label_like\x18\x1b \x03(\v2\".holdfast.v1.Recipe.LabelLikeEntryR\tlabelLike\x12,\n" +
+	"\x12listens_at_address\x18\x1c \x01(\bR\x10listensAtAddress\x12 \n" +
+	"\vreconfigure\x18\x1d \x01(\tR\vreconfigure\x12!\n" +
+	"\fset_password\x18\x1e \x01(\tR\vsetPassword\x124\n" +
+	"\aupgrade\x18\x1f \x01(\v2\x1a.holdfast.v1.RecipeUpgradeR\aupgrade\x1a;\n" +
 	"\rOnlyWithEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a<\n" +
 	"\x0eLabelLikeEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc7\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x9e\x01\n" +
+	"\rRecipeUpgrade\x12\x18\n" +
+	"\arunning\x18\x01 \x01(\tR\arunning\x12\x1c\n" +
+	"\tinstalled\x18\x02 \x01(\tR\tinstalled\x12#\n" +
+	"\rmajor_numbers\x18\x03 \x01(\rR\fmajorNumbers\x12\x18\n" +
+	"\aconvert\x18\x04 \x01(\tR\aconvert\x12\x16\n" +
+	"\x06finish\x18\x05 \x01(\tR\x06finish\"\xc7\x02\n" +
 	"\x0fRecipeParameter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x125\n" +
@@ -2080,11 +3043,13 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x12ListRecipesRequest\"\\\n" +
 	"\x13ListRecipesResponse\x12-\n" +
 	"\arecipes\x18\x01 \x03(\v2\x13.holdfast.v1.RecipeR\arecipes\x12\x16\n" +
-	"\x06faults\x18\x02 \x03(\tR\x06faults\"\x15\n" +
-	"\x13ListServicesRequest\"y\n" +
+	"\x06faults\x18\x02 \x03(\tR\x06faults\"1\n" +
+	"\x13ListServicesRequest\x12\x1a\n" +
+	"\bpromises\x18\x01 \x01(\bR\bpromises\"\xa4\x01\n" +
 	"\x14ListServicesResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x124\n" +
-	"\bservices\x18\x02 \x03(\v2\x18.holdfast.v1.ServiceInfoR\bservices\"\xc4\x01\n" +
+	"\bservices\x18\x02 \x03(\v2\x18.holdfast.v1.ServiceInfoR\bservices\x12)\n" +
+	"\x04kept\x18\x03 \x03(\v2\x15.holdfast.v1.KeptDataR\x04kept\"\x89\x04\n" +
 	"\vServiceInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12\x16\n" +
@@ -2092,7 +3057,34 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x05state\x18\x04 \x01(\x0e2\x17.holdfast.v1.GroupStateR\x05state\x12\x12\n" +
 	"\x04node\x18\x05 \x01(\tR\x04node\x12\x14\n" +
 	"\x05nodes\x18\x06 \x03(\tR\x05nodes\x12\x18\n" +
-	"\aaddress\x18\a \x01(\tR\aaddress\"\xdd\x03\n" +
+	"\aaddress\x18\a \x01(\tR\aaddress\x12\x1a\n" +
+	"\btroubles\x18\b \x03(\tR\btroubles\x12,\n" +
+	"\x05space\x18\t \x01(\v2\x16.holdfast.v1.FileSpaceR\x05space\x12\x12\n" +
+	"\x04size\x18\n" +
+	" \x01(\x03R\x04size\x12\x16\n" +
+	"\x06copies\x18\v \x03(\tR\x06copies\x124\n" +
+	"\astorage\x18\f \x01(\x0e2\x1a.holdfast.v1.RecipeStorageR\astorage\x12#\n" +
+	"\rwanted_copies\x18\r \x01(\rR\fwantedCopies\x12\x1f\n" +
+	"\vsnapshot_ms\x18\x0e \x01(\x03R\n" +
+	"snapshotMs\x12\x1f\n" +
+	"\vother_sites\x18\x0f \x03(\tR\n" +
+	"otherSites\x120\n" +
+	"\bpromises\x18\x10 \x03(\v2\x14.holdfast.v1.PromiseR\bpromises\"J\n" +
+	"\bKeptData\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
+	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12\x12\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\"D\n" +
+	"\x12ShowServiceRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\bpassword\x18\x02 \x01(\bR\bpassword\"\xc1\x02\n" +
+	"\x13ShowServiceResponse\x12+\n" +
+	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x122\n" +
+	"\aservice\x18\x02 \x01(\v2\x18.holdfast.v1.ServiceInfoR\aservice\x120\n" +
+	"\bdocument\x18\x03 \x01(\v2\x14.holdfast.v1.ServiceR\bdocument\x12\x16\n" +
+	"\x06client\x18\x04 \x01(\tR\x06client\x127\n" +
+	"\tsnapshots\x18\x05 \x03(\v2\x19.holdfast.v1.SnapshotInfoR\tsnapshots\x120\n" +
+	"\bpromises\x18\x06 \x03(\v2\x14.holdfast.v1.PromiseR\bpromises\x12\x14\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\"\xaf\x04\n" +
 	"\x14CreateServiceRequest\x12\x16\n" +
 	"\x06recipe\x18\x01 \x01(\tR\x06recipe\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
@@ -2112,7 +3104,9 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\vrecipe_text\x18\r \x01(\fR\n" +
 	"recipeText\x12\x1f\n" +
 	"\vno_firewall\x18\x0e \x01(\bR\n" +
-	"noFirewall\x1a=\n" +
+	"noFirewall\x12\x16\n" +
+	"\x06copies\x18\x1e \x01(\rR\x06copies\x128\n" +
+	"\boriginal\x18( \x01(\v2\x1c.holdfast.v1.ServiceOriginalR\boriginal\x1a=\n" +
 	"\x0fParametersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
@@ -2133,7 +3127,7 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x17ListServiceRunsResponse\x12+\n" +
 	"\x04runs\x18\x01 \x03(\v2\x17.holdfast.v1.ServiceRunR\x04runs\"?\n" +
 	"\x12ServiceRunResponse\x12)\n" +
-	"\x03run\x18\x01 \x01(\v2\x17.holdfast.v1.ServiceRunR\x03run\"\x80\x05\n" +
+	"\x03run\x18\x01 \x01(\v2\x17.holdfast.v1.ServiceRunR\x03run\"\xae\x05\n" +
 	"\n" +
 	"ServiceRun\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
@@ -2152,7 +3146,8 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\x04user\x18\r \x01(\tR\x04user\x12\x1d\n" +
 	"\n" +
 	"started_ms\x18\x0e \x01(\x03R\tstartedMs\x12\x19\n" +
-	"\bended_ms\x18\x0f \x01(\x03R\aendedMs\"\x8e\x01\n" +
+	"\bended_ms\x18\x0f \x01(\x03R\aendedMs\x12,\n" +
+	"\astandby\x18( \x01(\v2\x12.holdfast.v1.GroupR\astandby\"\x8e\x01\n" +
 	"\x05State\x12\x15\n" +
 	"\x11STATE_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSTATE_PLANNED\x10\x01\x12\x11\n" +
@@ -2188,7 +3183,40 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\fServicePause\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12/\n" +
-	"\x05pause\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05pause*~\n" +
+	"\x05pause\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\x05pause\")\n" +
+	"\x0fListPoolRequest\x12\x16\n" +
+	"\x06unused\x18\x01 \x01(\bR\x06unused\"?\n" +
+	"\x10ListPoolResponse\x12+\n" +
+	"\x05nodes\x18\x01 \x03(\v2\x15.holdfast.v1.NodePoolR\x05nodes\"W\n" +
+	"\x10AddToPoolRequest\x12\x14\n" +
+	"\x05disks\x18\x01 \x03(\tR\x05disks\x12\x14\n" +
+	"\x05erase\x18\x02 \x03(\tR\x05erase\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x13\n" +
+	"\x11AddToPoolResponse\"F\n" +
+	"\x15RemoveFromPoolRequest\x12\x14\n" +
+	"\x05disks\x18\x01 \x03(\tR\x05disks\x12\x17\n" +
+	"\adry_run\x18\x02 \x01(\bR\x06dryRun\"\x18\n" +
+	"\x16RemoveFromPoolResponse\"\xa0\x01\n" +
+	"\x13TakeFromPoolRequest\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x14\n" +
+	"\x05extra\x18\x03 \x01(\x03R\x05extra\x12\x14\n" +
+	"\x05nodes\x18\x04 \x03(\tR\x05nodes\x12\x16\n" +
+	"\x06copies\x18\x05 \x01(\rR\x06copies\x12\x17\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"B\n" +
+	"\x14TakeFromPoolResponse\x12\x14\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x14\n" +
+	"\x05disks\x18\x02 \x03(\tR\x05disks\"\xfe\x01\n" +
+	"\x0fServiceOriginal\x12=\n" +
+	"\x05users\x18\x01 \x03(\v2'.holdfast.v1.ServiceOriginal.UsersEntryR\x05users\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\tR\aversion\x12\x18\n" +
+	"\aaddress\x18\x03 \x01(\tR\aaddress\x12#\n" +
+	"\rrecipe_digest\x18\x04 \x01(\tR\frecipeDigest\x12\x19\n" +
+	"\blog_size\x18\x05 \x01(\x03R\alogSize\x1a8\n" +
+	"\n" +
+	"UsersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01*~\n" +
 	"\rRecipeStorage\x12\x1e\n" +
 	"\x1aRECIPE_STORAGE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14RECIPE_STORAGE_FILES\x10\x01\x12\x19\n" +
@@ -2197,16 +3225,21 @@ const file_api_holdfast_v1_recipes_proto_rawDesc = "" +
 	"\rRecipeAddress\x12\x1e\n" +
 	"\x1aRECIPE_ADDRESS_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17RECIPE_ADDRESS_REQUIRED\x10\x01\x12\x1b\n" +
-	"\x17RECIPE_ADDRESS_OPTIONAL\x10\x022\xa2\x05\n" +
+	"\x17RECIPE_ADDRESS_OPTIONAL\x10\x022\xc3\b\n" +
 	"\rRecipeService\x12N\n" +
 	"\x04List\x12\x1f.holdfast.v1.ListRecipesRequest\x1a .holdfast.v1.ListRecipesResponse\"\x03\x90\x02\x01\x12X\n" +
-	"\fListServices\x12 .holdfast.v1.ListServicesRequest\x1a!.holdfast.v1.ListServicesResponse\"\x03\x90\x02\x01\x12L\n" +
+	"\fListServices\x12 .holdfast.v1.ListServicesRequest\x1a!.holdfast.v1.ListServicesResponse\"\x03\x90\x02\x01\x12U\n" +
+	"\vShowService\x12\x1f.holdfast.v1.ShowServiceRequest\x1a .holdfast.v1.ShowServiceResponse\"\x03\x90\x02\x01\x12L\n" +
 	"\x06Create\x12!.holdfast.v1.CreateServiceRequest\x1a\x1f.holdfast.v1.ServiceRunResponse\x12H\n" +
 	"\x04Test\x12\x1f.holdfast.v1.TestServiceRequest\x1a\x1f.holdfast.v1.ServiceRunResponse\x12L\n" +
 	"\x06Delete\x12!.holdfast.v1.DeleteServiceRequest\x1a\x1f.holdfast.v1.ServiceRunResponse\x12Q\n" +
 	"\x06GetRun\x12!.holdfast.v1.GetServiceRunRequest\x1a\x1f.holdfast.v1.ServiceRunResponse\"\x03\x90\x02\x01\x12Z\n" +
 	"\bListRuns\x12#.holdfast.v1.ListServiceRunsRequest\x1a$.holdfast.v1.ListServiceRunsResponse\"\x03\x90\x02\x01\x12R\n" +
-	"\tCancelRun\x12$.holdfast.v1.CancelServiceRunRequest\x1a\x1f.holdfast.v1.ServiceRunResponseB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
+	"\tCancelRun\x12$.holdfast.v1.CancelServiceRunRequest\x1a\x1f.holdfast.v1.ServiceRunResponse\x12L\n" +
+	"\bListPool\x12\x1c.holdfast.v1.ListPoolRequest\x1a\x1d.holdfast.v1.ListPoolResponse\"\x03\x90\x02\x01\x12J\n" +
+	"\tAddToPool\x12\x1d.holdfast.v1.AddToPoolRequest\x1a\x1e.holdfast.v1.AddToPoolResponse\x12Y\n" +
+	"\x0eRemoveFromPool\x12\".holdfast.v1.RemoveFromPoolRequest\x1a#.holdfast.v1.RemoveFromPoolResponse\x12S\n" +
+	"\fTakeFromPool\x12 .holdfast.v1.TakeFromPoolRequest\x1a!.holdfast.v1.TakeFromPoolResponseB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_api_holdfast_v1_recipes_proto_rawDescOnce sync.Once
@@ -2221,7 +3254,7 @@ func file_api_holdfast_v1_recipes_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_recipes_proto_enumTypes = make([]protoimpl.EnumInfo, 6)
-var file_api_holdfast_v1_recipes_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_api_holdfast_v1_recipes_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
 var file_api_holdfast_v1_recipes_proto_goTypes = []any{
 	(RecipeStorage)(0),              // 0: holdfast.v1.RecipeStorage
 	(RecipeAddress)(0),              // 1: holdfast.v1.RecipeAddress
@@ -2230,79 +3263,122 @@ var file_api_holdfast_v1_recipes_proto_goTypes = []any{
 	(ServiceCheck_Result)(0),        // 4: holdfast.v1.ServiceCheck.Result
 	(ServiceStep_State)(0),          // 5: holdfast.v1.ServiceStep.State
 	(*Recipe)(nil),                  // 6: holdfast.v1.Recipe
-	(*RecipeParameter)(nil),         // 7: holdfast.v1.RecipeParameter
-	(*RecipeProgram)(nil),           // 8: holdfast.v1.RecipeProgram
-	(*RecipeCheck)(nil),             // 9: holdfast.v1.RecipeCheck
-	(*ListRecipesRequest)(nil),      // 10: holdfast.v1.ListRecipesRequest
-	(*ListRecipesResponse)(nil),     // 11: holdfast.v1.ListRecipesResponse
-	(*ListServicesRequest)(nil),     // 12: holdfast.v1.ListServicesRequest
-	(*ListServicesResponse)(nil),    // 13: holdfast.v1.ListServicesResponse
-	(*ServiceInfo)(nil),             // 14: holdfast.v1.ServiceInfo
-	(*CreateServiceRequest)(nil),    // 15: holdfast.v1.CreateServiceRequest
-	(*TestServiceRequest)(nil),      // 16: holdfast.v1.TestServiceRequest
-	(*DeleteServiceRequest)(nil),    // 17: holdfast.v1.DeleteServiceRequest
-	(*GetServiceRunRequest)(nil),    // 18: holdfast.v1.GetServiceRunRequest
-	(*CancelServiceRunRequest)(nil), // 19: holdfast.v1.CancelServiceRunRequest
-	(*ListServiceRunsRequest)(nil),  // 20: holdfast.v1.ListServiceRunsRequest
-	(*ListServiceRunsResponse)(nil), // 21: holdfast.v1.ListServiceRunsResponse
-	(*ServiceRunResponse)(nil),      // 22: holdfast.v1.ServiceRunResponse
-	(*ServiceRun)(nil),              // 23: holdfast.v1.ServiceRun
-	(*ServiceCheck)(nil),            // 24: holdfast.v1.ServiceCheck
-	(*ServiceStep)(nil),             // 25: holdfast.v1.ServiceStep
-	(*ServicePause)(nil),            // 26: holdfast.v1.ServicePause
-	nil,                             // 27: holdfast.v1.Recipe.OnlyWithEntry
-	nil,                             // 28: holdfast.v1.Recipe.LabelLikeEntry
-	nil,                             // 29: holdfast.v1.CreateServiceRequest.ParametersEntry
-	(*Group)(nil),                   // 30: holdfast.v1.Group
-	(*Source)(nil),                  // 31: holdfast.v1.Source
-	(GroupState)(0),                 // 32: holdfast.v1.GroupState
-	(*durationpb.Duration)(nil),     // 33: google.protobuf.Duration
+	(*RecipeUpgrade)(nil),           // 7: holdfast.v1.RecipeUpgrade
+	(*RecipeParameter)(nil),         // 8: holdfast.v1.RecipeParameter
+	(*RecipeProgram)(nil),           // 9: holdfast.v1.RecipeProgram
+	(*RecipeCheck)(nil),             // 10: holdfast.v1.RecipeCheck
+	(*ListRecipesRequest)(nil),      // 11: holdfast.v1.ListRecipesRequest
+	(*ListRecipesResponse)(nil),     // 12: holdfast.v1.ListRecipesResponse
+	(*ListServicesRequest)(nil),     // 13: holdfast.v1.ListServicesRequest
+	(*ListServicesResponse)(nil),    // 14: holdfast.v1.ListServicesResponse
+	(*ServiceInfo)(nil),             // 15: holdfast.v1.ServiceInfo
+	(*KeptData)(nil),                // 16: holdfast.v1.KeptData
+	(*ShowServiceRequest)(nil),      // 17: holdfast.v1.ShowServiceRequest
+	(*ShowServiceResponse)(nil),     // 18: holdfast.v1.ShowServiceResponse
+	(*CreateServiceRequest)(nil),    // 19: holdfast.v1.CreateServiceRequest
+	(*TestServiceRequest)(nil),      // 20: holdfast.v1.TestServiceRequest
+	(*DeleteServiceRequest)(nil),    // 21: holdfast.v1.DeleteServiceRequest
+	(*GetServiceRunRequest)(nil),    // 22: holdfast.v1.GetServiceRunRequest
+	(*CancelServiceRunRequest)(nil), // 23: holdfast.v1.CancelServiceRunRequest
+	(*ListServiceRunsRequest)(nil),  // 24: holdfast.v1.ListServiceRunsRequest
+	(*ListServiceRunsResponse)(nil), // 25: holdfast.v1.ListServiceRunsResponse
+	(*ServiceRunResponse)(nil),      // 26: holdfast.v1.ServiceRunResponse
+	(*ServiceRun)(nil),              // 27: holdfast.v1.ServiceRun
+	(*ServiceCheck)(nil),            // 28: holdfast.v1.ServiceCheck
+	(*ServiceStep)(nil),             // 29: holdfast.v1.ServiceStep
+	(*ServicePause)(nil),            // 30: holdfast.v1.ServicePause
+	(*ListPoolRequest)(nil),         // 31: holdfast.v1.ListPoolRequest
+	(*ListPoolResponse)(nil),        // 32: holdfast.v1.ListPoolResponse
+	(*AddToPoolRequest)(nil),        // 33: holdfast.v1.AddToPoolRequest
+	(*AddToPoolResponse)(nil),       // 34: holdfast.v1.AddToPoolResponse
+	(*RemoveFromPoolRequest)(nil),   // 35: holdfast.v1.RemoveFromPoolRequest
+	(*RemoveFromPoolResponse)(nil),  // 36: holdfast.v1.RemoveFromPoolResponse
+	(*TakeFromPoolRequest)(nil),     // 37: holdfast.v1.TakeFromPoolRequest
+	(*TakeFromPoolResponse)(nil),    // 38: holdfast.v1.TakeFromPoolResponse
+	(*ServiceOriginal)(nil),         // 39: holdfast.v1.ServiceOriginal
+	nil,                             // 40: holdfast.v1.Recipe.OnlyWithEntry
+	nil,                             // 41: holdfast.v1.Recipe.LabelLikeEntry
+	nil,                             // 42: holdfast.v1.CreateServiceRequest.ParametersEntry
+	nil,                             // 43: holdfast.v1.ServiceOriginal.UsersEntry
+	(*Group)(nil),                   // 44: holdfast.v1.Group
+	(*Source)(nil),                  // 45: holdfast.v1.Source
+	(GroupState)(0),                 // 46: holdfast.v1.GroupState
+	(*FileSpace)(nil),               // 47: holdfast.v1.FileSpace
+	(*Promise)(nil),                 // 48: holdfast.v1.Promise
+	(*Service)(nil),                 // 49: holdfast.v1.Service
+	(*SnapshotInfo)(nil),            // 50: holdfast.v1.SnapshotInfo
+	(*durationpb.Duration)(nil),     // 51: google.protobuf.Duration
+	(*NodePool)(nil),                // 52: holdfast.v1.NodePool
 }
 var file_api_holdfast_v1_recipes_proto_depIdxs = []int32{
 	0,  // 0: holdfast.v1.Recipe.storage:type_name -> holdfast.v1.RecipeStorage
 	1,  // 1: holdfast.v1.Recipe.address:type_name -> holdfast.v1.RecipeAddress
-	7,  // 2: holdfast.v1.Recipe.parameters:type_name -> holdfast.v1.RecipeParameter
-	8,  // 3: holdfast.v1.Recipe.programs:type_name -> holdfast.v1.RecipeProgram
-	9,  // 4: holdfast.v1.Recipe.checks:type_name -> holdfast.v1.RecipeCheck
-	30, // 5: holdfast.v1.Recipe.groups:type_name -> holdfast.v1.Group
-	27, // 6: holdfast.v1.Recipe.only_with:type_name -> holdfast.v1.Recipe.OnlyWithEntry
-	28, // 7: holdfast.v1.Recipe.label_like:type_name -> holdfast.v1.Recipe.LabelLikeEntry
-	2,  // 8: holdfast.v1.RecipeParameter.kind:type_name -> holdfast.v1.RecipeParameter.Kind
-	6,  // 9: holdfast.v1.ListRecipesResponse.recipes:type_name -> holdfast.v1.Recipe
-	31, // 10: holdfast.v1.ListServicesResponse.source:type_name -> holdfast.v1.Source
-	14, // 11: holdfast.v1.ListServicesResponse.services:type_name -> holdfast.v1.ServiceInfo
-	32, // 12: holdfast.v1.ServiceInfo.state:type_name -> holdfast.v1.GroupState
-	29, // 13: holdfast.v1.CreateServiceRequest.parameters:type_name -> holdfast.v1.CreateServiceRequest.ParametersEntry
-	23, // 14: holdfast.v1.ListServiceRunsResponse.runs:type_name -> holdfast.v1.ServiceRun
-	23, // 15: holdfast.v1.ServiceRunResponse.run:type_name -> holdfast.v1.ServiceRun
-	3,  // 16: holdfast.v1.ServiceRun.state:type_name -> holdfast.v1.ServiceRun.State
-	24, // 17: holdfast.v1.ServiceRun.checks:type_name -> holdfast.v1.ServiceCheck
-	25, // 18: holdfast.v1.ServiceRun.steps:type_name -> holdfast.v1.ServiceStep
-	26, // 19: holdfast.v1.ServiceRun.pauses:type_name -> holdfast.v1.ServicePause
-	4,  // 20: holdfast.v1.ServiceCheck.result:type_name -> holdfast.v1.ServiceCheck.Result
-	5,  // 21: holdfast.v1.ServiceStep.state:type_name -> holdfast.v1.ServiceStep.State
-	33, // 22: holdfast.v1.ServicePause.pause:type_name -> google.protobuf.Duration
-	10, // 23: holdfast.v1.RecipeService.List:input_type -> holdfast.v1.ListRecipesRequest
-	12, // 24: holdfast.v1.RecipeService.ListServices:input_type -> holdfast.v1.ListServicesRequest
-	15, // 25: holdfast.v1.RecipeService.Create:input_type -> holdfast.v1.CreateServiceRequest
-	16, // 26: holdfast.v1.RecipeService.Test:input_type -> holdfast.v1.TestServiceRequest
-	17, // 27: holdfast.v1.RecipeService.Delete:input_type -> holdfast.v1.DeleteServiceRequest
-	18, // 28: holdfast.v1.RecipeService.GetRun:input_type -> holdfast.v1.GetServiceRunRequest
-	20, // 29: holdfast.v1.RecipeService.ListRuns:input_type -> holdfast.v1.ListServiceRunsRequest
-	19, // 30: holdfast.v1.RecipeService.CancelRun:input_type -> holdfast.v1.CancelServiceRunRequest
-	11, // 31: holdfast.v1.RecipeService.List:output_type -> holdfast.v1.ListRecipesResponse
-	13, // 32: holdfast.v1.RecipeService.ListServices:output_type -> holdfast.v1.ListServicesResponse
-	22, // 33: holdfast.v1.RecipeService.Create:output_type -> holdfast.v1.ServiceRunResponse
-	22, // 34: holdfast.v1.RecipeService.Test:output_type -> holdfast.v1.ServiceRunResponse
-	22, // 35: holdfast.v1.RecipeService.Delete:output_type -> holdfast.v1.ServiceRunResponse
-	22, // 36: holdfast.v1.RecipeService.GetRun:output_type -> holdfast.v1.ServiceRunResponse
-	21, // 37: holdfast.v1.RecipeService.ListRuns:output_type -> holdfast.v1.ListServiceRunsResponse
-	22, // 38: holdfast.v1.RecipeService.CancelRun:output_type -> holdfast.v1.ServiceRunResponse
-	31, // [31:39] is the sub-list for method output_type
-	23, // [23:31] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	8,  // 2: holdfast.v1.Recipe.parameters:type_name -> holdfast.v1.RecipeParameter
+	9,  // 3: holdfast.v1.Recipe.programs:type_name -> holdfast.v1.RecipeProgram
+	10, // 4: holdfast.v1.Recipe.checks:type_name -> holdfast.v1.RecipeCheck
+	44, // 5: holdfast.v1.Recipe.groups:type_name -> holdfast.v1.Group
+	40, // 6: holdfast.v1.Recipe.only_with:type_name -> holdfast.v1.Recipe.OnlyWithEntry
+	41, // 7: holdfast.v1.Recipe.label_like:type_name -> holdfast.v1.Recipe.LabelLikeEntry
+	7,  // 8: holdfast.v1.Recipe.upgrade:type_name -> holdfast.v1.RecipeUpgrade
+	2,  // 9: holdfast.v1.RecipeParameter.kind:type_name -> holdfast.v1.RecipeParameter.Kind
+	6,  // 10: holdfast.v1.ListRecipesResponse.recipes:type_name -> holdfast.v1.Recipe
+	45, // 11: holdfast.v1.ListServicesResponse.source:type_name -> holdfast.v1.Source
+	15, // 12: holdfast.v1.ListServicesResponse.services:type_name -> holdfast.v1.ServiceInfo
+	16, // 13: holdfast.v1.ListServicesResponse.kept:type_name -> holdfast.v1.KeptData
+	46, // 14: holdfast.v1.ServiceInfo.state:type_name -> holdfast.v1.GroupState
+	47, // 15: holdfast.v1.ServiceInfo.space:type_name -> holdfast.v1.FileSpace
+	0,  // 16: holdfast.v1.ServiceInfo.storage:type_name -> holdfast.v1.RecipeStorage
+	48, // 17: holdfast.v1.ServiceInfo.promises:type_name -> holdfast.v1.Promise
+	45, // 18: holdfast.v1.ShowServiceResponse.source:type_name -> holdfast.v1.Source
+	15, // 19: holdfast.v1.ShowServiceResponse.service:type_name -> holdfast.v1.ServiceInfo
+	49, // 20: holdfast.v1.ShowServiceResponse.document:type_name -> holdfast.v1.Service
+	50, // 21: holdfast.v1.ShowServiceResponse.snapshots:type_name -> holdfast.v1.SnapshotInfo
+	48, // 22: holdfast.v1.ShowServiceResponse.promises:type_name -> holdfast.v1.Promise
+	42, // 23: holdfast.v1.CreateServiceRequest.parameters:type_name -> holdfast.v1.CreateServiceRequest.ParametersEntry
+	39, // 24: holdfast.v1.CreateServiceRequest.original:type_name -> holdfast.v1.ServiceOriginal
+	27, // 25: holdfast.v1.ListServiceRunsResponse.runs:type_name -> holdfast.v1.ServiceRun
+	27, // 26: holdfast.v1.ServiceRunResponse.run:type_name -> holdfast.v1.ServiceRun
+	3,  // 27: holdfast.v1.ServiceRun.state:type_name -> holdfast.v1.ServiceRun.State
+	28, // 28: holdfast.v1.ServiceRun.checks:type_name -> holdfast.v1.ServiceCheck
+	29, // 29: holdfast.v1.ServiceRun.steps:type_name -> holdfast.v1.ServiceStep
+	30, // 30: holdfast.v1.ServiceRun.pauses:type_name -> holdfast.v1.ServicePause
+	44, // 31: holdfast.v1.ServiceRun.standby:type_name -> holdfast.v1.Group
+	4,  // 32: holdfast.v1.ServiceCheck.result:type_name -> holdfast.v1.ServiceCheck.Result
+	5,  // 33: holdfast.v1.ServiceStep.state:type_name -> holdfast.v1.ServiceStep.State
+	51, // 34: holdfast.v1.ServicePause.pause:type_name -> google.protobuf.Duration
+	52, // 35: holdfast.v1.ListPoolResponse.nodes:type_name -> holdfast.v1.NodePool
+	43, // 36: holdfast.v1.ServiceOriginal.users:type_name -> holdfast.v1.ServiceOriginal.UsersEntry
+	11, // 37: holdfast.v1.RecipeService.List:input_type -> holdfast.v1.ListRecipesRequest
+	13, // 38: holdfast.v1.RecipeService.ListServices:input_type -> holdfast.v1.ListServicesRequest
+	17, // 39: holdfast.v1.RecipeService.ShowService:input_type -> holdfast.v1.ShowServiceRequest
+	19, // 40: holdfast.v1.RecipeService.Create:input_type -> holdfast.v1.CreateServiceRequest
+	20, // 41: holdfast.v1.RecipeService.Test:input_type -> holdfast.v1.TestServiceRequest
+	21, // 42: holdfast.v1.RecipeService.Delete:input_type -> holdfast.v1.DeleteServiceRequest
+	22, // 43: holdfast.v1.RecipeService.GetRun:input_type -> holdfast.v1.GetServiceRunRequest
+	24, // 44: holdfast.v1.RecipeService.ListRuns:input_type -> holdfast.v1.ListServiceRunsRequest
+	23, // 45: holdfast.v1.RecipeService.CancelRun:input_type -> holdfast.v1.CancelServiceRunRequest
+	31, // 46: holdfast.v1.RecipeService.ListPool:input_type -> holdfast.v1.ListPoolRequest
+	33, // 47: holdfast.v1.RecipeService.AddToPool:input_type -> holdfast.v1.AddToPoolRequest
+	35, // 48: holdfast.v1.RecipeService.RemoveFromPool:input_type -> holdfast.v1.RemoveFromPoolRequest
+	37, // 49: holdfast.v1.RecipeService.TakeFromPool:input_type -> holdfast.v1.TakeFromPoolRequest
+	12, // 50: holdfast.v1.RecipeService.List:output_type -> holdfast.v1.ListRecipesResponse
+	14, // 51: holdfast.v1.RecipeService.ListServices:output_type -> holdfast.v1.ListServicesResponse
+	18, // 52: holdfast.v1.RecipeService.ShowService:output_type -> holdfast.v1.ShowServiceResponse
+	26, // 53: holdfast.v1.RecipeService.Create:output_type -> holdfast.v1.ServiceRunResponse
+	26, // 54: holdfast.v1.RecipeService.Test:output_type -> holdfast.v1.ServiceRunResponse
+	26, // 55: holdfast.v1.RecipeService.Delete:output_type -> holdfast.v1.ServiceRunResponse
+	26, // 56: holdfast.v1.RecipeService.GetRun:output_type -> holdfast.v1.ServiceRunResponse
+	25, // 57: holdfast.v1.RecipeService.ListRuns:output_type -> holdfast.v1.ListServiceRunsResponse
+	26, // 58: holdfast.v1.RecipeService.CancelRun:output_type -> holdfast.v1.ServiceRunResponse
+	32, // 59: holdfast.v1.RecipeService.ListPool:output_type -> holdfast.v1.ListPoolResponse
+	34, // 60: holdfast.v1.RecipeService.AddToPool:output_type -> holdfast.v1.AddToPoolResponse
+	36, // 61: holdfast.v1.RecipeService.RemoveFromPool:output_type -> holdfast.v1.RemoveFromPoolResponse
+	38, // 62: holdfast.v1.RecipeService.TakeFromPool:output_type -> holdfast.v1.TakeFromPoolResponse
+	50, // [50:63] is the sub-list for method output_type
+	37, // [37:50] is the sub-list for method input_type
+	37, // [37:37] is the sub-list for extension type_name
+	37, // [37:37] is the sub-list for extension extendee
+	0,  // [0:37] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_recipes_proto_init() }
@@ -2311,14 +3387,18 @@ func file_api_holdfast_v1_recipes_proto_init() {
 		return
 	}
 	file_api_holdfast_v1_groups_proto_init()
+	file_api_holdfast_v1_health_proto_init()
+	file_api_holdfast_v1_pool_proto_init()
+	file_api_holdfast_v1_serviceruns_proto_init()
 	file_api_holdfast_v1_services_proto_init()
+	file_api_holdfast_v1_snapshots_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_recipes_proto_rawDesc), len(file_api_holdfast_v1_recipes_proto_rawDesc)),
 			NumEnums:      6,
-			NumMessages:   24,
+			NumMessages:   38,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -23,6 +23,236 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+type SurveyNodeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty: the asked one.
+	Node          string         `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Survey        *SurveyRequest `protobuf:"bytes,2,opt,name=survey,proto3" json:"survey,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SurveyNodeRequest) Reset() {
+	*x = SurveyNodeRequest{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SurveyNodeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SurveyNodeRequest) ProtoMessage() {}
+
+func (x *SurveyNodeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SurveyNodeRequest.ProtoReflect.Descriptor instead.
+func (*SurveyNodeRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *SurveyNodeRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *SurveyNodeRequest) GetSurvey() *SurveyRequest {
+	if x != nil {
+		return x.Survey
+	}
+	return nil
+}
+
+type WorkOnNodeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Work          *WorkRequest           `protobuf:"bytes,2,opt,name=work,proto3" json:"work,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkOnNodeRequest) Reset() {
+	*x = WorkOnNodeRequest{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkOnNodeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkOnNodeRequest) ProtoMessage() {}
+
+func (x *WorkOnNodeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkOnNodeRequest.ProtoReflect.Descriptor instead.
+func (*WorkOnNodeRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *WorkOnNodeRequest) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *WorkOnNodeRequest) GetWork() *WorkRequest {
+	if x != nil {
+		return x.Work
+	}
+	return nil
+}
+
+type EquipRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The main group as it will be.
+	Group *Group `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	// To erase and share, as NODE:PATH.
+	Disks         []string `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty"`
+	DryRun        bool     `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EquipRequest) Reset() {
+	*x = EquipRequest{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EquipRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EquipRequest) ProtoMessage() {}
+
+func (x *EquipRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EquipRequest.ProtoReflect.Descriptor instead.
+func (*EquipRequest) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *EquipRequest) GetGroup() *Group {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+func (x *EquipRequest) GetDisks() []string {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *EquipRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+type EquipResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Each node's network card for the address.
+	Cards map[string]string `protobuf:"bytes,1,rep,name=cards,proto3" json:"cards,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Bytes of the disks that the service does not have yet.
+	Disks map[string]int64 `protobuf:"bytes,2,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// What it warns of, erases or stops, one sentence each.
+	Notes         []string `protobuf:"bytes,3,rep,name=notes,proto3" json:"notes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EquipResponse) Reset() {
+	*x = EquipResponse{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EquipResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EquipResponse) ProtoMessage() {}
+
+func (x *EquipResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EquipResponse.ProtoReflect.Descriptor instead.
+func (*EquipResponse) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *EquipResponse) GetCards() map[string]string {
+	if x != nil {
+		return x.Cards
+	}
+	return nil
+}
+
+func (x *EquipResponse) GetDisks() map[string]int64 {
+	if x != nil {
+		return x.Disks
+	}
+	return nil
+}
+
+func (x *EquipResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 type SurveyRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Service  string                 `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
@@ -44,14 +274,16 @@ type SurveyRequest struct {
 	// As in Recipe.
 	AppArmorProfiles []string `protobuf:"bytes,15,rep,name=app_armor_profiles,json=appArmorProfiles,proto3" json:"app_armor_profiles,omitempty"`
 	// Report what the node has allowed for the service.
-	Allowed       bool `protobuf:"varint,16,opt,name=allowed,proto3" json:"allowed,omitempty"`
+	Allowed bool `protobuf:"varint,16,opt,name=allowed,proto3" json:"allowed,omitempty"`
+	// Report the node's part of the pool.
+	Pool          *ListPoolRequest `protobuf:"bytes,30,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SurveyRequest) Reset() {
 	*x = SurveyRequest{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -63,7 +295,7 @@ func (x *SurveyRequest) String() string {
 func (*SurveyRequest) ProtoMessage() {}
 
 func (x *SurveyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[0]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -76,7 +308,7 @@ func (x *SurveyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyRequest.ProtoReflect.Descriptor instead.
 func (*SurveyRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{0}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SurveyRequest) GetService() string {
@@ -191,6 +423,13 @@ func (x *SurveyRequest) GetAllowed() bool {
 	return false
 }
 
+func (x *SurveyRequest) GetPool() *ListPoolRequest {
+	if x != nil {
+		return x.Pool
+	}
+	return nil
+}
+
 // Opening is traffic that a firewall must let in.
 type Opening struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -209,7 +448,7 @@ type Opening struct {
 
 func (x *Opening) Reset() {
 	*x = Opening{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -221,7 +460,7 @@ func (x *Opening) String() string {
 func (*Opening) ProtoMessage() {}
 
 func (x *Opening) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[1]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -234,7 +473,7 @@ func (x *Opening) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Opening.ProtoReflect.Descriptor instead.
 func (*Opening) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{1}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Opening) GetPorts() string {
@@ -305,7 +544,7 @@ type SurveyResponse struct {
 	FromUser string `protobuf:"bytes,16,opt,name=from_user,json=fromUser,proto3" json:"from_user,omitempty"`
 	// Bytes that are free where the directory is.
 	Room int64 `protobuf:"varint,17,opt,name=room,proto3" json:"room,omitempty"`
-	// Of the disk group that is imported here.
+	// Of the disk group that is imported here, or else as the cluster's records have them.
 	Volumes []*SurveyedVolume `protobuf:"bytes,18,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// Files and directories at from.
 	FromFiles int64 `protobuf:"varint,19,opt,name=from_files,json=fromFiles,proto3" json:"from_files,omitempty"`
@@ -325,14 +564,18 @@ type SurveyResponse struct {
 	Opened        []*FirewallRule `protobuf:"bytes,26,rep,name=opened,proto3" json:"opened,omitempty"`
 	AppArmorFiles []string        `protobuf:"bytes,27,rep,name=app_armor_files,json=appArmorFiles,proto3" json:"app_armor_files,omitempty"`
 	// SELinux runs, enforcing or not.
-	Selinux       bool `protobuf:"varint,28,opt,name=selinux,proto3" json:"selinux,omitempty"`
+	Selinux bool `protobuf:"varint,28,opt,name=selinux,proto3" json:"selinux,omitempty"`
+	// The kernel lets it grow a mounted file system.
+	GrowsMounted bool `protobuf:"varint,29,opt,name=grows_mounted,json=growsMounted,proto3" json:"grows_mounted,omitempty"`
+	// An older release leaves it out.
+	Pool          *NodePool `protobuf:"bytes,30,opt,name=pool,proto3" json:"pool,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SurveyResponse) Reset() {
 	*x = SurveyResponse{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -344,7 +587,7 @@ func (x *SurveyResponse) String() string {
 func (*SurveyResponse) ProtoMessage() {}
 
 func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[2]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -357,7 +600,7 @@ func (x *SurveyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyResponse.ProtoReflect.Descriptor instead.
 func (*SurveyResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{2}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SurveyResponse) GetProblems() []string {
@@ -556,6 +799,20 @@ func (x *SurveyResponse) GetSelinux() bool {
 	return false
 }
 
+func (x *SurveyResponse) GetGrowsMounted() bool {
+	if x != nil {
+		return x.GrowsMounted
+	}
+	return false
+}
+
+func (x *SurveyResponse) GetPool() *NodePool {
+	if x != nil {
+		return x.Pool
+	}
+	return nil
+}
+
 type SurveyedFirewall struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// firewalld runs.
@@ -572,7 +829,7 @@ type SurveyedFirewall struct {
 
 func (x *SurveyedFirewall) Reset() {
 	*x = SurveyedFirewall{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -584,7 +841,7 @@ func (x *SurveyedFirewall) String() string {
 func (*SurveyedFirewall) ProtoMessage() {}
 
 func (x *SurveyedFirewall) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[3]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -597,7 +854,7 @@ func (x *SurveyedFirewall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedFirewall.ProtoReflect.Descriptor instead.
 func (*SurveyedFirewall) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{3}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SurveyedFirewall) GetFirewalld() bool {
@@ -643,7 +900,7 @@ type FirewallRule struct {
 
 func (x *FirewallRule) Reset() {
 	*x = FirewallRule{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -655,7 +912,7 @@ func (x *FirewallRule) String() string {
 func (*FirewallRule) ProtoMessage() {}
 
 func (x *FirewallRule) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[4]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -668,7 +925,7 @@ func (x *FirewallRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallRule.ProtoReflect.Descriptor instead.
 func (*FirewallRule) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{4}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FirewallRule) GetZone() string {
@@ -711,7 +968,7 @@ type SurveyedConnection struct {
 
 func (x *SurveyedConnection) Reset() {
 	*x = SurveyedConnection{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -723,7 +980,7 @@ func (x *SurveyedConnection) String() string {
 func (*SurveyedConnection) ProtoMessage() {}
 
 func (x *SurveyedConnection) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[5]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -736,7 +993,7 @@ func (x *SurveyedConnection) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedConnection.ProtoReflect.Descriptor instead.
 func (*SurveyedConnection) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{5}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SurveyedConnection) GetFailure() string {
@@ -774,7 +1031,7 @@ type SurveyedDisk struct {
 
 func (x *SurveyedDisk) Reset() {
 	*x = SurveyedDisk{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -786,7 +1043,7 @@ func (x *SurveyedDisk) String() string {
 func (*SurveyedDisk) ProtoMessage() {}
 
 func (x *SurveyedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[6]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -799,7 +1056,7 @@ func (x *SurveyedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedDisk.ProtoReflect.Descriptor instead.
 func (*SurveyedDisk) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{6}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SurveyedDisk) GetPath() string {
@@ -863,14 +1120,16 @@ type SurveyedVolume struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Tags  map[string]string      `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Bytes.
-	Size          int64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	Size int64 `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
+	// Of a snapshot: the volume that it shows.
+	Source        string `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SurveyedVolume) Reset() {
 	*x = SurveyedVolume{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -882,7 +1141,7 @@ func (x *SurveyedVolume) String() string {
 func (*SurveyedVolume) ProtoMessage() {}
 
 func (x *SurveyedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[7]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -895,7 +1154,7 @@ func (x *SurveyedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SurveyedVolume.ProtoReflect.Descriptor instead.
 func (*SurveyedVolume) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{7}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SurveyedVolume) GetName() string {
@@ -917,6 +1176,13 @@ func (x *SurveyedVolume) GetSize() int64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *SurveyedVolume) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
 }
 
 type WorkRequest struct {
@@ -941,14 +1207,20 @@ type WorkRequest struct {
 	//	*WorkRequest_Permit_
 	//	*WorkRequest_Revoke
 	//	*WorkRequest_Label_
-	Step          isWorkRequest_Step `protobuf_oneof:"step"`
+	//	*WorkRequest_Tend_
+	//	*WorkRequest_PoolChange_
+	//	*WorkRequest_TakeSlices
+	//	*WorkRequest_FreeSlices
+	Step isWorkRequest_Step `protobuf_oneof:"step"`
+	// The service has its groups already. That allows only disk and script, which leave its data alone.
+	Existing      bool `protobuf:"varint,19,opt,name=existing,proto3" json:"existing,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WorkRequest) Reset() {
 	*x = WorkRequest{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1232,7 @@ func (x *WorkRequest) String() string {
 func (*WorkRequest) ProtoMessage() {}
 
 func (x *WorkRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[8]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1245,7 @@ func (x *WorkRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest.ProtoReflect.Descriptor instead.
 func (*WorkRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WorkRequest) GetService() string {
@@ -1130,6 +1402,49 @@ func (x *WorkRequest) GetLabel() *WorkRequest_Label {
 	return nil
 }
 
+func (x *WorkRequest) GetTend() *WorkRequest_Tend {
+	if x != nil {
+		if x, ok := x.Step.(*WorkRequest_Tend_); ok {
+			return x.Tend
+		}
+	}
+	return nil
+}
+
+func (x *WorkRequest) GetPoolChange() *WorkRequest_PoolChange {
+	if x != nil {
+		if x, ok := x.Step.(*WorkRequest_PoolChange_); ok {
+			return x.PoolChange
+		}
+	}
+	return nil
+}
+
+func (x *WorkRequest) GetTakeSlices() int64 {
+	if x != nil {
+		if x, ok := x.Step.(*WorkRequest_TakeSlices); ok {
+			return x.TakeSlices
+		}
+	}
+	return 0
+}
+
+func (x *WorkRequest) GetFreeSlices() string {
+	if x != nil {
+		if x, ok := x.Step.(*WorkRequest_FreeSlices); ok {
+			return x.FreeSlices
+		}
+	}
+	return ""
+}
+
+func (x *WorkRequest) GetExisting() bool {
+	if x != nil {
+		return x.Existing
+	}
+	return false
+}
+
 type isWorkRequest_Step interface {
 	isWorkRequest_Step()
 }
@@ -1197,6 +1512,24 @@ type WorkRequest_Label_ struct {
 	Label *WorkRequest_Label `protobuf:"bytes,17,opt,name=label,proto3,oneof"`
 }
 
+type WorkRequest_Tend_ struct {
+	Tend *WorkRequest_Tend `protobuf:"bytes,18,opt,name=tend,proto3,oneof"`
+}
+
+type WorkRequest_PoolChange_ struct {
+	PoolChange *WorkRequest_PoolChange `protobuf:"bytes,30,opt,name=pool_change,json=poolChange,proto3,oneof"`
+}
+
+type WorkRequest_TakeSlices struct {
+	// Give the service slices of so many bytes in all. The values of the answer have the paths of those in no group.
+	TakeSlices int64 `protobuf:"varint,31,opt,name=take_slices,json=takeSlices,proto3,oneof"`
+}
+
+type WorkRequest_FreeSlices struct {
+	// Free the service's slices that are in no disk group, or have left the one with this identity.
+	FreeSlices string `protobuf:"bytes,32,opt,name=free_slices,json=freeSlices,proto3,oneof"`
+}
+
 func (*WorkRequest_Disk_) isWorkRequest_Step() {}
 
 func (*WorkRequest_Mirror_) isWorkRequest_Step() {}
@@ -1225,6 +1558,14 @@ func (*WorkRequest_Revoke) isWorkRequest_Step() {}
 
 func (*WorkRequest_Label_) isWorkRequest_Step() {}
 
+func (*WorkRequest_Tend_) isWorkRequest_Step() {}
+
+func (*WorkRequest_PoolChange_) isWorkRequest_Step() {}
+
+func (*WorkRequest_TakeSlices) isWorkRequest_Step() {}
+
+func (*WorkRequest_FreeSlices) isWorkRequest_Step() {}
+
 type WorkResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Progress string                 `protobuf:"bytes,1,opt,name=progress,proto3" json:"progress,omitempty"`
@@ -1239,7 +1580,7 @@ type WorkResponse struct {
 
 func (x *WorkResponse) Reset() {
 	*x = WorkResponse{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1251,7 +1592,7 @@ func (x *WorkResponse) String() string {
 func (*WorkResponse) ProtoMessage() {}
 
 func (x *WorkResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[9]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1264,7 +1605,7 @@ func (x *WorkResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkResponse.ProtoReflect.Descriptor instead.
 func (*WorkResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{9}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *WorkResponse) GetProgress() string {
@@ -1295,6 +1636,155 @@ func (x *WorkResponse) GetValues() map[string]string {
 	return nil
 }
 
+// PoolChange adds a disk or a directory to the pool, or removes it.
+type WorkRequest_PoolChange struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Path   string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Remove bool                   `protobuf:"varint,2,opt,name=remove,proto3" json:"remove,omitempty"`
+	// It may have data.
+	Erase         bool `protobuf:"varint,3,opt,name=erase,proto3" json:"erase,omitempty"`
+	DryRun        bool `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkRequest_PoolChange) Reset() {
+	*x = WorkRequest_PoolChange{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkRequest_PoolChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkRequest_PoolChange) ProtoMessage() {}
+
+func (x *WorkRequest_PoolChange) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkRequest_PoolChange.ProtoReflect.Descriptor instead.
+func (*WorkRequest_PoolChange) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 1}
+}
+
+func (x *WorkRequest_PoolChange) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *WorkRequest_PoolChange) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
+func (x *WorkRequest_PoolChange) GetErase() bool {
+	if x != nil {
+		return x.Erase
+	}
+	return false
+}
+
+func (x *WorkRequest_PoolChange) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// Tend runs a script on the data that this node has mounted, and flushes them.
+type WorkRequest_Tend struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Dir     string                 `protobuf:"bytes,1,opt,name=dir,proto3" json:"dir,omitempty"`
+	Script  string                 `protobuf:"bytes,2,opt,name=script,proto3" json:"script,omitempty"`
+	Secrets []string               `protobuf:"bytes,3,rep,name=secrets,proto3" json:"secrets,omitempty"`
+	// The script gets a new value of this secret, which is kept if it succeeds.
+	Renew string `protobuf:"bytes,4,opt,name=renew,proto3" json:"renew,omitempty"`
+	// The script runs only if the data were made with other values than it uses now.
+	Reconfigure   bool `protobuf:"varint,5,opt,name=reconfigure,proto3" json:"reconfigure,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WorkRequest_Tend) Reset() {
+	*x = WorkRequest_Tend{}
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WorkRequest_Tend) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WorkRequest_Tend) ProtoMessage() {}
+
+func (x *WorkRequest_Tend) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WorkRequest_Tend.ProtoReflect.Descriptor instead.
+func (*WorkRequest_Tend) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 2}
+}
+
+func (x *WorkRequest_Tend) GetDir() string {
+	if x != nil {
+		return x.Dir
+	}
+	return ""
+}
+
+func (x *WorkRequest_Tend) GetScript() string {
+	if x != nil {
+		return x.Script
+	}
+	return ""
+}
+
+func (x *WorkRequest_Tend) GetSecrets() []string {
+	if x != nil {
+		return x.Secrets
+	}
+	return nil
+}
+
+func (x *WorkRequest_Tend) GetRenew() string {
+	if x != nil {
+		return x.Renew
+	}
+	return ""
+}
+
+func (x *WorkRequest_Tend) GetReconfigure() bool {
+	if x != nil {
+		return x.Reconfigure
+	}
+	return false
+}
+
 // Label tells SELinux to label some directories like others.
 type WorkRequest_Label struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1308,7 +1798,7 @@ type WorkRequest_Label struct {
 
 func (x *WorkRequest_Label) Reset() {
 	*x = WorkRequest_Label{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1320,7 +1810,7 @@ func (x *WorkRequest_Label) String() string {
 func (*WorkRequest_Label) ProtoMessage() {}
 
 func (x *WorkRequest_Label) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[15]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1333,7 +1823,7 @@ func (x *WorkRequest_Label) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Label.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Label) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 1}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 3}
 }
 
 func (x *WorkRequest_Label) GetLabelLike() map[string]string {
@@ -1360,7 +1850,7 @@ type WorkRequest_Open struct {
 
 func (x *WorkRequest_Open) Reset() {
 	*x = WorkRequest_Open{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1372,7 +1862,7 @@ func (x *WorkRequest_Open) String() string {
 func (*WorkRequest_Open) ProtoMessage() {}
 
 func (x *WorkRequest_Open) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[16]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1385,7 +1875,7 @@ func (x *WorkRequest_Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Open.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Open) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 2}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 4}
 }
 
 func (x *WorkRequest_Open) GetOpenings() []*Opening {
@@ -1406,7 +1896,7 @@ type WorkRequest_Permit struct {
 
 func (x *WorkRequest_Permit) Reset() {
 	*x = WorkRequest_Permit{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1418,7 +1908,7 @@ func (x *WorkRequest_Permit) String() string {
 func (*WorkRequest_Permit) ProtoMessage() {}
 
 func (x *WorkRequest_Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[17]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1431,7 +1921,7 @@ func (x *WorkRequest_Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Permit.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Permit) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 3}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 5}
 }
 
 func (x *WorkRequest_Permit) GetProfiles() []string {
@@ -1460,7 +1950,7 @@ type WorkRequest_Disk struct {
 
 func (x *WorkRequest_Disk) Reset() {
 	*x = WorkRequest_Disk{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1472,7 +1962,7 @@ func (x *WorkRequest_Disk) String() string {
 func (*WorkRequest_Disk) ProtoMessage() {}
 
 func (x *WorkRequest_Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[18]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1485,7 +1975,7 @@ func (x *WorkRequest_Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Disk.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Disk) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 4}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 6}
 }
 
 func (x *WorkRequest_Disk) GetPath() string {
@@ -1516,7 +2006,7 @@ type WorkRequest_Mirror struct {
 
 func (x *WorkRequest_Mirror) Reset() {
 	*x = WorkRequest_Mirror{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1528,7 +2018,7 @@ func (x *WorkRequest_Mirror) String() string {
 func (*WorkRequest_Mirror) ProtoMessage() {}
 
 func (x *WorkRequest_Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[19]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1541,7 +2031,7 @@ func (x *WorkRequest_Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Mirror.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Mirror) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 5}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 7}
 }
 
 func (x *WorkRequest_Mirror) GetDisks() []string {
@@ -1588,7 +2078,7 @@ type WorkRequest_Fill struct {
 
 func (x *WorkRequest_Fill) Reset() {
 	*x = WorkRequest_Fill{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1600,7 +2090,7 @@ func (x *WorkRequest_Fill) String() string {
 func (*WorkRequest_Fill) ProtoMessage() {}
 
 func (x *WorkRequest_Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[20]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1613,7 +2103,7 @@ func (x *WorkRequest_Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Fill.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Fill) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 6}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 8}
 }
 
 func (x *WorkRequest_Fill) GetStorage() RecipeStorage {
@@ -1670,7 +2160,7 @@ type WorkRequest_Keep struct {
 
 func (x *WorkRequest_Keep) Reset() {
 	*x = WorkRequest_Keep{}
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +2172,7 @@ func (x *WorkRequest_Keep) String() string {
 func (*WorkRequest_Keep) ProtoMessage() {}
 
 func (x *WorkRequest_Keep) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[21]
+	mi := &file_api_holdfast_v1_recipework_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +2185,7 @@ func (x *WorkRequest_Keep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WorkRequest_Keep.ProtoReflect.Descriptor instead.
 func (*WorkRequest_Keep) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{8, 7}
+	return file_api_holdfast_v1_recipework_proto_rawDescGZIP(), []int{12, 9}
 }
 
 func (x *WorkRequest_Keep) GetDir() string {
@@ -1723,7 +2213,29 @@ var File_api_holdfast_v1_recipework_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\n" +
-	" api/holdfast/v1/recipework.proto\x12\vholdfast.v1\x1a\x1dapi/holdfast/v1/recipes.proto\"\xf0\x04\n" +
+	" api/holdfast/v1/recipework.proto\x12\vholdfast.v1\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1aapi/holdfast/v1/pool.proto\x1a\x1dapi/holdfast/v1/recipes.proto\"[\n" +
+	"\x11SurveyNodeRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x122\n" +
+	"\x06survey\x18\x02 \x01(\v2\x1a.holdfast.v1.SurveyRequestR\x06survey\"U\n" +
+	"\x11WorkOnNodeRequest\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12,\n" +
+	"\x04work\x18\x02 \x01(\v2\x18.holdfast.v1.WorkRequestR\x04work\"g\n" +
+	"\fEquipRequest\x12(\n" +
+	"\x05group\x18\x01 \x01(\v2\x12.holdfast.v1.GroupR\x05group\x12\x14\n" +
+	"\x05disks\x18\x02 \x03(\tR\x05disks\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x93\x02\n" +
+	"\rEquipResponse\x12;\n" +
+	"\x05cards\x18\x01 \x03(\v2%.holdfast.v1.EquipResponse.CardsEntryR\x05cards\x12;\n" +
+	"\x05disks\x18\x02 \x03(\v2%.holdfast.v1.EquipResponse.DisksEntryR\x05disks\x12\x14\n" +
+	"\x05notes\x18\x03 \x03(\tR\x05notes\x1a8\n" +
+	"\n" +
+	"CardsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a8\n" +
+	"\n" +
+	"DisksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa2\x05\n" +
 	"\rSurveyRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x14\n" +
 	"\x05disks\x18\x02 \x03(\tR\x05disks\x12\x10\n" +
@@ -1741,7 +2253,8 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\bopenings\x18\r \x03(\v2\x14.holdfast.v1.OpeningR\bopenings\x12\x18\n" +
 	"\aconnect\x18\x0e \x03(\tR\aconnect\x12,\n" +
 	"\x12app_armor_profiles\x18\x0f \x03(\tR\x10appArmorProfiles\x12\x18\n" +
-	"\aallowed\x18\x10 \x01(\bR\aallowed\x1a9\n" +
+	"\aallowed\x18\x10 \x01(\bR\aallowed\x120\n" +
+	"\x04pool\x18\x1e \x01(\v2\x1c.holdfast.v1.ListPoolRequestR\x04pool\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x81\x01\n" +
@@ -1751,7 +2264,7 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\tonly_from\x18\x03 \x01(\bR\bonlyFrom\x12\x0e\n" +
 	"\x02to\x18\x04 \x01(\tR\x02to\x12\x1f\n" +
 	"\vany_address\x18\x05 \x01(\bR\n" +
-	"anyAddress\"\x9c\t\n" +
+	"anyAddress\"\xec\t\n" +
 	"\x0eSurveyResponse\x12\x1a\n" +
 	"\bproblems\x18\x01 \x03(\tR\bproblems\x12/\n" +
 	"\x05disks\x18\x02 \x03(\v2\x19.holdfast.v1.SurveyedDiskR\x05disks\x12<\n" +
@@ -1786,7 +2299,9 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x12app_armor_profiles\x18\x19 \x03(\tR\x10appArmorProfiles\x121\n" +
 	"\x06opened\x18\x1a \x03(\v2\x19.holdfast.v1.FirewallRuleR\x06opened\x12&\n" +
 	"\x0fapp_armor_files\x18\x1b \x03(\tR\rappArmorFiles\x12\x18\n" +
-	"\aselinux\x18\x1c \x01(\bR\aselinux\x1a8\n" +
+	"\aselinux\x18\x1c \x01(\bR\aselinux\x12#\n" +
+	"\rgrows_mounted\x18\x1d \x01(\bR\fgrowsMounted\x12)\n" +
+	"\x04pool\x18\x1e \x01(\v2\x15.holdfast.v1.NodePoolR\x04pool\x1a8\n" +
 	"\n" +
 	"UsersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -1815,14 +2330,15 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\bgroup_id\x18\x05 \x01(\tR\agroupId\x12\x16\n" +
 	"\x06shared\x18\x06 \x01(\bR\x06shared\x125\n" +
 	"\avolumes\x18\a \x03(\v2\x1b.holdfast.v1.SurveyedVolumeR\avolumes\x12\x16\n" +
-	"\x06device\x18\b \x01(\tR\x06device\"\xac\x01\n" +
+	"\x06device\x18\b \x01(\tR\x06device\"\xc4\x01\n" +
 	"\x0eSurveyedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\x04tags\x18\x02 \x03(\v2%.holdfast.v1.SurveyedVolume.TagsEntryR\x04tags\x12\x12\n" +
-	"\x04size\x18\x03 \x01(\x03R\x04size\x1a7\n" +
+	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x16\n" +
+	"\x06source\x18\x04 \x01(\tR\x06source\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xcc\v\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x99\x0f\n" +
 	"\vWorkRequest\x12\x18\n" +
 	"\aservice\x18\x01 \x01(\tR\aservice\x12\x16\n" +
 	"\x06recipe\x18\x02 \x01(\tR\x06recipe\x12<\n" +
@@ -1841,10 +2357,30 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x04open\x18\x0e \x01(\v2\x1d.holdfast.v1.WorkRequest.OpenH\x00R\x04open\x129\n" +
 	"\x06permit\x18\x0f \x01(\v2\x1f.holdfast.v1.WorkRequest.PermitH\x00R\x06permit\x12\x18\n" +
 	"\x06revoke\x18\x10 \x01(\bH\x00R\x06revoke\x126\n" +
-	"\x05label\x18\x11 \x01(\v2\x1e.holdfast.v1.WorkRequest.LabelH\x00R\x05label\x1a9\n" +
+	"\x05label\x18\x11 \x01(\v2\x1e.holdfast.v1.WorkRequest.LabelH\x00R\x05label\x123\n" +
+	"\x04tend\x18\x12 \x01(\v2\x1d.holdfast.v1.WorkRequest.TendH\x00R\x04tend\x12F\n" +
+	"\vpool_change\x18\x1e \x01(\v2#.holdfast.v1.WorkRequest.PoolChangeH\x00R\n" +
+	"poolChange\x12!\n" +
+	"\vtake_slices\x18\x1f \x01(\x03H\x00R\n" +
+	"takeSlices\x12!\n" +
+	"\vfree_slices\x18  \x01(\tH\x00R\n" +
+	"freeSlices\x12\x1a\n" +
+	"\bexisting\x18\x13 \x01(\bR\bexisting\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a\xab\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1ag\n" +
+	"\n" +
+	"PoolChange\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
+	"\x06remove\x18\x02 \x01(\bR\x06remove\x12\x14\n" +
+	"\x05erase\x18\x03 \x01(\bR\x05erase\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRun\x1a\x82\x01\n" +
+	"\x04Tend\x12\x10\n" +
+	"\x03dir\x18\x01 \x01(\tR\x03dir\x12\x16\n" +
+	"\x06script\x18\x02 \x01(\tR\x06script\x12\x18\n" +
+	"\asecrets\x18\x03 \x03(\tR\asecrets\x12\x14\n" +
+	"\x05renew\x18\x04 \x01(\tR\x05renew\x12 \n" +
+	"\vreconfigure\x18\x05 \x01(\bR\vreconfigure\x1a\xab\x01\n" +
 	"\x05Label\x12L\n" +
 	"\n" +
 	"label_like\x18\x01 \x03(\v2-.holdfast.v1.WorkRequest.Label.LabelLikeEntryR\tlabelLike\x12\x16\n" +
@@ -1884,10 +2420,15 @@ const file_api_holdfast_v1_recipework_proto_rawDesc = "" +
 	"\x06values\x18\x04 \x03(\v2%.holdfast.v1.WorkResponse.ValuesEntryR\x06values\x1a9\n" +
 	"\vValuesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\x95\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x012\xee\x02\n" +
 	"\x11RecipeWorkService\x12A\n" +
 	"\x06Survey\x12\x1a.holdfast.v1.SurveyRequest\x1a\x1b.holdfast.v1.SurveyResponse\x12=\n" +
-	"\x04Work\x12\x18.holdfast.v1.WorkRequest\x1a\x19.holdfast.v1.WorkResponse0\x01B<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
+	"\x04Work\x12\x18.holdfast.v1.WorkRequest\x1a\x19.holdfast.v1.WorkResponse0\x01\x12N\n" +
+	"\n" +
+	"SurveyNode\x12\x1e.holdfast.v1.SurveyNodeRequest\x1a\x1b.holdfast.v1.SurveyResponse\"\x03\x90\x02\x01\x12G\n" +
+	"\n" +
+	"WorkOnNode\x12\x1e.holdfast.v1.WorkOnNodeRequest\x1a\x19.holdfast.v1.WorkResponse\x12>\n" +
+	"\x05Equip\x12\x19.holdfast.v1.EquipRequest\x1a\x1a.holdfast.v1.EquipResponseB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_api_holdfast_v1_recipework_proto_rawDescOnce sync.Once
@@ -1901,73 +2442,99 @@ func file_api_holdfast_v1_recipework_proto_rawDescGZIP() []byte {
 	return file_api_holdfast_v1_recipework_proto_rawDescData
 }
 
-var file_api_holdfast_v1_recipework_proto_msgTypes = make([]protoimpl.MessageInfo, 24)
+var file_api_holdfast_v1_recipework_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
 var file_api_holdfast_v1_recipework_proto_goTypes = []any{
-	(*SurveyRequest)(nil),      // 0: holdfast.v1.SurveyRequest
-	(*Opening)(nil),            // 1: holdfast.v1.Opening
-	(*SurveyResponse)(nil),     // 2: holdfast.v1.SurveyResponse
-	(*SurveyedFirewall)(nil),   // 3: holdfast.v1.SurveyedFirewall
-	(*FirewallRule)(nil),       // 4: holdfast.v1.FirewallRule
-	(*SurveyedConnection)(nil), // 5: holdfast.v1.SurveyedConnection
-	(*SurveyedDisk)(nil),       // 6: holdfast.v1.SurveyedDisk
-	(*SurveyedVolume)(nil),     // 7: holdfast.v1.SurveyedVolume
-	(*WorkRequest)(nil),        // 8: holdfast.v1.WorkRequest
-	(*WorkResponse)(nil),       // 9: holdfast.v1.WorkResponse
-	nil,                        // 10: holdfast.v1.SurveyRequest.ValuesEntry
-	nil,                        // 11: holdfast.v1.SurveyResponse.UsersEntry
-	nil,                        // 12: holdfast.v1.SurveyResponse.ValuesEntry
-	nil,                        // 13: holdfast.v1.SurveyedVolume.TagsEntry
-	nil,                        // 14: holdfast.v1.WorkRequest.ValuesEntry
-	(*WorkRequest_Label)(nil),  // 15: holdfast.v1.WorkRequest.Label
-	(*WorkRequest_Open)(nil),   // 16: holdfast.v1.WorkRequest.Open
-	(*WorkRequest_Permit)(nil), // 17: holdfast.v1.WorkRequest.Permit
-	(*WorkRequest_Disk)(nil),   // 18: holdfast.v1.WorkRequest.Disk
-	(*WorkRequest_Mirror)(nil), // 19: holdfast.v1.WorkRequest.Mirror
-	(*WorkRequest_Fill)(nil),   // 20: holdfast.v1.WorkRequest.Fill
-	(*WorkRequest_Keep)(nil),   // 21: holdfast.v1.WorkRequest.Keep
-	nil,                        // 22: holdfast.v1.WorkRequest.Label.LabelLikeEntry
-	nil,                        // 23: holdfast.v1.WorkResponse.ValuesEntry
-	(*RecipeProgram)(nil),      // 24: holdfast.v1.RecipeProgram
-	(*RecipeCheck)(nil),        // 25: holdfast.v1.RecipeCheck
-	(RecipeStorage)(0),         // 26: holdfast.v1.RecipeStorage
+	(*SurveyNodeRequest)(nil),      // 0: holdfast.v1.SurveyNodeRequest
+	(*WorkOnNodeRequest)(nil),      // 1: holdfast.v1.WorkOnNodeRequest
+	(*EquipRequest)(nil),           // 2: holdfast.v1.EquipRequest
+	(*EquipResponse)(nil),          // 3: holdfast.v1.EquipResponse
+	(*SurveyRequest)(nil),          // 4: holdfast.v1.SurveyRequest
+	(*Opening)(nil),                // 5: holdfast.v1.Opening
+	(*SurveyResponse)(nil),         // 6: holdfast.v1.SurveyResponse
+	(*SurveyedFirewall)(nil),       // 7: holdfast.v1.SurveyedFirewall
+	(*FirewallRule)(nil),           // 8: holdfast.v1.FirewallRule
+	(*SurveyedConnection)(nil),     // 9: holdfast.v1.SurveyedConnection
+	(*SurveyedDisk)(nil),           // 10: holdfast.v1.SurveyedDisk
+	(*SurveyedVolume)(nil),         // 11: holdfast.v1.SurveyedVolume
+	(*WorkRequest)(nil),            // 12: holdfast.v1.WorkRequest
+	(*WorkResponse)(nil),           // 13: holdfast.v1.WorkResponse
+	nil,                            // 14: holdfast.v1.EquipResponse.CardsEntry
+	nil,                            // 15: holdfast.v1.EquipResponse.DisksEntry
+	nil,                            // 16: holdfast.v1.SurveyRequest.ValuesEntry
+	nil,                            // 17: holdfast.v1.SurveyResponse.UsersEntry
+	nil,                            // 18: holdfast.v1.SurveyResponse.ValuesEntry
+	nil,                            // 19: holdfast.v1.SurveyedVolume.TagsEntry
+	nil,                            // 20: holdfast.v1.WorkRequest.ValuesEntry
+	(*WorkRequest_PoolChange)(nil), // 21: holdfast.v1.WorkRequest.PoolChange
+	(*WorkRequest_Tend)(nil),       // 22: holdfast.v1.WorkRequest.Tend
+	(*WorkRequest_Label)(nil),      // 23: holdfast.v1.WorkRequest.Label
+	(*WorkRequest_Open)(nil),       // 24: holdfast.v1.WorkRequest.Open
+	(*WorkRequest_Permit)(nil),     // 25: holdfast.v1.WorkRequest.Permit
+	(*WorkRequest_Disk)(nil),       // 26: holdfast.v1.WorkRequest.Disk
+	(*WorkRequest_Mirror)(nil),     // 27: holdfast.v1.WorkRequest.Mirror
+	(*WorkRequest_Fill)(nil),       // 28: holdfast.v1.WorkRequest.Fill
+	(*WorkRequest_Keep)(nil),       // 29: holdfast.v1.WorkRequest.Keep
+	nil,                            // 30: holdfast.v1.WorkRequest.Label.LabelLikeEntry
+	nil,                            // 31: holdfast.v1.WorkResponse.ValuesEntry
+	(*Group)(nil),                  // 32: holdfast.v1.Group
+	(*RecipeProgram)(nil),          // 33: holdfast.v1.RecipeProgram
+	(*RecipeCheck)(nil),            // 34: holdfast.v1.RecipeCheck
+	(RecipeStorage)(0),             // 35: holdfast.v1.RecipeStorage
+	(*ListPoolRequest)(nil),        // 36: holdfast.v1.ListPoolRequest
+	(*NodePool)(nil),               // 37: holdfast.v1.NodePool
 }
 var file_api_holdfast_v1_recipework_proto_depIdxs = []int32{
-	24, // 0: holdfast.v1.SurveyRequest.programs:type_name -> holdfast.v1.RecipeProgram
-	25, // 1: holdfast.v1.SurveyRequest.checks:type_name -> holdfast.v1.RecipeCheck
-	10, // 2: holdfast.v1.SurveyRequest.values:type_name -> holdfast.v1.SurveyRequest.ValuesEntry
-	26, // 3: holdfast.v1.SurveyRequest.storage:type_name -> holdfast.v1.RecipeStorage
-	1,  // 4: holdfast.v1.SurveyRequest.openings:type_name -> holdfast.v1.Opening
-	6,  // 5: holdfast.v1.SurveyResponse.disks:type_name -> holdfast.v1.SurveyedDisk
-	11, // 6: holdfast.v1.SurveyResponse.users:type_name -> holdfast.v1.SurveyResponse.UsersEntry
-	12, // 7: holdfast.v1.SurveyResponse.values:type_name -> holdfast.v1.SurveyResponse.ValuesEntry
-	7,  // 8: holdfast.v1.SurveyResponse.volumes:type_name -> holdfast.v1.SurveyedVolume
-	3,  // 9: holdfast.v1.SurveyResponse.firewall:type_name -> holdfast.v1.SurveyedFirewall
-	5,  // 10: holdfast.v1.SurveyResponse.connections:type_name -> holdfast.v1.SurveyedConnection
-	4,  // 11: holdfast.v1.SurveyResponse.opened:type_name -> holdfast.v1.FirewallRule
-	4,  // 12: holdfast.v1.SurveyedFirewall.needed:type_name -> holdfast.v1.FirewallRule
-	7,  // 13: holdfast.v1.SurveyedDisk.volumes:type_name -> holdfast.v1.SurveyedVolume
-	13, // 14: holdfast.v1.SurveyedVolume.tags:type_name -> holdfast.v1.SurveyedVolume.TagsEntry
-	14, // 15: holdfast.v1.WorkRequest.values:type_name -> holdfast.v1.WorkRequest.ValuesEntry
-	18, // 16: holdfast.v1.WorkRequest.disk:type_name -> holdfast.v1.WorkRequest.Disk
-	19, // 17: holdfast.v1.WorkRequest.mirror:type_name -> holdfast.v1.WorkRequest.Mirror
-	20, // 18: holdfast.v1.WorkRequest.fill:type_name -> holdfast.v1.WorkRequest.Fill
-	21, // 19: holdfast.v1.WorkRequest.keep:type_name -> holdfast.v1.WorkRequest.Keep
-	16, // 20: holdfast.v1.WorkRequest.open:type_name -> holdfast.v1.WorkRequest.Open
-	17, // 21: holdfast.v1.WorkRequest.permit:type_name -> holdfast.v1.WorkRequest.Permit
-	15, // 22: holdfast.v1.WorkRequest.label:type_name -> holdfast.v1.WorkRequest.Label
-	23, // 23: holdfast.v1.WorkResponse.values:type_name -> holdfast.v1.WorkResponse.ValuesEntry
-	22, // 24: holdfast.v1.WorkRequest.Label.label_like:type_name -> holdfast.v1.WorkRequest.Label.LabelLikeEntry
-	1,  // 25: holdfast.v1.WorkRequest.Open.openings:type_name -> holdfast.v1.Opening
-	26, // 26: holdfast.v1.WorkRequest.Fill.storage:type_name -> holdfast.v1.RecipeStorage
-	0,  // 27: holdfast.v1.RecipeWorkService.Survey:input_type -> holdfast.v1.SurveyRequest
-	8,  // 28: holdfast.v1.RecipeWorkService.Work:input_type -> holdfast.v1.WorkRequest
-	2,  // 29: holdfast.v1.RecipeWorkService.Survey:output_type -> holdfast.v1.SurveyResponse
-	9,  // 30: holdfast.v1.RecipeWorkService.Work:output_type -> holdfast.v1.WorkResponse
-	29, // [29:31] is the sub-list for method output_type
-	27, // [27:29] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	4,  // 0: holdfast.v1.SurveyNodeRequest.survey:type_name -> holdfast.v1.SurveyRequest
+	12, // 1: holdfast.v1.WorkOnNodeRequest.work:type_name -> holdfast.v1.WorkRequest
+	32, // 2: holdfast.v1.EquipRequest.group:type_name -> holdfast.v1.Group
+	14, // 3: holdfast.v1.EquipResponse.cards:type_name -> holdfast.v1.EquipResponse.CardsEntry
+	15, // 4: holdfast.v1.EquipResponse.disks:type_name -> holdfast.v1.EquipResponse.DisksEntry
+	33, // 5: holdfast.v1.SurveyRequest.programs:type_name -> holdfast.v1.RecipeProgram
+	34, // 6: holdfast.v1.SurveyRequest.checks:type_name -> holdfast.v1.RecipeCheck
+	16, // 7: holdfast.v1.SurveyRequest.values:type_name -> holdfast.v1.SurveyRequest.ValuesEntry
+	35, // 8: holdfast.v1.SurveyRequest.storage:type_name -> holdfast.v1.RecipeStorage
+	5,  // 9: holdfast.v1.SurveyRequest.openings:type_name -> holdfast.v1.Opening
+	36, // 10: holdfast.v1.SurveyRequest.pool:type_name -> holdfast.v1.ListPoolRequest
+	10, // 11: holdfast.v1.SurveyResponse.disks:type_name -> holdfast.v1.SurveyedDisk
+	17, // 12: holdfast.v1.SurveyResponse.users:type_name -> holdfast.v1.SurveyResponse.UsersEntry
+	18, // 13: holdfast.v1.SurveyResponse.values:type_name -> holdfast.v1.SurveyResponse.ValuesEntry
+	11, // 14: holdfast.v1.SurveyResponse.volumes:type_name -> holdfast.v1.SurveyedVolume
+	7,  // 15: holdfast.v1.SurveyResponse.firewall:type_name -> holdfast.v1.SurveyedFirewall
+	9,  // 16: holdfast.v1.SurveyResponse.connections:type_name -> holdfast.v1.SurveyedConnection
+	8,  // 17: holdfast.v1.SurveyResponse.opened:type_name -> holdfast.v1.FirewallRule
+	37, // 18: holdfast.v1.SurveyResponse.pool:type_name -> holdfast.v1.NodePool
+	8,  // 19: holdfast.v1.SurveyedFirewall.needed:type_name -> holdfast.v1.FirewallRule
+	11, // 20: holdfast.v1.SurveyedDisk.volumes:type_name -> holdfast.v1.SurveyedVolume
+	19, // 21: holdfast.v1.SurveyedVolume.tags:type_name -> holdfast.v1.SurveyedVolume.TagsEntry
+	20, // 22: holdfast.v1.WorkRequest.values:type_name -> holdfast.v1.WorkRequest.ValuesEntry
+	26, // 23: holdfast.v1.WorkRequest.disk:type_name -> holdfast.v1.WorkRequest.Disk
+	27, // 24: holdfast.v1.WorkRequest.mirror:type_name -> holdfast.v1.WorkRequest.Mirror
+	28, // 25: holdfast.v1.WorkRequest.fill:type_name -> holdfast.v1.WorkRequest.Fill
+	29, // 26: holdfast.v1.WorkRequest.keep:type_name -> holdfast.v1.WorkRequest.Keep
+	24, // 27: holdfast.v1.WorkRequest.open:type_name -> holdfast.v1.WorkRequest.Open
+	25, // 28: holdfast.v1.WorkRequest.permit:type_name -> holdfast.v1.WorkRequest.Permit
+	23, // 29: holdfast.v1.WorkRequest.label:type_name -> holdfast.v1.WorkRequest.Label
+	22, // 30: holdfast.v1.WorkRequest.tend:type_name -> holdfast.v1.WorkRequest.Tend
+	21, // 31: holdfast.v1.WorkRequest.pool_change:type_name -> holdfast.v1.WorkRequest.PoolChange
+	31, // 32: holdfast.v1.WorkResponse.values:type_name -> holdfast.v1.WorkResponse.ValuesEntry
+	30, // 33: holdfast.v1.WorkRequest.Label.label_like:type_name -> holdfast.v1.WorkRequest.Label.LabelLikeEntry
+	5,  // 34: holdfast.v1.WorkRequest.Open.openings:type_name -> holdfast.v1.Opening
+	35, // 35: holdfast.v1.WorkRequest.Fill.storage:type_name -> holdfast.v1.RecipeStorage
+	4,  // 36: holdfast.v1.RecipeWorkService.Survey:input_type -> holdfast.v1.SurveyRequest
+	12, // 37: holdfast.v1.RecipeWorkService.Work:input_type -> holdfast.v1.WorkRequest
+	0,  // 38: holdfast.v1.RecipeWorkService.SurveyNode:input_type -> holdfast.v1.SurveyNodeRequest
+	1,  // 39: holdfast.v1.RecipeWorkService.WorkOnNode:input_type -> holdfast.v1.WorkOnNodeRequest
+	2,  // 40: holdfast.v1.RecipeWorkService.Equip:input_type -> holdfast.v1.EquipRequest
+	6,  // 41: holdfast.v1.RecipeWorkService.Survey:output_type -> holdfast.v1.SurveyResponse
+	13, // 42: holdfast.v1.RecipeWorkService.Work:output_type -> holdfast.v1.WorkResponse
+	6,  // 43: holdfast.v1.RecipeWorkService.SurveyNode:output_type -> holdfast.v1.SurveyResponse
+	13, // 44: holdfast.v1.RecipeWorkService.WorkOnNode:output_type -> holdfast.v1.WorkResponse
+	3,  // 45: holdfast.v1.RecipeWorkService.Equip:output_type -> holdfast.v1.EquipResponse
+	41, // [41:46] is the sub-list for method output_type
+	36, // [36:41] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_recipework_proto_init() }
@@ -1975,8 +2542,10 @@ func file_api_holdfast_v1_recipework_proto_init() {
 	if File_api_holdfast_v1_recipework_proto != nil {
 		return
 	}
+	file_api_holdfast_v1_groups_proto_init()
+	file_api_holdfast_v1_pool_proto_init()
 	file_api_holdfast_v1_recipes_proto_init()
-	file_api_holdfast_v1_recipework_proto_msgTypes[8].OneofWrappers = []any{
+	file_api_holdfast_v1_recipework_proto_msgTypes[12].OneofWrappers = []any{
 		(*WorkRequest_Disk_)(nil),
 		(*WorkRequest_Mirror_)(nil),
 		(*WorkRequest_Fill_)(nil),
@@ -1991,6 +2560,10 @@ func file_api_holdfast_v1_recipework_proto_init() {
 		(*WorkRequest_Permit_)(nil),
 		(*WorkRequest_Revoke)(nil),
 		(*WorkRequest_Label_)(nil),
+		(*WorkRequest_Tend_)(nil),
+		(*WorkRequest_PoolChange_)(nil),
+		(*WorkRequest_TakeSlices)(nil),
+		(*WorkRequest_FreeSlices)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1998,7 +2571,7 @@ func file_api_holdfast_v1_recipework_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_recipework_proto_rawDesc), len(file_api_holdfast_v1_recipework_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   24,
+			NumMessages:   32,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -884,7 +884,9 @@ type PledgeReplicaResponse struct {
 	// Why a planned move could not bring the role here, with all writes.
 	Unready string `protobuf:"bytes,8,opt,name=unready,proto3" json:"unready,omitempty"`
 	// Of a Primary: why the role could not go to a site soon, by site. A Secondary hears of its backlog late.
-	Behind        map[string]string `protobuf:"bytes,9,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Behind map[string]string `protobuf:"bytes,9,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Those of its volumes that have no writable block device at this site, unless a resource attaches them.
+	Unattached    []string `protobuf:"bytes,160,rep,name=unattached,proto3" json:"unattached,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -978,6 +980,13 @@ func (x *PledgeReplicaResponse) GetUnready() string {
 func (x *PledgeReplicaResponse) GetBehind() map[string]string {
 	if x != nil {
 		return x.Behind
+	}
+	return nil
+}
+
+func (x *PledgeReplicaResponse) GetUnattached() []string {
+	if x != nil {
+		return x.Unattached
 	}
 	return nil
 }
@@ -6621,7 +6630,7 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x06wanted\x18\x03 \x01(\bR\x06wanted\x12\x1c\n" +
 	"\tconfirmed\x18\x04 \x01(\x06R\tconfirmed\x12\x1b\n" +
 	"\ttake_over\x18\x05 \x01(\bR\btakeOver\x12\x16\n" +
-	"\x06ticket\x18\x06 \x01(\tR\x06ticket\"\xdc\x02\n" +
+	"\x06ticket\x18\x06 \x01(\tR\x06ticket\"\xfd\x02\n" +
 	"\x15PledgeReplicaResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04site\x18\x02 \x01(\tR\x04site\x12\x18\n" +
@@ -6631,7 +6640,10 @@ const file_api_holdfast_v1_replicas_proto_rawDesc = "" +
 	"\x05unfit\x18\x06 \x01(\tR\x05unfit\x12\x18\n" +
 	"\avolumes\x18\a \x03(\tR\avolumes\x12\x18\n" +
 	"\aunready\x18\b \x01(\tR\aunready\x12F\n" +
-	"\x06behind\x18\t \x03(\v2..holdfast.v1.PledgeReplicaResponse.BehindEntryR\x06behind\x1a9\n" +
+	"\x06behind\x18\t \x03(\v2..holdfast.v1.PledgeReplicaResponse.BehindEntryR\x06behind\x12\x1f\n" +
+	"\n" +
+	"unattached\x18\xa0\x01 \x03(\tR\n" +
+	"unattached\x1a9\n" +
 	"\vBehindEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xaa\n" +

@@ -2208,7 +2208,11 @@ type GroupInfo struct {
 	// The nearest cause in few words, for a line of a list; message has all.
 	Brief string `protobuf:"bytes,15,opt,name=brief,proto3" json:"brief,omitempty"`
 	// Of a leader group while a copy leads.
-	Leadership    *Leadership `protobuf:"bytes,16,opt,name=leadership,proto3" json:"leadership,omitempty"`
+	Leadership *Leadership `protobuf:"bytes,16,opt,name=leadership,proto3" json:"leadership,omitempty"`
+	// The service that it is a part of. Empty: no recipe has made it.
+	Service string `protobuf:"bytes,17,opt,name=service,proto3" json:"service,omitempty"`
+	// It runs the volume daemons for other groups.
+	RunsVolumes   bool `protobuf:"varint,18,opt,name=runs_volumes,json=runsVolumes,proto3" json:"runs_volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2353,6 +2357,20 @@ func (x *GroupInfo) GetLeadership() *Leadership {
 		return x.Leadership
 	}
 	return nil
+}
+
+func (x *GroupInfo) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *GroupInfo) GetRunsVolumes() bool {
+	if x != nil {
+		return x.RunsVolumes
+	}
+	return false
 }
 
 // Leadership says how a leader replicates, and what its loss would mean.
@@ -2560,11 +2578,26 @@ func (x *FailedResource) GetStatus() *ResourceStatus {
 // Condition is something about the cluster or a node that people should know.
 type Condition struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Stable: "last-link", "no-realtime", "silence" …
-	Code          string   `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
-	Severity      Severity `protobuf:"varint,2,opt,name=severity,proto3,enum=holdfast.v1.Severity" json:"severity,omitempty"`
-	Node          string   `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	Message       string   `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	// Stable; docs/reference/conditions.md lists them.
+	Code     string   `protobuf:"bytes,1,opt,name=code,proto3" json:"code,omitempty"`
+	Severity Severity `protobuf:"varint,2,opt,name=severity,proto3,enum=holdfast.v1.Severity" json:"severity,omitempty"`
+	Node     string   `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Message  string   `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
+	// Its code and its object, the same for as long as it lasts: "node-failed/n1".
+	Id       string `protobuf:"bytes,5,opt,name=id,proto3" json:"id,omitempty"`
+	Group    string `protobuf:"bytes,6,opt,name=group,proto3" json:"group,omitempty"`
+	Resource string `protobuf:"bytes,7,opt,name=resource,proto3" json:"resource,omitempty"`
+	// What it makes of the cluster.
+	Health    Health               `protobuf:"varint,8,opt,name=health,proto3,enum=holdfast.v1.Health" json:"health,omitempty"`
+	Arguments map[string]*Argument `protobuf:"bytes,9,rep,name=arguments,proto3" json:"arguments,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The id of the condition that it follows from; empty: it is a cause itself.
+	Cause string `protobuf:"bytes,10,opt,name=cause,proto3" json:"cause,omitempty"`
+	// The two parts of message: what is so, and what to do. The second may be empty.
+	Brief  string `protobuf:"bytes,11,opt,name=brief,proto3" json:"brief,omitempty"`
+	Advice string `protobuf:"bytes,12,opt,name=advice,proto3" json:"advice,omitempty"`
+	// The verdict and its notes tell it, so a screen that shows those may leave it out.
+	InVerdict     bool             `protobuf:"varint,13,opt,name=in_verdict,json=inVerdict,proto3" json:"in_verdict,omitempty"`
+	Acknowledged  *Acknowledgement `protobuf:"bytes,14,opt,name=acknowledged,proto3" json:"acknowledged,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2627,8 +2660,80 @@ func (x *Condition) GetMessage() string {
 	return ""
 }
 
+func (x *Condition) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Condition) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Condition) GetResource() string {
+	if x != nil {
+		return x.Resource
+	}
+	return ""
+}
+
+func (x *Condition) GetHealth() Health {
+	if x != nil {
+		return x.Health
+	}
+	return Health_HEALTH_UNSPECIFIED
+}
+
+func (x *Condition) GetArguments() map[string]*Argument {
+	if x != nil {
+		return x.Arguments
+	}
+	return nil
+}
+
+func (x *Condition) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Condition) GetBrief() string {
+	if x != nil {
+		return x.Brief
+	}
+	return ""
+}
+
+func (x *Condition) GetAdvice() string {
+	if x != nil {
+		return x.Advice
+	}
+	return ""
+}
+
+func (x *Condition) GetInVerdict() bool {
+	if x != nil {
+		return x.InVerdict
+	}
+	return false
+}
+
+func (x *Condition) GetAcknowledged() *Acknowledgement {
+	if x != nil {
+		return x.Acknowledged
+	}
+	return nil
+}
+
 type StatusRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Judge the promises too. That runs the planner once for each node that has groups.
+	Promises      bool `protobuf:"varint,1,opt,name=promises,proto3" json:"promises,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2663,6 +2768,13 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 	return file_api_holdfast_v1_services_proto_rawDescGZIP(), []int{19}
 }
 
+func (x *StatusRequest) GetPromises() bool {
+	if x != nil {
+		return x.Promises
+	}
+	return false
+}
+
 type StatusResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Source         *Source                `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -2678,8 +2790,12 @@ type StatusResponse struct {
 	Conditions []*Condition      `protobuf:"bytes,10,rep,name=conditions,proto3" json:"conditions,omitempty"`
 	Operations []*Operation      `protobuf:"bytes,11,rep,name=operations,proto3" json:"operations,omitempty"`
 	// Empty unless the cluster has joined another.
-	Sites         []*GlobalSite  `protobuf:"bytes,12,rep,name=sites,proto3" json:"sites,omitempty"`
-	GlobalGroups  []*GlobalGroup `protobuf:"bytes,13,rep,name=global_groups,json=globalGroups,proto3" json:"global_groups,omitempty"`
+	Sites        []*GlobalSite  `protobuf:"bytes,12,rep,name=sites,proto3" json:"sites,omitempty"`
+	GlobalGroups []*GlobalGroup `protobuf:"bytes,13,rep,name=global_groups,json=globalGroups,proto3" json:"global_groups,omitempty"`
+	// Lines that go below the verdict: what follows from its causes, and what to do.
+	Notes []string `protobuf:"bytes,14,rep,name=notes,proto3" json:"notes,omitempty"`
+	// Only if they were asked for.
+	Promises      []*Promise `protobuf:"bytes,15,rep,name=promises,proto3" json:"promises,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2801,6 +2917,20 @@ func (x *StatusResponse) GetSites() []*GlobalSite {
 func (x *StatusResponse) GetGlobalGroups() []*GlobalGroup {
 	if x != nil {
 		return x.GlobalGroups
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
+func (x *StatusResponse) GetPromises() []*Promise {
+	if x != nil {
+		return x.Promises
 	}
 	return nil
 }
@@ -7348,9 +7478,11 @@ type DrillCheck struct {
 	Check  string      `protobuf:"bytes,3,opt,name=check,proto3" json:"check,omitempty"`
 	Result DrillResult `protobuf:"varint,4,opt,name=result,proto3,enum=holdfast.v1.DrillResult" json:"result,omitempty"`
 	// What was found.
-	Message       string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Message string `protobuf:"bytes,5,opt,name=message,proto3" json:"message,omitempty"`
+	// What was found stands in the way of a live migration, and not of a start.
+	HindersMigration bool `protobuf:"varint,170,opt,name=hinders_migration,json=hindersMigration,proto3" json:"hinders_migration,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *DrillCheck) Reset() {
@@ -7416,6 +7548,13 @@ func (x *DrillCheck) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *DrillCheck) GetHindersMigration() bool {
+	if x != nil {
+		return x.HindersMigration
+	}
+	return false
 }
 
 type ListResourcesRequest struct {
@@ -11573,7 +11712,9 @@ type SimulateResponse struct {
 	// One sentence.
 	Verdict string `protobuf:"bytes,4,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	// What the loss of each cluster in a step fail_site means for the global groups that list it.
-	SiteLosses    []*SiteLoss `protobuf:"bytes,5,rep,name=site_losses,json=siteLosses,proto3" json:"site_losses,omitempty"`
+	SiteLosses []*SiteLoss `protobuf:"bytes,5,rep,name=site_losses,json=siteLosses,proto3" json:"site_losses,omitempty"`
+	// What the verdict says beyond the moves of groups.
+	Remarks       []string `protobuf:"bytes,170,rep,name=remarks,proto3" json:"remarks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11639,6 +11780,13 @@ func (x *SimulateResponse) GetVerdict() string {
 func (x *SimulateResponse) GetSiteLosses() []*SiteLoss {
 	if x != nil {
 		return x.SiteLosses
+	}
+	return nil
+}
+
+func (x *SimulateResponse) GetRemarks() []string {
+	if x != nil {
+		return x.Remarks
 	}
 	return nil
 }
@@ -11821,7 +11969,10 @@ type SimulatedGroup struct {
 	// Why it is nowhere, if it is.
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// Of a leader group that has moved: what the new leader may lack; empty: nothing.
-	Loss          string `protobuf:"bytes,5,opt,name=loss,proto3" json:"loss,omitempty"`
+	Loss string `protobuf:"bytes,5,opt,name=loss,proto3" json:"loss,omitempty"`
+	// before and after as lists.
+	NodesBefore   []string `protobuf:"bytes,170,rep,name=nodes_before,json=nodesBefore,proto3" json:"nodes_before,omitempty"`
+	NodesAfter    []string `protobuf:"bytes,171,rep,name=nodes_after,json=nodesAfter,proto3" json:"nodes_after,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11891,10 +12042,26 @@ func (x *SimulatedGroup) GetLoss() string {
 	return ""
 }
 
+func (x *SimulatedGroup) GetNodesBefore() []string {
+	if x != nil {
+		return x.NodesBefore
+	}
+	return nil
+}
+
+func (x *SimulatedGroup) GetNodesAfter() []string {
+	if x != nil {
+		return x.NodesAfter
+	}
+	return nil
+}
+
 type ListOperationsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Also those that have ended and are kept.
-	All           bool `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
+	All bool `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
+	// Also ask for what RunService.List returns.
+	EveryKind     bool `protobuf:"varint,140,opt,name=every_kind,json=everyKind,proto3" json:"every_kind,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11936,11 +12103,21 @@ func (x *ListOperationsRequest) GetAll() bool {
 	return false
 }
 
+func (x *ListOperationsRequest) GetEveryKind() bool {
+	if x != nil {
+		return x.EveryKind
+	}
+	return false
+}
+
 type ListOperationsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Source *Source                `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
 	// Oldest first.
-	Operations    []*Operation `protobuf:"bytes,2,rep,name=operations,proto3" json:"operations,omitempty"`
+	Operations []*Operation `protobuf:"bytes,2,rep,name=operations,proto3" json:"operations,omitempty"`
+	// Only with every_kind, as in ListRunsResponse.
+	Runs          []*Run   `protobuf:"bytes,140,rep,name=runs,proto3" json:"runs,omitempty"`
+	Gaps          []string `protobuf:"bytes,141,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11985,6 +12162,20 @@ func (x *ListOperationsResponse) GetSource() *Source {
 func (x *ListOperationsResponse) GetOperations() []*Operation {
 	if x != nil {
 		return x.Operations
+	}
+	return nil
+}
+
+func (x *ListOperationsResponse) GetRuns() []*Run {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
+func (x *ListOperationsResponse) GetGaps() []string {
+	if x != nil {
+		return x.Gaps
 	}
 	return nil
 }
@@ -12633,7 +12824,9 @@ type RemoveNodeRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Node  string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	// Also take it off the system lists of groups.
-	FromGroups    bool `protobuf:"varint,2,opt,name=from_groups,json=fromGroups,proto3" json:"from_groups,omitempty"`
+	FromGroups bool `protobuf:"varint,2,opt,name=from_groups,json=fromGroups,proto3" json:"from_groups,omitempty"`
+	// Only check that it could be removed once it has left. Releases without RunService ignore this field.
+	DryRun        bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -12678,6 +12871,13 @@ func (x *RemoveNodeRequest) GetNode() string {
 func (x *RemoveNodeRequest) GetFromGroups() bool {
 	if x != nil {
 		return x.FromGroups
+	}
+	return false
+}
+
+func (x *RemoveNodeRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
 	}
 	return false
 }
@@ -14278,7 +14478,7 @@ var File_api_holdfast_v1_services_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\n" +
-	"\x1eapi/holdfast/v1/services.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/global.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1dapi/holdfast/v1/objects.proto\">\n" +
+	"\x1eapi/holdfast/v1/services.proto\x12\vholdfast.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1capi/holdfast/v1/global.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1capi/holdfast/v1/health.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a\x1aapi/holdfast/v1/runs.proto\">\n" +
 	"\x16CancelOperationRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\"\x19\n" +
@@ -14420,7 +14620,7 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	" \x01(\tR\x05cause\x12\x1f\n" +
 	"\vfailed_over\x18\v \x01(\bR\n" +
 	"failedOver\x12\x14\n" +
-	"\x05brief\x18\f \x01(\tR\x05brief\"\xe4\x04\n" +
+	"\x05brief\x18\f \x01(\tR\x05brief\"\xa1\x05\n" +
 	"\tGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12-\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x17.holdfast.v1.GroupStateR\x05state\x12\x12\n" +
@@ -14441,7 +14641,9 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x05brief\x18\x0f \x01(\tR\x05brief\x127\n" +
 	"\n" +
 	"leadership\x18\x10 \x01(\v2\x17.holdfast.v1.LeadershipR\n" +
-	"leadership\"\xe4\x02\n" +
+	"leadership\x12\x18\n" +
+	"\aservice\x18\x11 \x01(\tR\aservice\x12!\n" +
+	"\fruns_volumes\x18\x12 \x01(\bR\vrunsVolumes\"\xe4\x02\n" +
 	"\n" +
 	"Leadership\x12:\n" +
 	"\vreplication\x18\x01 \x01(\x0e2\x18.holdfast.v1.ReplicationR\vreplication\x12\x1a\n" +
@@ -14460,13 +14662,29 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +
 	"\x04type\x18\x03 \x01(\tR\x04type\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\tR\x04node\x123\n" +
-	"\x06status\x18\x05 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x06status\"\x80\x01\n" +
+	"\x06status\x18\x05 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x06status\"\xae\x04\n" +
 	"\tCondition\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\tR\x04code\x121\n" +
 	"\bseverity\x18\x02 \x01(\x0e2\x15.holdfast.v1.SeverityR\bseverity\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x18\n" +
-	"\amessage\x18\x04 \x01(\tR\amessage\"\x0f\n" +
-	"\rStatusRequest\"\xcd\x04\n" +
+	"\amessage\x18\x04 \x01(\tR\amessage\x12\x0e\n" +
+	"\x02id\x18\x05 \x01(\tR\x02id\x12\x14\n" +
+	"\x05group\x18\x06 \x01(\tR\x05group\x12\x1a\n" +
+	"\bresource\x18\a \x01(\tR\bresource\x12+\n" +
+	"\x06health\x18\b \x01(\x0e2\x13.holdfast.v1.HealthR\x06health\x12C\n" +
+	"\targuments\x18\t \x03(\v2%.holdfast.v1.Condition.ArgumentsEntryR\targuments\x12\x14\n" +
+	"\x05cause\x18\n" +
+	" \x01(\tR\x05cause\x12\x14\n" +
+	"\x05brief\x18\v \x01(\tR\x05brief\x12\x16\n" +
+	"\x06advice\x18\f \x01(\tR\x06advice\x12\x1d\n" +
+	"\n" +
+	"in_verdict\x18\r \x01(\bR\tinVerdict\x12@\n" +
+	"\facknowledged\x18\x0e \x01(\v2\x1c.holdfast.v1.AcknowledgementR\facknowledged\x1aS\n" +
+	"\x0eArgumentsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.holdfast.v1.ArgumentR\x05value:\x028\x01\"+\n" +
+	"\rStatusRequest\x12\x1a\n" +
+	"\bpromises\x18\x01 \x01(\bR\bpromises\"\x95\x05\n" +
 	"\x0eStatusResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12\x18\n" +
 	"\acluster\x18\x02 \x01(\tR\acluster\x12\x14\n" +
@@ -14485,7 +14703,9 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"operations\x18\v \x03(\v2\x16.holdfast.v1.OperationR\n" +
 	"operations\x12-\n" +
 	"\x05sites\x18\f \x03(\v2\x17.holdfast.v1.GlobalSiteR\x05sites\x12=\n" +
-	"\rglobal_groups\x18\r \x03(\v2\x18.holdfast.v1.GlobalGroupR\fglobalGroups\"\x14\n" +
+	"\rglobal_groups\x18\r \x03(\v2\x18.holdfast.v1.GlobalGroupR\fglobalGroups\x12\x14\n" +
+	"\x05notes\x18\x0e \x03(\tR\x05notes\x120\n" +
+	"\bpromises\x18\x0f \x03(\v2\x14.holdfast.v1.PromiseR\bpromises\"\x14\n" +
 	"\x12ShowClusterRequest\"\xf5\x04\n" +
 	"\x13ShowClusterResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x12.\n" +
@@ -14794,14 +15014,15 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
 	"\x05would\x18\x04 \x01(\bR\x05would\x12\x18\n" +
 	"\averdict\x18\x05 \x01(\tR\averdict\x12/\n" +
-	"\x06checks\x18\x06 \x03(\v2\x17.holdfast.v1.DrillCheckR\x06checks\"\x9e\x01\n" +
+	"\x06checks\x18\x06 \x03(\v2\x17.holdfast.v1.DrillCheckR\x06checks\"\xcc\x01\n" +
 	"\n" +
 	"DrillCheck\x12\x1a\n" +
 	"\bresource\x18\x01 \x01(\tR\bresource\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
 	"\x05check\x18\x03 \x01(\tR\x05check\x120\n" +
 	"\x06result\x18\x04 \x01(\x0e2\x18.holdfast.v1.DrillResultR\x06result\x12\x18\n" +
-	"\amessage\x18\x05 \x01(\tR\amessage\",\n" +
+	"\amessage\x18\x05 \x01(\tR\amessage\x12,\n" +
+	"\x11hinders_migration\x18\xaa\x01 \x01(\bR\x10hindersMigration\",\n" +
 	"\x14ListResourcesRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\"}\n" +
 	"\x15ListResourcesResponse\x12+\n" +
@@ -15077,14 +15298,15 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x12ResourceOnNodeName\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\bresource\x18\x02 \x01(\tR\bresource\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"\xf8\x01\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"\x93\x02\n" +
 	"\x10SimulateResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x120\n" +
 	"\x05steps\x18\x02 \x03(\v2\x1a.holdfast.v1.SimulatedStepR\x05steps\x123\n" +
 	"\x06groups\x18\x03 \x03(\v2\x1b.holdfast.v1.SimulatedGroupR\x06groups\x12\x18\n" +
 	"\averdict\x18\x04 \x01(\tR\averdict\x126\n" +
 	"\vsite_losses\x18\x05 \x03(\v2\x15.holdfast.v1.SiteLossR\n" +
-	"siteLosses\"\xc5\x01\n" +
+	"siteLosses\x12\x19\n" +
+	"\aremarks\x18\xaa\x01 \x03(\tR\aremarks\"\xc5\x01\n" +
 	"\bSiteLoss\x12\x12\n" +
 	"\x04site\x18\x01 \x01(\tR\x04site\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x14\n" +
@@ -15098,20 +15320,27 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x123\n" +
 	"\tdecisions\x18\x02 \x03(\v2\x15.holdfast.v1.DecisionR\tdecisions\x12\x12\n" +
 	"\x04note\x18\x03 \x01(\tR\x04note\x121\n" +
-	"\x05moves\x18\x04 \x03(\v2\x1b.holdfast.v1.SimulatedGroupR\x05moves\"\x80\x01\n" +
+	"\x05moves\x18\x04 \x03(\v2\x1b.holdfast.v1.SimulatedGroupR\x05moves\"\xc6\x01\n" +
 	"\x0eSimulatedGroup\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x16\n" +
 	"\x06before\x18\x02 \x01(\tR\x06before\x12\x14\n" +
 	"\x05after\x18\x03 \x01(\tR\x05after\x12\x16\n" +
 	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04loss\x18\x05 \x01(\tR\x04loss\")\n" +
+	"\x04loss\x18\x05 \x01(\tR\x04loss\x12\"\n" +
+	"\fnodes_before\x18\xaa\x01 \x03(\tR\vnodesBefore\x12 \n" +
+	"\vnodes_after\x18\xab\x01 \x03(\tR\n" +
+	"nodesAfter\"I\n" +
 	"\x15ListOperationsRequest\x12\x10\n" +
-	"\x03all\x18\x01 \x01(\bR\x03all\"}\n" +
+	"\x03all\x18\x01 \x01(\bR\x03all\x12\x1e\n" +
+	"\n" +
+	"every_kind\x18\x8c\x01 \x01(\bR\teveryKind\"\xb9\x01\n" +
 	"\x16ListOperationsResponse\x12+\n" +
 	"\x06source\x18\x01 \x01(\v2\x13.holdfast.v1.SourceR\x06source\x126\n" +
 	"\n" +
 	"operations\x18\x02 \x03(\v2\x16.holdfast.v1.OperationR\n" +
-	"operations\"%\n" +
+	"operations\x12%\n" +
+	"\x04runs\x18\x8c\x01 \x03(\v2\x10.holdfast.v1.RunR\x04runs\x12\x13\n" +
+	"\x04gaps\x18\x8d\x01 \x03(\tR\x04gaps\"%\n" +
 	"\x13GetOperationRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\"\x95\x01\n" +
 	"\x14GetOperationResponse\x12+\n" +
@@ -15147,11 +15376,12 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x04used\x18\x04 \x01(\bR\x04used\"+\n" +
 	"\x19WithdrawInvitationRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"\x1c\n" +
-	"\x1aWithdrawInvitationResponse\"H\n" +
+	"\x1aWithdrawInvitationResponse\"a\n" +
 	"\x11RemoveNodeRequest\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1f\n" +
 	"\vfrom_groups\x18\x02 \x01(\bR\n" +
-	"fromGroups\"\x14\n" +
+	"fromGroups\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\"\x14\n" +
 	"\x12RemoveNodeResponse\"\x11\n" +
 	"\x0fSecurityRequest\"\xf1\x03\n" +
 	"\x10SecurityResponse\x12+\n" +
@@ -15337,7 +15567,7 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x17ROTATABLE_HEARTBEAT_KEY\x10\x01\x12\x17\n" +
 	"\x13ROTATABLE_AUTHORITY\x10\x02\x12\x1a\n" +
 	"\x16ROTATABLE_CERTIFICATES\x10\x03\x12\x16\n" +
-	"\x12ROTATABLE_SITE_KEY\x10\x042\xc8\x06\n" +
+	"\x12ROTATABLE_SITE_KEY\x10\x042\x9a\a\n" +
 	"\x0eClusterService\x12F\n" +
 	"\x06Status\x12\x1a.holdfast.v1.StatusRequest\x1a\x1b.holdfast.v1.StatusResponse\"\x03\x90\x02\x01\x12N\n" +
 	"\x04Show\x12\x1f.holdfast.v1.ShowClusterRequest\x1a .holdfast.v1.ShowClusterResponse\"\x03\x90\x02\x01\x12F\n" +
@@ -15349,7 +15579,8 @@ const file_api_holdfast_v1_services_proto_rawDesc = "" +
 	"\x06Backup\x12\x1a.holdfast.v1.BackupRequest\x1a\x1b.holdfast.v1.BackupResponse\"\x03\x90\x02\x01\x12L\n" +
 	"\bSnapshot\x12\x1c.holdfast.v1.SnapshotRequest\x1a\x1d.holdfast.v1.SnapshotResponse\"\x03\x90\x02\x01\x12D\n" +
 	"\aCertify\x12\x1b.holdfast.v1.CertifyRequest\x1a\x1c.holdfast.v1.CertifyResponse\x12J\n" +
-	"\tReaddress\x12\x1d.holdfast.v1.ReaddressRequest\x1a\x1e.holdfast.v1.ReaddressResponse2\x88\x03\n" +
+	"\tReaddress\x12\x1d.holdfast.v1.ReaddressRequest\x1a\x1e.holdfast.v1.ReaddressResponse\x12P\n" +
+	"\vAcknowledge\x12\x1f.holdfast.v1.AcknowledgeRequest\x1a .holdfast.v1.AcknowledgeResponse2\x88\x03\n" +
 	"\vUserService\x12J\n" +
 	"\x04List\x12\x1d.holdfast.v1.ListUsersRequest\x1a\x1e.holdfast.v1.ListUsersResponse\"\x03\x90\x02\x01\x12@\n" +
 	"\x03Set\x12\x1b.holdfast.v1.SetUserRequest\x1a\x1c.holdfast.v1.SetUserResponse\x12I\n" +
@@ -15451,7 +15682,7 @@ func file_api_holdfast_v1_services_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_services_proto_enumTypes = make([]protoimpl.EnumInfo, 10)
-var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 219)
+var file_api_holdfast_v1_services_proto_msgTypes = make([]protoimpl.MessageInfo, 220)
 var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(Health)(0),                         // 0: holdfast.v1.Health
 	(NodePhase)(0),                      // 1: holdfast.v1.NodePhase
@@ -15678,61 +15909,68 @@ var file_api_holdfast_v1_services_proto_goTypes = []any{
 	(*UserCertificateResponse)(nil),     // 222: holdfast.v1.UserCertificateResponse
 	(*WhoamiRequest)(nil),               // 223: holdfast.v1.WhoamiRequest
 	(*WhoamiResponse)(nil),              // 224: holdfast.v1.WhoamiResponse
-	nil,                                 // 225: holdfast.v1.SetNodeLoadRequest.LoadEntry
-	nil,                                 // 226: holdfast.v1.PointInfo.ElsewhereEntry
-	nil,                                 // 227: holdfast.v1.LockDiskSpec.PathsEntry
-	nil,                                 // 228: holdfast.v1.SetPointPathsRequest.PathsEntry
-	(*Operation)(nil),                   // 229: holdfast.v1.Operation
-	(*Link)(nil),                        // 230: holdfast.v1.Link
-	(*durationpb.Duration)(nil),         // 231: google.protobuf.Duration
-	(*ResourceStatus)(nil),              // 232: holdfast.v1.ResourceStatus
-	(Want)(0),                           // 233: holdfast.v1.Want
-	(*Resource)(nil),                    // 234: holdfast.v1.Resource
-	(Operations)(0),                     // 235: holdfast.v1.Operations
-	(Replication)(0),                    // 236: holdfast.v1.Replication
-	(*Follower)(nil),                    // 237: holdfast.v1.Follower
-	(Severity)(0),                       // 238: holdfast.v1.Severity
-	(*GlobalSite)(nil),                  // 239: holdfast.v1.GlobalSite
-	(*GlobalGroup)(nil),                 // 240: holdfast.v1.GlobalGroup
-	(*Cluster)(nil),                     // 241: holdfast.v1.Cluster
-	(*Timers)(nil),                      // 242: holdfast.v1.Timers
-	(PreferredFencing)(0),               // 243: holdfast.v1.PreferredFencing
-	(*CoordinationPoint)(nil),           // 244: holdfast.v1.CoordinationPoint
-	(*Group)(nil),                       // 245: holdfast.v1.Group
-	(*GroupDependency)(nil),             // 246: holdfast.v1.GroupDependency
-	(*Limits)(nil),                      // 247: holdfast.v1.Limits
-	(SignalState)(0),                    // 248: holdfast.v1.SignalState
-	(*ResourceType)(nil),                // 249: holdfast.v1.ResourceType
-	(*Configuration)(nil),               // 250: holdfast.v1.Configuration
-	(*Event)(nil),                       // 251: holdfast.v1.Event
-	(*Rejection)(nil),                   // 252: holdfast.v1.Rejection
-	(*Decision)(nil),                    // 253: holdfast.v1.Decision
-	(*Node)(nil),                        // 254: holdfast.v1.Node
-	(*User)(nil),                        // 255: holdfast.v1.User
+	nil,                                 // 225: holdfast.v1.Condition.ArgumentsEntry
+	nil,                                 // 226: holdfast.v1.SetNodeLoadRequest.LoadEntry
+	nil,                                 // 227: holdfast.v1.PointInfo.ElsewhereEntry
+	nil,                                 // 228: holdfast.v1.LockDiskSpec.PathsEntry
+	nil,                                 // 229: holdfast.v1.SetPointPathsRequest.PathsEntry
+	(*Operation)(nil),                   // 230: holdfast.v1.Operation
+	(*Link)(nil),                        // 231: holdfast.v1.Link
+	(*durationpb.Duration)(nil),         // 232: google.protobuf.Duration
+	(*ResourceStatus)(nil),              // 233: holdfast.v1.ResourceStatus
+	(Want)(0),                           // 234: holdfast.v1.Want
+	(*Resource)(nil),                    // 235: holdfast.v1.Resource
+	(Operations)(0),                     // 236: holdfast.v1.Operations
+	(Replication)(0),                    // 237: holdfast.v1.Replication
+	(*Follower)(nil),                    // 238: holdfast.v1.Follower
+	(Severity)(0),                       // 239: holdfast.v1.Severity
+	(*Acknowledgement)(nil),             // 240: holdfast.v1.Acknowledgement
+	(*GlobalSite)(nil),                  // 241: holdfast.v1.GlobalSite
+	(*GlobalGroup)(nil),                 // 242: holdfast.v1.GlobalGroup
+	(*Promise)(nil),                     // 243: holdfast.v1.Promise
+	(*Cluster)(nil),                     // 244: holdfast.v1.Cluster
+	(*Timers)(nil),                      // 245: holdfast.v1.Timers
+	(PreferredFencing)(0),               // 246: holdfast.v1.PreferredFencing
+	(*CoordinationPoint)(nil),           // 247: holdfast.v1.CoordinationPoint
+	(*Group)(nil),                       // 248: holdfast.v1.Group
+	(*GroupDependency)(nil),             // 249: holdfast.v1.GroupDependency
+	(*Limits)(nil),                      // 250: holdfast.v1.Limits
+	(SignalState)(0),                    // 251: holdfast.v1.SignalState
+	(*ResourceType)(nil),                // 252: holdfast.v1.ResourceType
+	(*Configuration)(nil),               // 253: holdfast.v1.Configuration
+	(*Event)(nil),                       // 254: holdfast.v1.Event
+	(*Rejection)(nil),                   // 255: holdfast.v1.Rejection
+	(*Decision)(nil),                    // 256: holdfast.v1.Decision
+	(*Run)(nil),                         // 257: holdfast.v1.Run
+	(*Node)(nil),                        // 258: holdfast.v1.Node
+	(*User)(nil),                        // 259: holdfast.v1.User
+	(*Argument)(nil),                    // 260: holdfast.v1.Argument
+	(*AcknowledgeRequest)(nil),          // 261: holdfast.v1.AcknowledgeRequest
+	(*AcknowledgeResponse)(nil),         // 262: holdfast.v1.AcknowledgeResponse
 }
 var file_api_holdfast_v1_services_proto_depIdxs = []int32{
-	229, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
+	230, // 0: holdfast.v1.RehearseOperationsRequest.operations:type_name -> holdfast.v1.Operation
 	15,  // 1: holdfast.v1.ErrorDetail.faults:type_name -> holdfast.v1.Fault
 	4,   // 2: holdfast.v1.Hold.kind:type_name -> holdfast.v1.HoldKind
 	1,   // 3: holdfast.v1.NodeInfo.phase:type_name -> holdfast.v1.NodePhase
 	2,   // 4: holdfast.v1.NodeInfo.link_state:type_name -> holdfast.v1.LinkState
-	230, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
+	231, // 5: holdfast.v1.NodeInfo.links:type_name -> holdfast.v1.Link
 	2,   // 6: holdfast.v1.NodeInfo.link_states:type_name -> holdfast.v1.LinkState
 	17,  // 7: holdfast.v1.NodeInfo.holds:type_name -> holdfast.v1.Hold
 	18,  // 8: holdfast.v1.NodeInfo.load:type_name -> holdfast.v1.LoadInfo
 	2,   // 9: holdfast.v1.LinkInfo.state:type_name -> holdfast.v1.LinkState
-	231, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
-	231, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
-	231, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
-	231, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
-	231, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
-	232, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
-	233, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
-	234, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
-	235, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
+	232, // 10: holdfast.v1.LinkInfo.since_heard:type_name -> google.protobuf.Duration
+	232, // 11: holdfast.v1.LinkInfo.round_trip_p50:type_name -> google.protobuf.Duration
+	232, // 12: holdfast.v1.LinkInfo.round_trip_p99:type_name -> google.protobuf.Duration
+	232, // 13: holdfast.v1.LinkInfo.arrival_bounds:type_name -> google.protobuf.Duration
+	232, // 14: holdfast.v1.LinkInfo.probation:type_name -> google.protobuf.Duration
+	233, // 15: holdfast.v1.ResourceOnNode.status:type_name -> holdfast.v1.ResourceStatus
+	234, // 16: holdfast.v1.ResourceOnNode.want:type_name -> holdfast.v1.Want
+	235, // 17: holdfast.v1.ResourceInfo.resource:type_name -> holdfast.v1.Resource
+	236, // 18: holdfast.v1.ResourceInfo.operations:type_name -> holdfast.v1.Operations
 	21,  // 19: holdfast.v1.ResourceInfo.nodes:type_name -> holdfast.v1.ResourceOnNode
 	3,   // 20: holdfast.v1.GroupOnNodeInfo.state:type_name -> holdfast.v1.GroupState
-	233, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
+	234, // 21: holdfast.v1.GroupOnNodeInfo.want:type_name -> holdfast.v1.Want
 	17,  // 22: holdfast.v1.GroupOnNodeInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 23: holdfast.v1.GroupOnNodeInfo.package_state:type_name -> holdfast.v1.PackageState
 	3,   // 24: holdfast.v1.InstanceInfo.state:type_name -> holdfast.v1.GroupState
@@ -15744,379 +15982,387 @@ var file_api_holdfast_v1_services_proto_depIdxs = []int32{
 	17,  // 30: holdfast.v1.GroupInfo.holds:type_name -> holdfast.v1.Hold
 	6,   // 31: holdfast.v1.GroupInfo.package_state:type_name -> holdfast.v1.PackageState
 	26,  // 32: holdfast.v1.GroupInfo.leadership:type_name -> holdfast.v1.Leadership
-	236, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
-	237, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
-	232, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
-	238, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
-	16,  // 37: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
-	0,   // 38: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
-	19,  // 39: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
-	25,  // 40: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
-	27,  // 41: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
-	28,  // 42: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
-	229, // 43: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
-	239, // 44: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
-	240, // 45: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
-	16,  // 46: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
-	241, // 47: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
-	242, // 48: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
-	231, // 49: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
-	231, // 50: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
-	231, // 51: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
-	231, // 52: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
-	33,  // 53: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
-	231, // 54: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
-	231, // 55: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
-	231, // 56: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
-	231, // 57: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
-	231, // 58: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
-	243, // 59: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	231, // 60: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
-	138, // 61: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
-	15,  // 62: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
-	16,  // 63: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
-	19,  // 64: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
-	16,  // 65: holdfast.v1.ShowNodeResponse.source:type_name -> holdfast.v1.Source
-	19,  // 66: holdfast.v1.ShowNodeResponse.node:type_name -> holdfast.v1.NodeInfo
-	20,  // 67: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
-	40,  // 68: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
-	23,  // 69: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
-	231, // 70: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
-	229, // 71: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
-	229, // 72: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
-	229, // 73: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
-	225, // 74: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
-	231, // 75: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
-	231, // 76: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
-	16,  // 77: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
-	20,  // 78: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
-	55,  // 79: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
-	2,   // 80: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
-	244, // 81: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
-	231, // 82: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
-	231, // 83: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
-	226, // 84: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
-	16,  // 85: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
-	56,  // 86: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
-	244, // 87: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
-	243, // 88: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
-	28,  // 89: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
-	60,  // 90: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
-	227, // 91: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
-	59,  // 92: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
-	244, // 93: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	228, // 94: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
-	244, // 95: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
-	244, // 96: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
-	244, // 97: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
-	231, // 98: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
-	16,  // 99: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
-	25,  // 100: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
-	16,  // 101: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
-	25,  // 102: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
-	245, // 103: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
-	22,  // 104: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	229, // 105: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	229, // 106: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
-	229, // 107: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
-	229, // 108: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
-	231, // 109: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
-	16,  // 110: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
-	103, // 111: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
-	18,  // 112: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
-	16,  // 113: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
-	106, // 114: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
-	25,  // 115: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
-	246, // 116: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
-	231, // 117: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
-	16,  // 118: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
-	109, // 119: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
-	7,   // 120: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
-	16,  // 121: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
-	22,  // 122: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
-	16,  // 123: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
-	22,  // 124: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
-	247, // 125: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
-	229, // 126: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	229, // 127: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
-	229, // 128: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
-	16,  // 129: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
-	128, // 130: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
-	129, // 131: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
-	248, // 132: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
-	231, // 133: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
-	248, // 134: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
-	231, // 135: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
-	16,  // 136: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
-	249, // 137: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
-	16,  // 138: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
-	249, // 139: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
-	247, // 140: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
-	8,   // 141: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
-	250, // 142: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
-	138, // 143: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
-	15,  // 144: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
-	16,  // 145: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
-	250, // 146: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
-	16,  // 147: holdfast.v1.ConfigHistoryResponse.source:type_name -> holdfast.v1.Source
-	145, // 148: holdfast.v1.ConfigHistoryResponse.versions:type_name -> holdfast.v1.ConfigVersion
-	138, // 149: holdfast.v1.ConfigVersion.changes:type_name -> holdfast.v1.Change
-	250, // 150: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
-	16,  // 151: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
-	138, // 152: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
-	15,  // 153: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
-	238, // 154: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
-	16,  // 155: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
-	251, // 156: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
-	151, // 157: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	149, // 158: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
-	251, // 159: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
-	151, // 160: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
-	16,  // 161: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
-	252, // 162: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
-	253, // 163: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
-	17,  // 164: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
-	16,  // 165: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
-	158, // 166: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
-	251, // 167: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
-	253, // 168: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
-	232, // 169: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
-	233, // 170: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
-	17,  // 171: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
-	16,  // 172: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
-	161, // 173: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
-	161, // 174: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
-	161, // 175: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
-	17,  // 176: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
-	18,  // 177: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
-	251, // 178: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
-	16,  // 179: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
-	251, // 180: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
-	253, // 181: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
-	251, // 182: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
-	251, // 183: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
-	165, // 184: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
-	171, // 185: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
-	172, // 186: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
-	172, // 187: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
-	172, // 188: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
-	173, // 189: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
-	169, // 190: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
-	170, // 191: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
-	172, // 192: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
-	139, // 193: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
-	166, // 194: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
-	167, // 195: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
-	172, // 196: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
-	168, // 197: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
-	49,  // 198: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
-	172, // 199: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
-	16,  // 200: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
-	176, // 201: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
-	177, // 202: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
-	175, // 203: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
-	253, // 204: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
-	177, // 205: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
-	16,  // 206: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
-	229, // 207: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
-	16,  // 208: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
-	229, // 209: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
-	229, // 210: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
-	254, // 211: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
-	254, // 212: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
-	231, // 213: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
-	16,  // 214: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
-	190, // 215: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
-	16,  // 216: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
-	197, // 217: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
-	197, // 218: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
-	198, // 219: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
-	201, // 220: holdfast.v1.SecurityResponse.credentials:type_name -> holdfast.v1.Credential
-	197, // 221: holdfast.v1.SecurityResponse.site_key:type_name -> holdfast.v1.RotationInfo
-	9,   // 222: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
-	254, // 223: holdfast.v1.ReaddressRequest.nodes:type_name -> holdfast.v1.Node
-	211, // 224: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
-	16,  // 225: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
-	16,  // 226: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
-	16,  // 227: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
-	255, // 228: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
-	255, // 229: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
-	255, // 230: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
-	16,  // 231: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
-	255, // 232: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
-	29,  // 233: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
-	31,  // 234: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
-	34,  // 235: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
-	195, // 236: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
-	199, // 237: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
-	208, // 238: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
-	206, // 239: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
-	210, // 240: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
-	213, // 241: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
-	202, // 242: holdfast.v1.ClusterService.Certify:input_type -> holdfast.v1.CertifyRequest
-	204, // 243: holdfast.v1.ClusterService.Readdress:input_type -> holdfast.v1.ReaddressRequest
-	215, // 244: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
-	217, // 245: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
-	219, // 246: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
-	221, // 247: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
-	223, // 248: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
-	36,  // 249: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
-	38,  // 250: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
-	41,  // 251: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
-	43,  // 252: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
-	45,  // 253: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
-	47,  // 254: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
-	49,  // 255: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
-	51,  // 256: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
-	184, // 257: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
-	186, // 258: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
-	188, // 259: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
-	191, // 260: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
-	193, // 261: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
-	53,  // 262: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
-	57,  // 263: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
-	61,  // 264: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
-	65,  // 265: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
-	63,  // 266: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
-	67,  // 267: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
-	69,  // 268: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
-	71,  // 269: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
-	73,  // 270: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
-	75,  // 271: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
-	77,  // 272: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
-	79,  // 273: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
-	81,  // 274: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
-	83,  // 275: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
-	85,  // 276: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
-	87,  // 277: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
-	89,  // 278: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
-	91,  // 279: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
-	93,  // 280: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
-	95,  // 281: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
-	97,  // 282: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
-	99,  // 283: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
-	101, // 284: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
-	104, // 285: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
-	107, // 286: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
-	110, // 287: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
-	112, // 288: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
-	114, // 289: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
-	116, // 290: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
-	118, // 291: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
-	120, // 292: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
-	122, // 293: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
-	124, // 294: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
-	126, // 295: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
-	130, // 296: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
-	132, // 297: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
-	134, // 298: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
-	136, // 299: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
-	139, // 300: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
-	141, // 301: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
-	147, // 302: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
-	143, // 303: holdfast.v1.ConfigService.History:input_type -> holdfast.v1.ConfigHistoryRequest
-	146, // 304: holdfast.v1.ConfigService.Rollback:input_type -> holdfast.v1.RollbackRequest
-	149, // 305: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
-	152, // 306: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
-	154, // 307: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
-	156, // 308: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
-	159, // 309: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
-	162, // 310: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
-	164, // 311: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
-	178, // 312: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
-	180, // 313: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
-	182, // 314: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
-	10,  // 315: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
-	12,  // 316: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
-	30,  // 317: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
-	32,  // 318: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
-	35,  // 319: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
-	196, // 320: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
-	200, // 321: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
-	209, // 322: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
-	207, // 323: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
-	212, // 324: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
-	214, // 325: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
-	203, // 326: holdfast.v1.ClusterService.Certify:output_type -> holdfast.v1.CertifyResponse
-	205, // 327: holdfast.v1.ClusterService.Readdress:output_type -> holdfast.v1.ReaddressResponse
-	216, // 328: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
-	218, // 329: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
-	220, // 330: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
-	222, // 331: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
-	224, // 332: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
-	37,  // 333: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
-	39,  // 334: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
-	42,  // 335: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
-	44,  // 336: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
-	46,  // 337: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
-	48,  // 338: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
-	50,  // 339: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
-	52,  // 340: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
-	185, // 341: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
-	187, // 342: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
-	189, // 343: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
-	192, // 344: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
-	194, // 345: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
-	54,  // 346: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
-	58,  // 347: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
-	62,  // 348: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
-	66,  // 349: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
-	64,  // 350: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
-	68,  // 351: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
-	70,  // 352: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
-	72,  // 353: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
-	74,  // 354: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
-	76,  // 355: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
-	78,  // 356: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
-	80,  // 357: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
-	82,  // 358: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
-	84,  // 359: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
-	86,  // 360: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
-	88,  // 361: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
-	90,  // 362: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
-	92,  // 363: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
-	94,  // 364: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
-	96,  // 365: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
-	98,  // 366: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
-	100, // 367: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
-	102, // 368: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
-	105, // 369: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
-	108, // 370: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
-	111, // 371: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
-	113, // 372: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
-	115, // 373: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
-	117, // 374: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
-	119, // 375: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
-	121, // 376: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
-	123, // 377: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
-	125, // 378: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
-	127, // 379: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
-	131, // 380: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
-	133, // 381: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
-	135, // 382: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
-	137, // 383: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
-	140, // 384: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
-	142, // 385: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
-	148, // 386: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
-	144, // 387: holdfast.v1.ConfigService.History:output_type -> holdfast.v1.ConfigHistoryResponse
-	140, // 388: holdfast.v1.ConfigService.Rollback:output_type -> holdfast.v1.ApplyResponse
-	150, // 389: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
-	153, // 390: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
-	155, // 391: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
-	157, // 392: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
-	160, // 393: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
-	163, // 394: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
-	174, // 395: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
-	179, // 396: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
-	181, // 397: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
-	183, // 398: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
-	11,  // 399: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
-	13,  // 400: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
-	317, // [317:401] is the sub-list for method output_type
-	233, // [233:317] is the sub-list for method input_type
-	233, // [233:233] is the sub-list for extension type_name
-	233, // [233:233] is the sub-list for extension extendee
-	0,   // [0:233] is the sub-list for field type_name
+	237, // 33: holdfast.v1.Leadership.replication:type_name -> holdfast.v1.Replication
+	238, // 34: holdfast.v1.Leadership.followers:type_name -> holdfast.v1.Follower
+	233, // 35: holdfast.v1.FailedResource.status:type_name -> holdfast.v1.ResourceStatus
+	239, // 36: holdfast.v1.Condition.severity:type_name -> holdfast.v1.Severity
+	0,   // 37: holdfast.v1.Condition.health:type_name -> holdfast.v1.Health
+	225, // 38: holdfast.v1.Condition.arguments:type_name -> holdfast.v1.Condition.ArgumentsEntry
+	240, // 39: holdfast.v1.Condition.acknowledged:type_name -> holdfast.v1.Acknowledgement
+	16,  // 40: holdfast.v1.StatusResponse.source:type_name -> holdfast.v1.Source
+	0,   // 41: holdfast.v1.StatusResponse.health:type_name -> holdfast.v1.Health
+	19,  // 42: holdfast.v1.StatusResponse.nodes:type_name -> holdfast.v1.NodeInfo
+	25,  // 43: holdfast.v1.StatusResponse.groups:type_name -> holdfast.v1.GroupInfo
+	27,  // 44: holdfast.v1.StatusResponse.failed:type_name -> holdfast.v1.FailedResource
+	28,  // 45: holdfast.v1.StatusResponse.conditions:type_name -> holdfast.v1.Condition
+	230, // 46: holdfast.v1.StatusResponse.operations:type_name -> holdfast.v1.Operation
+	241, // 47: holdfast.v1.StatusResponse.sites:type_name -> holdfast.v1.GlobalSite
+	242, // 48: holdfast.v1.StatusResponse.global_groups:type_name -> holdfast.v1.GlobalGroup
+	243, // 49: holdfast.v1.StatusResponse.promises:type_name -> holdfast.v1.Promise
+	16,  // 50: holdfast.v1.ShowClusterResponse.source:type_name -> holdfast.v1.Source
+	244, // 51: holdfast.v1.ShowClusterResponse.cluster:type_name -> holdfast.v1.Cluster
+	245, // 52: holdfast.v1.ShowClusterResponse.effective_timers:type_name -> holdfast.v1.Timers
+	232, // 53: holdfast.v1.ShowClusterResponse.effective_engine_down_limit:type_name -> google.protobuf.Duration
+	232, // 54: holdfast.v1.ShowClusterResponse.lease:type_name -> google.protobuf.Duration
+	232, // 55: holdfast.v1.ShowClusterResponse.stop:type_name -> google.protobuf.Duration
+	232, // 56: holdfast.v1.ShowClusterResponse.margin:type_name -> google.protobuf.Duration
+	33,  // 57: holdfast.v1.ShowClusterResponse.paces:type_name -> holdfast.v1.PaceInfo
+	232, // 58: holdfast.v1.PaceInfo.peerinact:type_name -> google.protobuf.Duration
+	232, // 59: holdfast.v1.SetClusterRequest.heartbeat:type_name -> google.protobuf.Duration
+	232, // 60: holdfast.v1.SetClusterRequest.peertrouble:type_name -> google.protobuf.Duration
+	232, // 61: holdfast.v1.SetClusterRequest.peerinact:type_name -> google.protobuf.Duration
+	232, // 62: holdfast.v1.SetClusterRequest.engine_down_limit:type_name -> google.protobuf.Duration
+	246, // 63: holdfast.v1.SetClusterRequest.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	232, // 64: holdfast.v1.SetClusterRequest.preferred_fencing_delay:type_name -> google.protobuf.Duration
+	138, // 65: holdfast.v1.SetClusterResponse.changes:type_name -> holdfast.v1.Change
+	15,  // 66: holdfast.v1.SetClusterResponse.notes:type_name -> holdfast.v1.Fault
+	16,  // 67: holdfast.v1.ListNodesResponse.source:type_name -> holdfast.v1.Source
+	19,  // 68: holdfast.v1.ListNodesResponse.nodes:type_name -> holdfast.v1.NodeInfo
+	16,  // 69: holdfast.v1.ShowNodeResponse.source:type_name -> holdfast.v1.Source
+	19,  // 70: holdfast.v1.ShowNodeResponse.node:type_name -> holdfast.v1.NodeInfo
+	20,  // 71: holdfast.v1.ShowNodeResponse.links:type_name -> holdfast.v1.LinkInfo
+	40,  // 72: holdfast.v1.ShowNodeResponse.groups:type_name -> holdfast.v1.GroupOnNodeEntry
+	23,  // 73: holdfast.v1.GroupOnNodeEntry.status:type_name -> holdfast.v1.GroupOnNodeInfo
+	232, // 74: holdfast.v1.FreezeNodeRequest.length:type_name -> google.protobuf.Duration
+	230, // 75: holdfast.v1.FreezeNodeResponse.operation:type_name -> holdfast.v1.Operation
+	230, // 76: holdfast.v1.StopNodeResponse.operation:type_name -> holdfast.v1.Operation
+	230, // 77: holdfast.v1.EvacuateNodeResponse.operation:type_name -> holdfast.v1.Operation
+	226, // 78: holdfast.v1.SetNodeLoadRequest.load:type_name -> holdfast.v1.SetNodeLoadRequest.LoadEntry
+	232, // 79: holdfast.v1.SetNodeLoadRequest.time_to_live:type_name -> google.protobuf.Duration
+	232, // 80: holdfast.v1.SilenceNodeRequest.length:type_name -> google.protobuf.Duration
+	16,  // 81: holdfast.v1.ListLinksResponse.source:type_name -> holdfast.v1.Source
+	20,  // 82: holdfast.v1.ListLinksResponse.links:type_name -> holdfast.v1.LinkInfo
+	55,  // 83: holdfast.v1.ListLinksResponse.outlooks:type_name -> holdfast.v1.LinkOutlook
+	2,   // 84: holdfast.v1.LinkOutlook.state:type_name -> holdfast.v1.LinkState
+	247, // 85: holdfast.v1.PointInfo.point:type_name -> holdfast.v1.CoordinationPoint
+	232, // 86: holdfast.v1.PointInfo.since:type_name -> google.protobuf.Duration
+	232, // 87: holdfast.v1.PointInfo.round_trip:type_name -> google.protobuf.Duration
+	227, // 88: holdfast.v1.PointInfo.elsewhere:type_name -> holdfast.v1.PointInfo.ElsewhereEntry
+	16,  // 89: holdfast.v1.ShowQuorumResponse.source:type_name -> holdfast.v1.Source
+	56,  // 90: holdfast.v1.ShowQuorumResponse.points:type_name -> holdfast.v1.PointInfo
+	247, // 91: holdfast.v1.ShowQuorumResponse.wanted:type_name -> holdfast.v1.CoordinationPoint
+	246, // 92: holdfast.v1.ShowQuorumResponse.preferred_fencing:type_name -> holdfast.v1.PreferredFencing
+	28,  // 93: holdfast.v1.ShowQuorumResponse.conditions:type_name -> holdfast.v1.Condition
+	60,  // 94: holdfast.v1.PointSpec.lock_disk:type_name -> holdfast.v1.LockDiskSpec
+	228, // 95: holdfast.v1.LockDiskSpec.paths:type_name -> holdfast.v1.LockDiskSpec.PathsEntry
+	59,  // 96: holdfast.v1.ChangeQuorumRequest.add:type_name -> holdfast.v1.PointSpec
+	247, // 97: holdfast.v1.ChangeQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	229, // 98: holdfast.v1.SetPointPathsRequest.paths:type_name -> holdfast.v1.SetPointPathsRequest.PathsEntry
+	247, // 99: holdfast.v1.SetPointPathsResponse.point:type_name -> holdfast.v1.CoordinationPoint
+	247, // 100: holdfast.v1.WatchQuorumResponse.points:type_name -> holdfast.v1.CoordinationPoint
+	247, // 101: holdfast.v1.TryPointRequest.point:type_name -> holdfast.v1.CoordinationPoint
+	232, // 102: holdfast.v1.TryPointResponse.round_trip:type_name -> google.protobuf.Duration
+	16,  // 103: holdfast.v1.ListGroupsResponse.source:type_name -> holdfast.v1.Source
+	25,  // 104: holdfast.v1.ListGroupsResponse.groups:type_name -> holdfast.v1.GroupInfo
+	16,  // 105: holdfast.v1.ShowGroupResponse.source:type_name -> holdfast.v1.Source
+	25,  // 106: holdfast.v1.ShowGroupResponse.group:type_name -> holdfast.v1.GroupInfo
+	248, // 107: holdfast.v1.ShowGroupResponse.configuration:type_name -> holdfast.v1.Group
+	22,  // 108: holdfast.v1.ShowGroupResponse.resources:type_name -> holdfast.v1.ResourceInfo
+	230, // 109: holdfast.v1.OnlineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	230, // 110: holdfast.v1.OfflineGroupResponse.operation:type_name -> holdfast.v1.Operation
+	230, // 111: holdfast.v1.SwitchGroupResponse.operation:type_name -> holdfast.v1.Operation
+	230, // 112: holdfast.v1.MigrateGroupResponse.operation:type_name -> holdfast.v1.Operation
+	232, // 113: holdfast.v1.FreezeGroupRequest.length:type_name -> google.protobuf.Duration
+	16,  // 114: holdfast.v1.ForecastGroupResponse.source:type_name -> holdfast.v1.Source
+	103, // 115: holdfast.v1.ForecastGroupResponse.nodes:type_name -> holdfast.v1.RankedNode
+	18,  // 116: holdfast.v1.RankedNode.load:type_name -> holdfast.v1.LoadInfo
+	16,  // 117: holdfast.v1.GroupDependenciesResponse.source:type_name -> holdfast.v1.Source
+	106, // 118: holdfast.v1.GroupDependenciesResponse.dependencies:type_name -> holdfast.v1.DependencyInfo
+	25,  // 119: holdfast.v1.GroupDependenciesResponse.groups:type_name -> holdfast.v1.GroupInfo
+	249, // 120: holdfast.v1.DependencyInfo.dependency:type_name -> holdfast.v1.GroupDependency
+	232, // 121: holdfast.v1.DrillGroupRequest.timeout:type_name -> google.protobuf.Duration
+	16,  // 122: holdfast.v1.DrillGroupResponse.source:type_name -> holdfast.v1.Source
+	109, // 123: holdfast.v1.DrillGroupResponse.checks:type_name -> holdfast.v1.DrillCheck
+	7,   // 124: holdfast.v1.DrillCheck.result:type_name -> holdfast.v1.DrillResult
+	16,  // 125: holdfast.v1.ListResourcesResponse.source:type_name -> holdfast.v1.Source
+	22,  // 126: holdfast.v1.ListResourcesResponse.resources:type_name -> holdfast.v1.ResourceInfo
+	16,  // 127: holdfast.v1.ShowResourceResponse.source:type_name -> holdfast.v1.Source
+	22,  // 128: holdfast.v1.ShowResourceResponse.resource:type_name -> holdfast.v1.ResourceInfo
+	250, // 129: holdfast.v1.ShowResourceResponse.effective_limits:type_name -> holdfast.v1.Limits
+	230, // 130: holdfast.v1.OnlineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	230, // 131: holdfast.v1.OfflineResourceResponse.operation:type_name -> holdfast.v1.Operation
+	230, // 132: holdfast.v1.ResourceActionResponse.operation:type_name -> holdfast.v1.Operation
+	16,  // 133: holdfast.v1.ListSignalsResponse.source:type_name -> holdfast.v1.Source
+	128, // 134: holdfast.v1.ListSignalsResponse.signals:type_name -> holdfast.v1.SignalInfo
+	129, // 135: holdfast.v1.SignalInfo.nodes:type_name -> holdfast.v1.SignalOnNode
+	251, // 136: holdfast.v1.SignalOnNode.state:type_name -> holdfast.v1.SignalState
+	232, // 137: holdfast.v1.SignalOnNode.time_to_live:type_name -> google.protobuf.Duration
+	251, // 138: holdfast.v1.SetSignalRequest.state:type_name -> holdfast.v1.SignalState
+	232, // 139: holdfast.v1.SetSignalRequest.time_to_live:type_name -> google.protobuf.Duration
+	16,  // 140: holdfast.v1.ListTypesResponse.source:type_name -> holdfast.v1.Source
+	252, // 141: holdfast.v1.ListTypesResponse.types:type_name -> holdfast.v1.ResourceType
+	16,  // 142: holdfast.v1.ShowTypeResponse.source:type_name -> holdfast.v1.Source
+	252, // 143: holdfast.v1.ShowTypeResponse.type:type_name -> holdfast.v1.ResourceType
+	250, // 144: holdfast.v1.ShowTypeResponse.effective_limits:type_name -> holdfast.v1.Limits
+	8,   // 145: holdfast.v1.Change.kind:type_name -> holdfast.v1.ChangeKind
+	253, // 146: holdfast.v1.ApplyRequest.documents:type_name -> holdfast.v1.Configuration
+	138, // 147: holdfast.v1.ApplyResponse.changes:type_name -> holdfast.v1.Change
+	15,  // 148: holdfast.v1.ApplyResponse.notes:type_name -> holdfast.v1.Fault
+	16,  // 149: holdfast.v1.ExportResponse.source:type_name -> holdfast.v1.Source
+	253, // 150: holdfast.v1.ExportResponse.configuration:type_name -> holdfast.v1.Configuration
+	16,  // 151: holdfast.v1.ConfigHistoryResponse.source:type_name -> holdfast.v1.Source
+	145, // 152: holdfast.v1.ConfigHistoryResponse.versions:type_name -> holdfast.v1.ConfigVersion
+	138, // 153: holdfast.v1.ConfigVersion.changes:type_name -> holdfast.v1.Change
+	253, // 154: holdfast.v1.DiffRequest.documents:type_name -> holdfast.v1.Configuration
+	16,  // 155: holdfast.v1.DiffResponse.source:type_name -> holdfast.v1.Source
+	138, // 156: holdfast.v1.DiffResponse.changes:type_name -> holdfast.v1.Change
+	15,  // 157: holdfast.v1.DiffResponse.notes:type_name -> holdfast.v1.Fault
+	239, // 158: holdfast.v1.ListEventsRequest.at_least:type_name -> holdfast.v1.Severity
+	16,  // 159: holdfast.v1.ListEventsResponse.source:type_name -> holdfast.v1.Source
+	254, // 160: holdfast.v1.ListEventsResponse.events:type_name -> holdfast.v1.Event
+	151, // 161: holdfast.v1.ListEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	149, // 162: holdfast.v1.FollowEventsRequest.filter:type_name -> holdfast.v1.ListEventsRequest
+	254, // 163: holdfast.v1.FollowEventsResponse.events:type_name -> holdfast.v1.Event
+	151, // 164: holdfast.v1.FollowEventsResponse.gaps:type_name -> holdfast.v1.EventGap
+	16,  // 165: holdfast.v1.ExplainGroupResponse.source:type_name -> holdfast.v1.Source
+	255, // 166: holdfast.v1.ExplainGroupResponse.not_there:type_name -> holdfast.v1.Rejection
+	256, // 167: holdfast.v1.ExplainGroupResponse.decisions:type_name -> holdfast.v1.Decision
+	17,  // 168: holdfast.v1.ExplainGroupResponse.holds:type_name -> holdfast.v1.Hold
+	16,  // 169: holdfast.v1.ExplainResourceResponse.source:type_name -> holdfast.v1.Source
+	158, // 170: holdfast.v1.ExplainResourceResponse.nodes:type_name -> holdfast.v1.ExplainedResource
+	254, // 171: holdfast.v1.ExplainResourceResponse.events:type_name -> holdfast.v1.Event
+	256, // 172: holdfast.v1.ExplainResourceResponse.decisions:type_name -> holdfast.v1.Decision
+	233, // 173: holdfast.v1.ExplainedResource.status:type_name -> holdfast.v1.ResourceStatus
+	234, // 174: holdfast.v1.ExplainedResource.want:type_name -> holdfast.v1.Want
+	17,  // 175: holdfast.v1.ExplainedResource.holds:type_name -> holdfast.v1.Hold
+	16,  // 176: holdfast.v1.ExplainNodeResponse.source:type_name -> holdfast.v1.Source
+	161, // 177: holdfast.v1.ExplainNodeResponse.runs:type_name -> holdfast.v1.GroupReason
+	161, // 178: holdfast.v1.ExplainNodeResponse.could_take:type_name -> holdfast.v1.GroupReason
+	161, // 179: holdfast.v1.ExplainNodeResponse.could_not_take:type_name -> holdfast.v1.GroupReason
+	17,  // 180: holdfast.v1.ExplainNodeResponse.holds:type_name -> holdfast.v1.Hold
+	18,  // 181: holdfast.v1.ExplainNodeResponse.load:type_name -> holdfast.v1.LoadInfo
+	254, // 182: holdfast.v1.ExplainNodeResponse.events:type_name -> holdfast.v1.Event
+	16,  // 183: holdfast.v1.ExplainEventResponse.source:type_name -> holdfast.v1.Source
+	254, // 184: holdfast.v1.ExplainEventResponse.event:type_name -> holdfast.v1.Event
+	256, // 185: holdfast.v1.ExplainEventResponse.decision:type_name -> holdfast.v1.Decision
+	254, // 186: holdfast.v1.ExplainEventResponse.before:type_name -> holdfast.v1.Event
+	254, // 187: holdfast.v1.ExplainEventResponse.after:type_name -> holdfast.v1.Event
+	165, // 188: holdfast.v1.SimulateRequest.steps:type_name -> holdfast.v1.SimulateStep
+	171, // 189: holdfast.v1.SimulateStep.fail_nodes:type_name -> holdfast.v1.NodeNames
+	172, // 190: holdfast.v1.SimulateStep.online:type_name -> holdfast.v1.GroupOnNodeName
+	172, // 191: holdfast.v1.SimulateStep.offline:type_name -> holdfast.v1.GroupOnNodeName
+	172, // 192: holdfast.v1.SimulateStep.switch:type_name -> holdfast.v1.GroupOnNodeName
+	173, // 193: holdfast.v1.SimulateStep.fault:type_name -> holdfast.v1.ResourceOnNodeName
+	169, // 194: holdfast.v1.SimulateStep.stop_node:type_name -> holdfast.v1.StopNodeName
+	170, // 195: holdfast.v1.SimulateStep.freeze:type_name -> holdfast.v1.FreezeName
+	172, // 196: holdfast.v1.SimulateStep.clear:type_name -> holdfast.v1.GroupOnNodeName
+	139, // 197: holdfast.v1.SimulateStep.apply:type_name -> holdfast.v1.ApplyRequest
+	166, // 198: holdfast.v1.SimulateStep.enable:type_name -> holdfast.v1.EnableName
+	167, // 199: holdfast.v1.SimulateStep.switching:type_name -> holdfast.v1.SwitchingName
+	172, // 200: holdfast.v1.SimulateStep.maintenance:type_name -> holdfast.v1.GroupOnNodeName
+	168, // 201: holdfast.v1.SimulateStep.end_maintenance:type_name -> holdfast.v1.GroupName
+	49,  // 202: holdfast.v1.SimulateStep.load:type_name -> holdfast.v1.SetNodeLoadRequest
+	172, // 203: holdfast.v1.SimulateStep.migrate:type_name -> holdfast.v1.GroupOnNodeName
+	16,  // 204: holdfast.v1.SimulateResponse.source:type_name -> holdfast.v1.Source
+	176, // 205: holdfast.v1.SimulateResponse.steps:type_name -> holdfast.v1.SimulatedStep
+	177, // 206: holdfast.v1.SimulateResponse.groups:type_name -> holdfast.v1.SimulatedGroup
+	175, // 207: holdfast.v1.SimulateResponse.site_losses:type_name -> holdfast.v1.SiteLoss
+	256, // 208: holdfast.v1.SimulatedStep.decisions:type_name -> holdfast.v1.Decision
+	177, // 209: holdfast.v1.SimulatedStep.moves:type_name -> holdfast.v1.SimulatedGroup
+	16,  // 210: holdfast.v1.ListOperationsResponse.source:type_name -> holdfast.v1.Source
+	230, // 211: holdfast.v1.ListOperationsResponse.operations:type_name -> holdfast.v1.Operation
+	257, // 212: holdfast.v1.ListOperationsResponse.runs:type_name -> holdfast.v1.Run
+	16,  // 213: holdfast.v1.GetOperationResponse.source:type_name -> holdfast.v1.Source
+	230, // 214: holdfast.v1.GetOperationResponse.operation:type_name -> holdfast.v1.Operation
+	230, // 215: holdfast.v1.WatchOperationResponse.operation:type_name -> holdfast.v1.Operation
+	258, // 216: holdfast.v1.AddNodeRequest.node:type_name -> holdfast.v1.Node
+	258, // 217: holdfast.v1.InviteNodeRequest.node:type_name -> holdfast.v1.Node
+	232, // 218: holdfast.v1.InviteNodeRequest.valid:type_name -> google.protobuf.Duration
+	16,  // 219: holdfast.v1.ListInvitationsResponse.source:type_name -> holdfast.v1.Source
+	190, // 220: holdfast.v1.ListInvitationsResponse.invitations:type_name -> holdfast.v1.InvitationInfo
+	16,  // 221: holdfast.v1.SecurityResponse.source:type_name -> holdfast.v1.Source
+	197, // 222: holdfast.v1.SecurityResponse.heartbeat_key:type_name -> holdfast.v1.RotationInfo
+	197, // 223: holdfast.v1.SecurityResponse.authority:type_name -> holdfast.v1.RotationInfo
+	198, // 224: holdfast.v1.SecurityResponse.nodes:type_name -> holdfast.v1.NodeSecurity
+	201, // 225: holdfast.v1.SecurityResponse.credentials:type_name -> holdfast.v1.Credential
+	197, // 226: holdfast.v1.SecurityResponse.site_key:type_name -> holdfast.v1.RotationInfo
+	9,   // 227: holdfast.v1.RotateRequest.what:type_name -> holdfast.v1.Rotatable
+	258, // 228: holdfast.v1.ReaddressRequest.nodes:type_name -> holdfast.v1.Node
+	211, // 229: holdfast.v1.BackupRequest.authority:type_name -> holdfast.v1.Sealing
+	16,  // 230: holdfast.v1.BackupResponse.source:type_name -> holdfast.v1.Source
+	16,  // 231: holdfast.v1.SnapshotResponse.source:type_name -> holdfast.v1.Source
+	16,  // 232: holdfast.v1.ListUsersResponse.source:type_name -> holdfast.v1.Source
+	259, // 233: holdfast.v1.ListUsersResponse.users:type_name -> holdfast.v1.User
+	259, // 234: holdfast.v1.SetUserRequest.user:type_name -> holdfast.v1.User
+	259, // 235: holdfast.v1.SetUserResponse.user:type_name -> holdfast.v1.User
+	16,  // 236: holdfast.v1.WhoamiResponse.source:type_name -> holdfast.v1.Source
+	259, // 237: holdfast.v1.WhoamiResponse.user:type_name -> holdfast.v1.User
+	260, // 238: holdfast.v1.Condition.ArgumentsEntry.value:type_name -> holdfast.v1.Argument
+	29,  // 239: holdfast.v1.ClusterService.Status:input_type -> holdfast.v1.StatusRequest
+	31,  // 240: holdfast.v1.ClusterService.Show:input_type -> holdfast.v1.ShowClusterRequest
+	34,  // 241: holdfast.v1.ClusterService.Set:input_type -> holdfast.v1.SetClusterRequest
+	195, // 242: holdfast.v1.ClusterService.Security:input_type -> holdfast.v1.SecurityRequest
+	199, // 243: holdfast.v1.ClusterService.Rotate:input_type -> holdfast.v1.RotateRequest
+	208, // 244: holdfast.v1.ClusterService.Seed:input_type -> holdfast.v1.SeedClusterRequest
+	206, // 245: holdfast.v1.ClusterService.Destroy:input_type -> holdfast.v1.DestroyClusterRequest
+	210, // 246: holdfast.v1.ClusterService.Backup:input_type -> holdfast.v1.BackupRequest
+	213, // 247: holdfast.v1.ClusterService.Snapshot:input_type -> holdfast.v1.SnapshotRequest
+	202, // 248: holdfast.v1.ClusterService.Certify:input_type -> holdfast.v1.CertifyRequest
+	204, // 249: holdfast.v1.ClusterService.Readdress:input_type -> holdfast.v1.ReaddressRequest
+	261, // 250: holdfast.v1.ClusterService.Acknowledge:input_type -> holdfast.v1.AcknowledgeRequest
+	215, // 251: holdfast.v1.UserService.List:input_type -> holdfast.v1.ListUsersRequest
+	217, // 252: holdfast.v1.UserService.Set:input_type -> holdfast.v1.SetUserRequest
+	219, // 253: holdfast.v1.UserService.Delete:input_type -> holdfast.v1.DeleteUserRequest
+	221, // 254: holdfast.v1.UserService.Certificate:input_type -> holdfast.v1.UserCertificateRequest
+	223, // 255: holdfast.v1.UserService.Whoami:input_type -> holdfast.v1.WhoamiRequest
+	36,  // 256: holdfast.v1.NodeService.List:input_type -> holdfast.v1.ListNodesRequest
+	38,  // 257: holdfast.v1.NodeService.Show:input_type -> holdfast.v1.ShowNodeRequest
+	41,  // 258: holdfast.v1.NodeService.Freeze:input_type -> holdfast.v1.FreezeNodeRequest
+	43,  // 259: holdfast.v1.NodeService.Unfreeze:input_type -> holdfast.v1.UnfreezeNodeRequest
+	45,  // 260: holdfast.v1.NodeService.Stop:input_type -> holdfast.v1.StopNodeRequest
+	47,  // 261: holdfast.v1.NodeService.Evacuate:input_type -> holdfast.v1.EvacuateNodeRequest
+	49,  // 262: holdfast.v1.NodeService.SetLoad:input_type -> holdfast.v1.SetNodeLoadRequest
+	51,  // 263: holdfast.v1.NodeService.Silence:input_type -> holdfast.v1.SilenceNodeRequest
+	184, // 264: holdfast.v1.NodeService.Add:input_type -> holdfast.v1.AddNodeRequest
+	186, // 265: holdfast.v1.NodeService.Invite:input_type -> holdfast.v1.InviteNodeRequest
+	188, // 266: holdfast.v1.NodeService.ListInvitations:input_type -> holdfast.v1.ListInvitationsRequest
+	191, // 267: holdfast.v1.NodeService.Withdraw:input_type -> holdfast.v1.WithdrawInvitationRequest
+	193, // 268: holdfast.v1.NodeService.Remove:input_type -> holdfast.v1.RemoveNodeRequest
+	53,  // 269: holdfast.v1.LinkService.List:input_type -> holdfast.v1.ListLinksRequest
+	57,  // 270: holdfast.v1.QuorumService.Show:input_type -> holdfast.v1.ShowQuorumRequest
+	61,  // 271: holdfast.v1.QuorumService.Change:input_type -> holdfast.v1.ChangeQuorumRequest
+	65,  // 272: holdfast.v1.QuorumService.Watch:input_type -> holdfast.v1.WatchQuorumRequest
+	63,  // 273: holdfast.v1.QuorumService.SetPaths:input_type -> holdfast.v1.SetPointPathsRequest
+	67,  // 274: holdfast.v1.QuorumService.TryPoint:input_type -> holdfast.v1.TryPointRequest
+	69,  // 275: holdfast.v1.GroupService.List:input_type -> holdfast.v1.ListGroupsRequest
+	71,  // 276: holdfast.v1.GroupService.Show:input_type -> holdfast.v1.ShowGroupRequest
+	73,  // 277: holdfast.v1.GroupService.Online:input_type -> holdfast.v1.OnlineGroupRequest
+	75,  // 278: holdfast.v1.GroupService.Offline:input_type -> holdfast.v1.OfflineGroupRequest
+	77,  // 279: holdfast.v1.GroupService.Switch:input_type -> holdfast.v1.SwitchGroupRequest
+	79,  // 280: holdfast.v1.GroupService.Migrate:input_type -> holdfast.v1.MigrateGroupRequest
+	81,  // 281: holdfast.v1.GroupService.CancelMigration:input_type -> holdfast.v1.CancelMigrationRequest
+	83,  // 282: holdfast.v1.GroupService.Freeze:input_type -> holdfast.v1.FreezeGroupRequest
+	85,  // 283: holdfast.v1.GroupService.Unfreeze:input_type -> holdfast.v1.UnfreezeGroupRequest
+	87,  // 284: holdfast.v1.GroupService.Clear:input_type -> holdfast.v1.ClearGroupRequest
+	89,  // 285: holdfast.v1.GroupService.Flush:input_type -> holdfast.v1.FlushGroupRequest
+	91,  // 286: holdfast.v1.GroupService.Enable:input_type -> holdfast.v1.EnableGroupRequest
+	93,  // 287: holdfast.v1.GroupService.Disable:input_type -> holdfast.v1.DisableGroupRequest
+	95,  // 288: holdfast.v1.GroupService.AutoEnable:input_type -> holdfast.v1.AutoEnableGroupRequest
+	97,  // 289: holdfast.v1.GroupService.SetSwitching:input_type -> holdfast.v1.SetGroupSwitchingRequest
+	99,  // 290: holdfast.v1.GroupService.SetMaintenance:input_type -> holdfast.v1.SetGroupMaintenanceRequest
+	101, // 291: holdfast.v1.GroupService.Forecast:input_type -> holdfast.v1.ForecastGroupRequest
+	104, // 292: holdfast.v1.GroupService.Dependencies:input_type -> holdfast.v1.GroupDependenciesRequest
+	107, // 293: holdfast.v1.GroupService.Drill:input_type -> holdfast.v1.DrillGroupRequest
+	110, // 294: holdfast.v1.ResourceService.List:input_type -> holdfast.v1.ListResourcesRequest
+	112, // 295: holdfast.v1.ResourceService.Show:input_type -> holdfast.v1.ShowResourceRequest
+	114, // 296: holdfast.v1.ResourceService.Online:input_type -> holdfast.v1.OnlineResourceRequest
+	116, // 297: holdfast.v1.ResourceService.Offline:input_type -> holdfast.v1.OfflineResourceRequest
+	118, // 298: holdfast.v1.ResourceService.Probe:input_type -> holdfast.v1.ProbeResourceRequest
+	120, // 299: holdfast.v1.ResourceService.Clear:input_type -> holdfast.v1.ClearResourceRequest
+	122, // 300: holdfast.v1.ResourceService.Action:input_type -> holdfast.v1.ResourceActionRequest
+	124, // 301: holdfast.v1.ResourceService.ClearAdminWait:input_type -> holdfast.v1.ClearAdminWaitRequest
+	126, // 302: holdfast.v1.SignalService.List:input_type -> holdfast.v1.ListSignalsRequest
+	130, // 303: holdfast.v1.SignalService.Set:input_type -> holdfast.v1.SetSignalRequest
+	132, // 304: holdfast.v1.SignalService.Clear:input_type -> holdfast.v1.ClearSignalRequest
+	134, // 305: holdfast.v1.TypeService.List:input_type -> holdfast.v1.ListTypesRequest
+	136, // 306: holdfast.v1.TypeService.Show:input_type -> holdfast.v1.ShowTypeRequest
+	139, // 307: holdfast.v1.ConfigService.Apply:input_type -> holdfast.v1.ApplyRequest
+	141, // 308: holdfast.v1.ConfigService.Export:input_type -> holdfast.v1.ExportRequest
+	147, // 309: holdfast.v1.ConfigService.Diff:input_type -> holdfast.v1.DiffRequest
+	143, // 310: holdfast.v1.ConfigService.History:input_type -> holdfast.v1.ConfigHistoryRequest
+	146, // 311: holdfast.v1.ConfigService.Rollback:input_type -> holdfast.v1.RollbackRequest
+	149, // 312: holdfast.v1.EventService.List:input_type -> holdfast.v1.ListEventsRequest
+	152, // 313: holdfast.v1.EventService.Follow:input_type -> holdfast.v1.FollowEventsRequest
+	154, // 314: holdfast.v1.ExplainService.Group:input_type -> holdfast.v1.ExplainGroupRequest
+	156, // 315: holdfast.v1.ExplainService.Resource:input_type -> holdfast.v1.ExplainResourceRequest
+	159, // 316: holdfast.v1.ExplainService.Node:input_type -> holdfast.v1.ExplainNodeRequest
+	162, // 317: holdfast.v1.ExplainService.Event:input_type -> holdfast.v1.ExplainEventRequest
+	164, // 318: holdfast.v1.SimulateService.Simulate:input_type -> holdfast.v1.SimulateRequest
+	178, // 319: holdfast.v1.OperationService.List:input_type -> holdfast.v1.ListOperationsRequest
+	180, // 320: holdfast.v1.OperationService.Get:input_type -> holdfast.v1.GetOperationRequest
+	182, // 321: holdfast.v1.OperationService.Watch:input_type -> holdfast.v1.WatchOperationRequest
+	10,  // 322: holdfast.v1.OperationService.Cancel:input_type -> holdfast.v1.CancelOperationRequest
+	12,  // 323: holdfast.v1.OperationService.Rehearse:input_type -> holdfast.v1.RehearseOperationsRequest
+	30,  // 324: holdfast.v1.ClusterService.Status:output_type -> holdfast.v1.StatusResponse
+	32,  // 325: holdfast.v1.ClusterService.Show:output_type -> holdfast.v1.ShowClusterResponse
+	35,  // 326: holdfast.v1.ClusterService.Set:output_type -> holdfast.v1.SetClusterResponse
+	196, // 327: holdfast.v1.ClusterService.Security:output_type -> holdfast.v1.SecurityResponse
+	200, // 328: holdfast.v1.ClusterService.Rotate:output_type -> holdfast.v1.RotateResponse
+	209, // 329: holdfast.v1.ClusterService.Seed:output_type -> holdfast.v1.SeedClusterResponse
+	207, // 330: holdfast.v1.ClusterService.Destroy:output_type -> holdfast.v1.DestroyClusterResponse
+	212, // 331: holdfast.v1.ClusterService.Backup:output_type -> holdfast.v1.BackupResponse
+	214, // 332: holdfast.v1.ClusterService.Snapshot:output_type -> holdfast.v1.SnapshotResponse
+	203, // 333: holdfast.v1.ClusterService.Certify:output_type -> holdfast.v1.CertifyResponse
+	205, // 334: holdfast.v1.ClusterService.Readdress:output_type -> holdfast.v1.ReaddressResponse
+	262, // 335: holdfast.v1.ClusterService.Acknowledge:output_type -> holdfast.v1.AcknowledgeResponse
+	216, // 336: holdfast.v1.UserService.List:output_type -> holdfast.v1.ListUsersResponse
+	218, // 337: holdfast.v1.UserService.Set:output_type -> holdfast.v1.SetUserResponse
+	220, // 338: holdfast.v1.UserService.Delete:output_type -> holdfast.v1.DeleteUserResponse
+	222, // 339: holdfast.v1.UserService.Certificate:output_type -> holdfast.v1.UserCertificateResponse
+	224, // 340: holdfast.v1.UserService.Whoami:output_type -> holdfast.v1.WhoamiResponse
+	37,  // 341: holdfast.v1.NodeService.List:output_type -> holdfast.v1.ListNodesResponse
+	39,  // 342: holdfast.v1.NodeService.Show:output_type -> holdfast.v1.ShowNodeResponse
+	42,  // 343: holdfast.v1.NodeService.Freeze:output_type -> holdfast.v1.FreezeNodeResponse
+	44,  // 344: holdfast.v1.NodeService.Unfreeze:output_type -> holdfast.v1.UnfreezeNodeResponse
+	46,  // 345: holdfast.v1.NodeService.Stop:output_type -> holdfast.v1.StopNodeResponse
+	48,  // 346: holdfast.v1.NodeService.Evacuate:output_type -> holdfast.v1.EvacuateNodeResponse
+	50,  // 347: holdfast.v1.NodeService.SetLoad:output_type -> holdfast.v1.SetNodeLoadResponse
+	52,  // 348: holdfast.v1.NodeService.Silence:output_type -> holdfast.v1.SilenceNodeResponse
+	185, // 349: holdfast.v1.NodeService.Add:output_type -> holdfast.v1.AddNodeResponse
+	187, // 350: holdfast.v1.NodeService.Invite:output_type -> holdfast.v1.InviteNodeResponse
+	189, // 351: holdfast.v1.NodeService.ListInvitations:output_type -> holdfast.v1.ListInvitationsResponse
+	192, // 352: holdfast.v1.NodeService.Withdraw:output_type -> holdfast.v1.WithdrawInvitationResponse
+	194, // 353: holdfast.v1.NodeService.Remove:output_type -> holdfast.v1.RemoveNodeResponse
+	54,  // 354: holdfast.v1.LinkService.List:output_type -> holdfast.v1.ListLinksResponse
+	58,  // 355: holdfast.v1.QuorumService.Show:output_type -> holdfast.v1.ShowQuorumResponse
+	62,  // 356: holdfast.v1.QuorumService.Change:output_type -> holdfast.v1.ChangeQuorumResponse
+	66,  // 357: holdfast.v1.QuorumService.Watch:output_type -> holdfast.v1.WatchQuorumResponse
+	64,  // 358: holdfast.v1.QuorumService.SetPaths:output_type -> holdfast.v1.SetPointPathsResponse
+	68,  // 359: holdfast.v1.QuorumService.TryPoint:output_type -> holdfast.v1.TryPointResponse
+	70,  // 360: holdfast.v1.GroupService.List:output_type -> holdfast.v1.ListGroupsResponse
+	72,  // 361: holdfast.v1.GroupService.Show:output_type -> holdfast.v1.ShowGroupResponse
+	74,  // 362: holdfast.v1.GroupService.Online:output_type -> holdfast.v1.OnlineGroupResponse
+	76,  // 363: holdfast.v1.GroupService.Offline:output_type -> holdfast.v1.OfflineGroupResponse
+	78,  // 364: holdfast.v1.GroupService.Switch:output_type -> holdfast.v1.SwitchGroupResponse
+	80,  // 365: holdfast.v1.GroupService.Migrate:output_type -> holdfast.v1.MigrateGroupResponse
+	82,  // 366: holdfast.v1.GroupService.CancelMigration:output_type -> holdfast.v1.CancelMigrationResponse
+	84,  // 367: holdfast.v1.GroupService.Freeze:output_type -> holdfast.v1.FreezeGroupResponse
+	86,  // 368: holdfast.v1.GroupService.Unfreeze:output_type -> holdfast.v1.UnfreezeGroupResponse
+	88,  // 369: holdfast.v1.GroupService.Clear:output_type -> holdfast.v1.ClearGroupResponse
+	90,  // 370: holdfast.v1.GroupService.Flush:output_type -> holdfast.v1.FlushGroupResponse
+	92,  // 371: holdfast.v1.GroupService.Enable:output_type -> holdfast.v1.EnableGroupResponse
+	94,  // 372: holdfast.v1.GroupService.Disable:output_type -> holdfast.v1.DisableGroupResponse
+	96,  // 373: holdfast.v1.GroupService.AutoEnable:output_type -> holdfast.v1.AutoEnableGroupResponse
+	98,  // 374: holdfast.v1.GroupService.SetSwitching:output_type -> holdfast.v1.SetGroupSwitchingResponse
+	100, // 375: holdfast.v1.GroupService.SetMaintenance:output_type -> holdfast.v1.SetGroupMaintenanceResponse
+	102, // 376: holdfast.v1.GroupService.Forecast:output_type -> holdfast.v1.ForecastGroupResponse
+	105, // 377: holdfast.v1.GroupService.Dependencies:output_type -> holdfast.v1.GroupDependenciesResponse
+	108, // 378: holdfast.v1.GroupService.Drill:output_type -> holdfast.v1.DrillGroupResponse
+	111, // 379: holdfast.v1.ResourceService.List:output_type -> holdfast.v1.ListResourcesResponse
+	113, // 380: holdfast.v1.ResourceService.Show:output_type -> holdfast.v1.ShowResourceResponse
+	115, // 381: holdfast.v1.ResourceService.Online:output_type -> holdfast.v1.OnlineResourceResponse
+	117, // 382: holdfast.v1.ResourceService.Offline:output_type -> holdfast.v1.OfflineResourceResponse
+	119, // 383: holdfast.v1.ResourceService.Probe:output_type -> holdfast.v1.ProbeResourceResponse
+	121, // 384: holdfast.v1.ResourceService.Clear:output_type -> holdfast.v1.ClearResourceResponse
+	123, // 385: holdfast.v1.ResourceService.Action:output_type -> holdfast.v1.ResourceActionResponse
+	125, // 386: holdfast.v1.ResourceService.ClearAdminWait:output_type -> holdfast.v1.ClearAdminWaitResponse
+	127, // 387: holdfast.v1.SignalService.List:output_type -> holdfast.v1.ListSignalsResponse
+	131, // 388: holdfast.v1.SignalService.Set:output_type -> holdfast.v1.SetSignalResponse
+	133, // 389: holdfast.v1.SignalService.Clear:output_type -> holdfast.v1.ClearSignalResponse
+	135, // 390: holdfast.v1.TypeService.List:output_type -> holdfast.v1.ListTypesResponse
+	137, // 391: holdfast.v1.TypeService.Show:output_type -> holdfast.v1.ShowTypeResponse
+	140, // 392: holdfast.v1.ConfigService.Apply:output_type -> holdfast.v1.ApplyResponse
+	142, // 393: holdfast.v1.ConfigService.Export:output_type -> holdfast.v1.ExportResponse
+	148, // 394: holdfast.v1.ConfigService.Diff:output_type -> holdfast.v1.DiffResponse
+	144, // 395: holdfast.v1.ConfigService.History:output_type -> holdfast.v1.ConfigHistoryResponse
+	140, // 396: holdfast.v1.ConfigService.Rollback:output_type -> holdfast.v1.ApplyResponse
+	150, // 397: holdfast.v1.EventService.List:output_type -> holdfast.v1.ListEventsResponse
+	153, // 398: holdfast.v1.EventService.Follow:output_type -> holdfast.v1.FollowEventsResponse
+	155, // 399: holdfast.v1.ExplainService.Group:output_type -> holdfast.v1.ExplainGroupResponse
+	157, // 400: holdfast.v1.ExplainService.Resource:output_type -> holdfast.v1.ExplainResourceResponse
+	160, // 401: holdfast.v1.ExplainService.Node:output_type -> holdfast.v1.ExplainNodeResponse
+	163, // 402: holdfast.v1.ExplainService.Event:output_type -> holdfast.v1.ExplainEventResponse
+	174, // 403: holdfast.v1.SimulateService.Simulate:output_type -> holdfast.v1.SimulateResponse
+	179, // 404: holdfast.v1.OperationService.List:output_type -> holdfast.v1.ListOperationsResponse
+	181, // 405: holdfast.v1.OperationService.Get:output_type -> holdfast.v1.GetOperationResponse
+	183, // 406: holdfast.v1.OperationService.Watch:output_type -> holdfast.v1.WatchOperationResponse
+	11,  // 407: holdfast.v1.OperationService.Cancel:output_type -> holdfast.v1.CancelOperationResponse
+	13,  // 408: holdfast.v1.OperationService.Rehearse:output_type -> holdfast.v1.RehearseOperationsResponse
+	324, // [324:409] is the sub-list for method output_type
+	239, // [239:324] is the sub-list for method input_type
+	239, // [239:239] is the sub-list for extension type_name
+	239, // [239:239] is the sub-list for extension extendee
+	0,   // [0:239] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_services_proto_init() }
@@ -16126,7 +16372,9 @@ func file_api_holdfast_v1_services_proto_init() {
 	}
 	file_api_holdfast_v1_global_proto_init()
 	file_api_holdfast_v1_groups_proto_init()
+	file_api_holdfast_v1_health_proto_init()
 	file_api_holdfast_v1_objects_proto_init()
+	file_api_holdfast_v1_runs_proto_init()
 	file_api_holdfast_v1_services_proto_msgTypes[11].OneofWrappers = []any{}
 	file_api_holdfast_v1_services_proto_msgTypes[13].OneofWrappers = []any{}
 	file_api_holdfast_v1_services_proto_msgTypes[24].OneofWrappers = []any{}
@@ -16160,7 +16408,7 @@ func file_api_holdfast_v1_services_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_services_proto_rawDesc), len(file_api_holdfast_v1_services_proto_rawDesc)),
 			NumEnums:      10,
-			NumMessages:   219,
+			NumMessages:   220,
 			NumExtensions: 0,
 			NumServices:   14,
 		},

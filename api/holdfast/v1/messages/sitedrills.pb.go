@@ -43,9 +43,11 @@ type SiteDrill struct {
 	// In the order in which they ended.
 	Steps []*DrillStep `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty"`
 	// A person has asked it to end.
-	CancelAsked   bool `protobuf:"varint,12,opt,name=cancel_asked,json=cancelAsked,proto3" json:"cancel_asked,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	CancelAsked bool `protobuf:"varint,12,opt,name=cancel_asked,json=cancelAsked,proto3" json:"cancel_asked,omitempty"`
+	// Of the configuration that it has tried. 0: not known.
+	ConfigRevision uint64 `protobuf:"varint,160,opt,name=config_revision,json=configRevision,proto3" json:"config_revision,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SiteDrill) Reset() {
@@ -162,6 +164,13 @@ func (x *SiteDrill) GetCancelAsked() bool {
 	return false
 }
 
+func (x *SiteDrill) GetConfigRevision() uint64 {
+	if x != nil {
+		return x.ConfigRevision
+	}
+	return 0
+}
+
 // DrilledReplica is the data that a drill has run on.
 type DrilledReplica struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -247,7 +256,9 @@ type DrillStep struct {
 	// How many of the resource's checks it has passed.
 	Checks uint32 `protobuf:"varint,5,opt,name=checks,proto3" json:"checks,omitempty"`
 	// Why it has failed, or what it has waited for.
-	Message       string `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	// It is a stub because of its inSiteDrill.
+	LeftOut       bool `protobuf:"varint,160,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -324,11 +335,18 @@ func (x *DrillStep) GetMessage() string {
 	return ""
 }
 
+func (x *DrillStep) GetLeftOut() bool {
+	if x != nil {
+		return x.LeftOut
+	}
+	return false
+}
+
 var File_api_holdfast_v1_sitedrills_proto protoreflect.FileDescriptor
 
 const file_api_holdfast_v1_sitedrills_proto_rawDesc = "" +
 	"\n" +
-	" api/holdfast/v1/sitedrills.proto\x12\vholdfast.v1\"\xf3\x02\n" +
+	" api/holdfast/v1/sitedrills.proto\x12\vholdfast.v1\"\x9d\x03\n" +
 	"\tSiteDrill\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -343,19 +361,21 @@ const file_api_holdfast_v1_sitedrills_proto_rawDesc = "" +
 	"\breplicas\x18\n" +
 	" \x03(\v2\x1b.holdfast.v1.DrilledReplicaR\breplicas\x12,\n" +
 	"\x05steps\x18\v \x03(\v2\x16.holdfast.v1.DrillStepR\x05steps\x12!\n" +
-	"\fcancel_asked\x18\f \x01(\bR\vcancelAsked\"x\n" +
+	"\fcancel_asked\x18\f \x01(\bR\vcancelAsked\x12(\n" +
+	"\x0fconfig_revision\x18\xa0\x01 \x01(\x04R\x0econfigRevision\"x\n" +
 	"\x0eDrilledReplica\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
 	"\bposition\x18\x02 \x01(\x03R\bposition\x12\"\n" +
 	"\rlast_write_ms\x18\x03 \x01(\x03R\vlastWriteMs\x12\x12\n" +
-	"\x04link\x18\x04 \x01(\tR\x04link\"\x96\x01\n" +
+	"\x04link\x18\x04 \x01(\tR\x04link\"\xb2\x01\n" +
 	"\tDrillStep\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
 	"\x06result\x18\x03 \x01(\tR\x06result\x12\x17\n" +
 	"\atook_ms\x18\x04 \x01(\x03R\x06tookMs\x12\x16\n" +
 	"\x06checks\x18\x05 \x01(\rR\x06checks\x12\x18\n" +
-	"\amessage\x18\x06 \x01(\tR\amessageB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
+	"\amessage\x18\x06 \x01(\tR\amessage\x12\x1a\n" +
+	"\bleft_out\x18\xa0\x01 \x01(\bR\aleftOutB<Z:github.com/holdfast-ha/holdfast/api/holdfast/v1;holdfastv1b\x06proto3"
 
 var (
 	file_api_holdfast_v1_sitedrills_proto_rawDescOnce sync.Once

@@ -362,7 +362,10 @@ type ScheduleInfo struct {
 	Keep    uint32                 `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"`
 	Last    *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=last,proto3" json:"last,omitempty"`
 	// Why the last try has failed.
-	Failure       string `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`
+	Failure string `protobuf:"bytes,7,opt,name=failure,proto3" json:"failure,omitempty"`
+	// As in SetScheduleRequest.
+	At            string `protobuf:"bytes,8,opt,name=at,proto3" json:"at,omitempty"`
+	TimeZone      string `protobuf:"bytes,9,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -442,6 +445,20 @@ func (x *ScheduleInfo) GetLast() *timestamppb.Timestamp {
 func (x *ScheduleInfo) GetFailure() string {
 	if x != nil {
 		return x.Failure
+	}
+	return ""
+}
+
+func (x *ScheduleInfo) GetAt() string {
+	if x != nil {
+		return x.At
+	}
+	return ""
+}
+
+func (x *ScheduleInfo) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
 	}
 	return ""
 }
@@ -1697,7 +1714,11 @@ type SetScheduleRequest struct {
 	// Snapshots of each source.
 	Keep uint32 `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"`
 	// As in CreateSnapshotsRequest.
-	Cache         string `protobuf:"bytes,6,opt,name=cache,proto3" json:"cache,omitempty"`
+	Cache string `protobuf:"bytes,6,opt,name=cache,proto3" json:"cache,omitempty"`
+	// The time of day, as HH:MM. It needs an interval of whole days.
+	At string `protobuf:"bytes,7,opt,name=at,proto3" json:"at,omitempty"`
+	// Of that time, such as Europe/Berlin. Empty: UTC.
+	TimeZone      string `protobuf:"bytes,8,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1770,6 +1791,20 @@ func (x *SetScheduleRequest) GetKeep() uint32 {
 func (x *SetScheduleRequest) GetCache() string {
 	if x != nil {
 		return x.Cache
+	}
+	return ""
+}
+
+func (x *SetScheduleRequest) GetAt() string {
+	if x != nil {
+		return x.At
+	}
+	return ""
+}
+
+func (x *SetScheduleRequest) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
 	}
 	return ""
 }
@@ -1943,7 +1978,7 @@ const file_api_holdfast_v1_snapshots_proto_rawDesc = "" +
 	"\avolumes\x18\x01 \x03(\tR\avolumes\x12\x1d\n" +
 	"\n" +
 	"volume_set\x18\x02 \x01(\tR\tvolumeSet\x12\x10\n" +
-	"\x03all\x18\x03 \x01(\bR\x03all\"\xff\x01\n" +
+	"\x03all\x18\x03 \x01(\bR\x03all\"\xac\x02\n" +
 	"\fScheduleInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x126\n" +
@@ -1951,7 +1986,9 @@ const file_api_holdfast_v1_snapshots_proto_rawDesc = "" +
 	"\x05every\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12\x12\n" +
 	"\x04keep\x18\x05 \x01(\rR\x04keep\x12.\n" +
 	"\x04last\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\x12\x18\n" +
-	"\afailure\x18\a \x01(\tR\afailure\"H\n" +
+	"\afailure\x18\a \x01(\tR\afailure\x12\x0e\n" +
+	"\x02at\x18\b \x01(\tR\x02at\x12\x1b\n" +
+	"\ttime_zone\x18\t \x01(\tR\btimeZone\"H\n" +
 	"\x14ListSnapshotsRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x1a\n" +
 	"\bimported\x18\x02 \x01(\bR\bimported\"\xb9\x01\n" +
@@ -2037,14 +2074,16 @@ const file_api_holdfast_v1_snapshots_proto_rawDesc = "" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x03R\x05limit\"\x12\n" +
-	"\x10SetCacheResponse\"\xd1\x01\n" +
+	"\x10SetCacheResponse\"\xfe\x01\n" +
 	"\x12SetScheduleRequest\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x126\n" +
 	"\asources\x18\x03 \x01(\v2\x1c.holdfast.v1.SnapshotSourcesR\asources\x12/\n" +
 	"\x05every\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x05every\x12\x12\n" +
 	"\x04keep\x18\x05 \x01(\rR\x04keep\x12\x14\n" +
-	"\x05cache\x18\x06 \x01(\tR\x05cache\"N\n" +
+	"\x05cache\x18\x06 \x01(\tR\x05cache\x12\x0e\n" +
+	"\x02at\x18\a \x01(\tR\x02at\x12\x1b\n" +
+	"\ttime_zone\x18\b \x01(\tR\btimeZone\"N\n" +
 	"\x13SetScheduleResponse\x127\n" +
 	"\tsnapshots\x18\x01 \x03(\v2\x19.holdfast.v1.SnapshotInfoR\tsnapshots\"A\n" +
 	"\x15DeleteScheduleRequest\x12\x14\n" +

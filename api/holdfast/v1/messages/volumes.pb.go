@@ -1025,8 +1025,14 @@ type DiskGroupInfo struct {
 	EvacuateFailing bool `protobuf:"varint,60,opt,name=evacuate_failing,json=evacuateFailing,proto3" json:"evacuate_failing,omitempty"`
 	// The copies at a site leave service together, and return together.
 	SiteConsistent bool `protobuf:"varint,62,opt,name=site_consistent,json=siteConsistent,proto3" json:"site_consistent,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// It was destroyed, and some disks still say so.
+	Destroyed bool `protobuf:"varint,63,opt,name=destroyed,proto3" json:"destroyed,omitempty"`
+	// The disks that an imported group misses, each with its node if it belongs to one.
+	MissingDisks map[string]string `protobuf:"bytes,170,rep,name=missing_disks,json=missingDisks,proto3" json:"missing_disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The disks on which the last test write has failed.
+	UnwritableDisks []string `protobuf:"bytes,171,rep,name=unwritable_disks,json=unwritableDisks,proto3" json:"unwritable_disks,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DiskGroupInfo) Reset() {
@@ -1178,6 +1184,27 @@ func (x *DiskGroupInfo) GetSiteConsistent() bool {
 	return false
 }
 
+func (x *DiskGroupInfo) GetDestroyed() bool {
+	if x != nil {
+		return x.Destroyed
+	}
+	return false
+}
+
+func (x *DiskGroupInfo) GetMissingDisks() map[string]string {
+	if x != nil {
+		return x.MissingDisks
+	}
+	return nil
+}
+
+func (x *DiskGroupInfo) GetUnwritableDisks() []string {
+	if x != nil {
+		return x.UnwritableDisks
+	}
+	return nil
+}
+
 type ListDiskGroupsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Only those that are imported here: no disk is asked.
@@ -1227,7 +1254,9 @@ type ListDiskGroupsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Groups []*DiskGroupInfo       `protobuf:"bytes,1,rep,name=groups,proto3" json:"groups,omitempty"`
 	// The highest level that this vold imports. Not set in answers to `imported`.
-	MaxLevel      uint32 `protobuf:"varint,50,opt,name=max_level,json=maxLevel,proto3" json:"max_level,omitempty"`
+	MaxLevel uint32 `protobuf:"varint,50,opt,name=max_level,json=maxLevel,proto3" json:"max_level,omitempty"`
+	// The groups that should be imported, and are not. Only set in answers to `imported`.
+	Absent        []string `protobuf:"bytes,170,rep,name=absent,proto3" json:"absent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1274,6 +1303,13 @@ func (x *ListDiskGroupsResponse) GetMaxLevel() uint32 {
 		return x.MaxLevel
 	}
 	return 0
+}
+
+func (x *ListDiskGroupsResponse) GetAbsent() []string {
+	if x != nil {
+		return x.Absent
+	}
+	return nil
 }
 
 type ShowDiskGroupRequest struct {
@@ -3203,9 +3239,12 @@ type SharedGroup struct {
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Id    string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// The node that serves its volumes. Empty: none.
-	Master        string          `protobuf:"bytes,3,opt,name=master,proto3" json:"master,omitempty"`
-	Epoch         uint64          `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Volumes       []*SharedVolume `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Master  string          `protobuf:"bytes,3,opt,name=master,proto3" json:"master,omitempty"`
+	Epoch   uint64          `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Volumes []*SharedVolume `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// Bytes that no volume has, by the node of the disks.
+	Free          map[string]int64  `protobuf:"bytes,6,rep,name=free,proto3" json:"free,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Schedules     []*SharedSchedule `protobuf:"bytes,7,rep,name=schedules,proto3" json:"schedules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3275,20 +3314,127 @@ func (x *SharedGroup) GetVolumes() []*SharedVolume {
 	return nil
 }
 
+func (x *SharedGroup) GetFree() map[string]int64 {
+	if x != nil {
+		return x.Free
+	}
+	return nil
+}
+
+func (x *SharedGroup) GetSchedules() []*SharedSchedule {
+	if x != nil {
+		return x.Schedules
+	}
+	return nil
+}
+
+// SharedSchedule takes snapshots. Its fields are as in SetScheduleRequest.
+type SharedSchedule struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Volumes       []string               `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	EverySeconds  int64                  `protobuf:"varint,3,opt,name=every_seconds,json=everySeconds,proto3" json:"every_seconds,omitempty"`
+	Keep          uint32                 `protobuf:"varint,4,opt,name=keep,proto3" json:"keep,omitempty"`
+	At            string                 `protobuf:"bytes,5,opt,name=at,proto3" json:"at,omitempty"`
+	TimeZone      string                 `protobuf:"bytes,6,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SharedSchedule) Reset() {
+	*x = SharedSchedule{}
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SharedSchedule) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SharedSchedule) ProtoMessage() {}
+
+func (x *SharedSchedule) ProtoReflect() protoreflect.Message {
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SharedSchedule.ProtoReflect.Descriptor instead.
+func (*SharedSchedule) Descriptor() ([]byte, []int) {
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *SharedSchedule) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *SharedSchedule) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *SharedSchedule) GetEverySeconds() int64 {
+	if x != nil {
+		return x.EverySeconds
+	}
+	return 0
+}
+
+func (x *SharedSchedule) GetKeep() uint32 {
+	if x != nil {
+		return x.Keep
+	}
+	return 0
+}
+
+func (x *SharedSchedule) GetAt() string {
+	if x != nil {
+		return x.At
+	}
+	return ""
+}
+
+func (x *SharedSchedule) GetTimeZone() string {
+	if x != nil {
+		return x.TimeZone
+	}
+	return ""
+}
+
 type SharedVolume struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Size  int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
 	Users []*VolumeUser          `protobuf:"bytes,3,rep,name=users,proto3" json:"users,omitempty"`
 	// Its block device on this node, if this is one of them.
-	Device        string `protobuf:"bytes,4,opt,name=device,proto3" json:"device,omitempty"`
+	Device string            `protobuf:"bytes,4,opt,name=device,proto3" json:"device,omitempty"`
+	Tags   map[string]string `protobuf:"bytes,5,rep,name=tags,proto3" json:"tags,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The nodes whose disks have a copy. True: the records call it complete.
+	Copies map[string]bool `protobuf:"bytes,6,rep,name=copies,proto3" json:"copies,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Of a snapshot: the volume that it shows, and when it was taken, in Unix milliseconds.
+	Source  string `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
+	TakenMs int64  `protobuf:"varint,8,opt,name=taken_ms,json=takenMs,proto3" json:"taken_ms,omitempty"`
+	// As in VolumeInfo.
+	Role          string `protobuf:"bytes,9,opt,name=role,proto3" json:"role,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SharedVolume) Reset() {
 	*x = SharedVolume{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3446,7 @@ func (x *SharedVolume) String() string {
 func (*SharedVolume) ProtoMessage() {}
 
 func (x *SharedVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[50]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3459,7 @@ func (x *SharedVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SharedVolume.ProtoReflect.Descriptor instead.
 func (*SharedVolume) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{50}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SharedVolume) GetName() string {
@@ -3344,6 +3490,41 @@ func (x *SharedVolume) GetDevice() string {
 	return ""
 }
 
+func (x *SharedVolume) GetTags() map[string]string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *SharedVolume) GetCopies() map[string]bool {
+	if x != nil {
+		return x.Copies
+	}
+	return nil
+}
+
+func (x *SharedVolume) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *SharedVolume) GetTakenMs() int64 {
+	if x != nil {
+		return x.TakenMs
+	}
+	return 0
+}
+
+func (x *SharedVolume) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
 // VolumeUser is a node that has a volume of a shared group as a block device.
 type VolumeUser struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3359,7 +3540,7 @@ type VolumeUser struct {
 
 func (x *VolumeUser) Reset() {
 	*x = VolumeUser{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3371,7 +3552,7 @@ func (x *VolumeUser) String() string {
 func (*VolumeUser) ProtoMessage() {}
 
 func (x *VolumeUser) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[51]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3384,7 +3565,7 @@ func (x *VolumeUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUser.ProtoReflect.Descriptor instead.
 func (*VolumeUser) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{51}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *VolumeUser) GetNode() string {
@@ -3425,7 +3606,7 @@ type DiskGroupHistoryRequest struct {
 
 func (x *DiskGroupHistoryRequest) Reset() {
 	*x = DiskGroupHistoryRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3437,7 +3618,7 @@ func (x *DiskGroupHistoryRequest) String() string {
 func (*DiskGroupHistoryRequest) ProtoMessage() {}
 
 func (x *DiskGroupHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[52]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3450,7 +3631,7 @@ func (x *DiskGroupHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupHistoryRequest.ProtoReflect.Descriptor instead.
 func (*DiskGroupHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{52}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DiskGroupHistoryRequest) GetName() string {
@@ -3470,7 +3651,7 @@ type DiskGroupHistoryResponse struct {
 
 func (x *DiskGroupHistoryResponse) Reset() {
 	*x = DiskGroupHistoryResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3663,7 @@ func (x *DiskGroupHistoryResponse) String() string {
 func (*DiskGroupHistoryResponse) ProtoMessage() {}
 
 func (x *DiskGroupHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[53]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +3676,7 @@ func (x *DiskGroupHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupHistoryResponse.ProtoReflect.Descriptor instead.
 func (*DiskGroupHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{53}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *DiskGroupHistoryResponse) GetChanges() []*DiskGroupChange {
@@ -3519,7 +3700,7 @@ type DiskGroupChange struct {
 
 func (x *DiskGroupChange) Reset() {
 	*x = DiskGroupChange{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3712,7 @@ func (x *DiskGroupChange) String() string {
 func (*DiskGroupChange) ProtoMessage() {}
 
 func (x *DiskGroupChange) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[54]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3725,7 @@ func (x *DiskGroupChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskGroupChange.ProtoReflect.Descriptor instead.
 func (*DiskGroupChange) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{54}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DiskGroupChange) GetGeneration() uint64 {
@@ -3630,7 +3811,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3642,7 +3823,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[55]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3655,7 +3836,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{55}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *VolumeInfo) GetGroup() string {
@@ -3853,7 +4034,7 @@ type ScrubInfo struct {
 
 func (x *ScrubInfo) Reset() {
 	*x = ScrubInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3865,7 +4046,7 @@ func (x *ScrubInfo) String() string {
 func (*ScrubInfo) ProtoMessage() {}
 
 func (x *ScrubInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[56]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3878,7 +4059,7 @@ func (x *ScrubInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubInfo.ProtoReflect.Descriptor instead.
 func (*ScrubInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{56}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ScrubInfo) GetLast() *timestamppb.Timestamp {
@@ -3917,7 +4098,7 @@ type VolumeLimits struct {
 
 func (x *VolumeLimits) Reset() {
 	*x = VolumeLimits{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3929,7 +4110,7 @@ func (x *VolumeLimits) String() string {
 func (*VolumeLimits) ProtoMessage() {}
 
 func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[57]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3942,7 +4123,7 @@ func (x *VolumeLimits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeLimits.ProtoReflect.Descriptor instead.
 func (*VolumeLimits) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{57}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *VolumeLimits) GetIops() int64 {
@@ -3983,7 +4164,7 @@ type PlexInfo struct {
 
 func (x *PlexInfo) Reset() {
 	*x = PlexInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3995,7 +4176,7 @@ func (x *PlexInfo) String() string {
 func (*PlexInfo) ProtoMessage() {}
 
 func (x *PlexInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[58]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4008,7 +4189,7 @@ func (x *PlexInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexInfo.ProtoReflect.Descriptor instead.
 func (*PlexInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{58}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PlexInfo) GetVolume() string {
@@ -4066,7 +4247,7 @@ type ExportInfo struct {
 
 func (x *ExportInfo) Reset() {
 	*x = ExportInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4078,7 +4259,7 @@ func (x *ExportInfo) String() string {
 func (*ExportInfo) ProtoMessage() {}
 
 func (x *ExportInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[59]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4091,7 +4272,7 @@ func (x *ExportInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportInfo.ProtoReflect.Descriptor instead.
 func (*ExportInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{59}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ExportInfo) GetKind() string {
@@ -4133,7 +4314,7 @@ type ListVolumesRequest struct {
 
 func (x *ListVolumesRequest) Reset() {
 	*x = ListVolumesRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4145,7 +4326,7 @@ func (x *ListVolumesRequest) String() string {
 func (*ListVolumesRequest) ProtoMessage() {}
 
 func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[60]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4158,7 +4339,7 @@ func (x *ListVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{60}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ListVolumesRequest) GetGroup() string {
@@ -4184,7 +4365,7 @@ type ListVolumesResponse struct {
 
 func (x *ListVolumesResponse) Reset() {
 	*x = ListVolumesResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4196,7 +4377,7 @@ func (x *ListVolumesResponse) String() string {
 func (*ListVolumesResponse) ProtoMessage() {}
 
 func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[61]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4209,7 +4390,7 @@ func (x *ListVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{61}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ListVolumesResponse) GetVolumes() []*VolumeInfo {
@@ -4230,7 +4411,7 @@ type ShowVolumeRequest struct {
 
 func (x *ShowVolumeRequest) Reset() {
 	*x = ShowVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4242,7 +4423,7 @@ func (x *ShowVolumeRequest) String() string {
 func (*ShowVolumeRequest) ProtoMessage() {}
 
 func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[62]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4255,7 +4436,7 @@ func (x *ShowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ShowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{62}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ShowVolumeRequest) GetVolume() string {
@@ -4281,7 +4462,7 @@ type ShowVolumeResponse struct {
 
 func (x *ShowVolumeResponse) Reset() {
 	*x = ShowVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4293,7 +4474,7 @@ func (x *ShowVolumeResponse) String() string {
 func (*ShowVolumeResponse) ProtoMessage() {}
 
 func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[63]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4306,7 +4487,7 @@ func (x *ShowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ShowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{63}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ShowVolumeResponse) GetVolume() *VolumeInfo {
@@ -4339,7 +4520,7 @@ type CreateVolumeRequest struct {
 
 func (x *CreateVolumeRequest) Reset() {
 	*x = CreateVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4351,7 +4532,7 @@ func (x *CreateVolumeRequest) String() string {
 func (*CreateVolumeRequest) ProtoMessage() {}
 
 func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[64]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4364,7 +4545,7 @@ func (x *CreateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*CreateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{64}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *CreateVolumeRequest) GetGroup() string {
@@ -4462,7 +4643,7 @@ type VolumeRules struct {
 
 func (x *VolumeRules) Reset() {
 	*x = VolumeRules{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4474,7 +4655,7 @@ func (x *VolumeRules) String() string {
 func (*VolumeRules) ProtoMessage() {}
 
 func (x *VolumeRules) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[65]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4487,7 +4668,7 @@ func (x *VolumeRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRules.ProtoReflect.Descriptor instead.
 func (*VolumeRules) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{65}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *VolumeRules) GetLayout() string {
@@ -4546,7 +4727,7 @@ type RelayoutInfo struct {
 
 func (x *RelayoutInfo) Reset() {
 	*x = RelayoutInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4558,7 +4739,7 @@ func (x *RelayoutInfo) String() string {
 func (*RelayoutInfo) ProtoMessage() {}
 
 func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[66]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4571,7 +4752,7 @@ func (x *RelayoutInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutInfo.ProtoReflect.Descriptor instead.
 func (*RelayoutInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{66}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RelayoutInfo) GetFrom() *VolumeRules {
@@ -4611,7 +4792,7 @@ type CreateVolumeResponse struct {
 
 func (x *CreateVolumeResponse) Reset() {
 	*x = CreateVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4623,7 +4804,7 @@ func (x *CreateVolumeResponse) String() string {
 func (*CreateVolumeResponse) ProtoMessage() {}
 
 func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[67]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4636,7 +4817,7 @@ func (x *CreateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*CreateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{67}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *CreateVolumeResponse) GetVolume() *VolumeInfo {
@@ -4659,7 +4840,7 @@ type DeleteVolumeRequest struct {
 
 func (x *DeleteVolumeRequest) Reset() {
 	*x = DeleteVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4671,7 +4852,7 @@ func (x *DeleteVolumeRequest) String() string {
 func (*DeleteVolumeRequest) ProtoMessage() {}
 
 func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[68]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4684,7 +4865,7 @@ func (x *DeleteVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{68}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *DeleteVolumeRequest) GetVolume() string {
@@ -4718,7 +4899,7 @@ type DeleteVolumeResponse struct {
 
 func (x *DeleteVolumeResponse) Reset() {
 	*x = DeleteVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4730,7 +4911,7 @@ func (x *DeleteVolumeResponse) String() string {
 func (*DeleteVolumeResponse) ProtoMessage() {}
 
 func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[69]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4743,7 +4924,7 @@ func (x *DeleteVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{69}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *DeleteVolumeResponse) GetKept() *DeletedVolumeInfo {
@@ -4770,7 +4951,7 @@ type DeletedVolumeInfo struct {
 
 func (x *DeletedVolumeInfo) Reset() {
 	*x = DeletedVolumeInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4782,7 +4963,7 @@ func (x *DeletedVolumeInfo) String() string {
 func (*DeletedVolumeInfo) ProtoMessage() {}
 
 func (x *DeletedVolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[70]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4795,7 +4976,7 @@ func (x *DeletedVolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletedVolumeInfo.ProtoReflect.Descriptor instead.
 func (*DeletedVolumeInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{70}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *DeletedVolumeInfo) GetGroup() string {
@@ -4857,7 +5038,7 @@ type ListDeletedVolumesRequest struct {
 
 func (x *ListDeletedVolumesRequest) Reset() {
 	*x = ListDeletedVolumesRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4869,7 +5050,7 @@ func (x *ListDeletedVolumesRequest) String() string {
 func (*ListDeletedVolumesRequest) ProtoMessage() {}
 
 func (x *ListDeletedVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[71]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4882,7 +5063,7 @@ func (x *ListDeletedVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListDeletedVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{71}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ListDeletedVolumesRequest) GetGroup() string {
@@ -4902,7 +5083,7 @@ type ListDeletedVolumesResponse struct {
 
 func (x *ListDeletedVolumesResponse) Reset() {
 	*x = ListDeletedVolumesResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4914,7 +5095,7 @@ func (x *ListDeletedVolumesResponse) String() string {
 func (*ListDeletedVolumesResponse) ProtoMessage() {}
 
 func (x *ListDeletedVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[72]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4927,7 +5108,7 @@ func (x *ListDeletedVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeletedVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListDeletedVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{72}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *ListDeletedVolumesResponse) GetVolumes() []*DeletedVolumeInfo {
@@ -4949,7 +5130,7 @@ type UndeleteVolumeRequest struct {
 
 func (x *UndeleteVolumeRequest) Reset() {
 	*x = UndeleteVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4961,7 +5142,7 @@ func (x *UndeleteVolumeRequest) String() string {
 func (*UndeleteVolumeRequest) ProtoMessage() {}
 
 func (x *UndeleteVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[73]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4974,7 +5155,7 @@ func (x *UndeleteVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteVolumeRequest.ProtoReflect.Descriptor instead.
 func (*UndeleteVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{73}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *UndeleteVolumeRequest) GetVolume() string {
@@ -5000,7 +5181,7 @@ type UndeleteVolumeResponse struct {
 
 func (x *UndeleteVolumeResponse) Reset() {
 	*x = UndeleteVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5012,7 +5193,7 @@ func (x *UndeleteVolumeResponse) String() string {
 func (*UndeleteVolumeResponse) ProtoMessage() {}
 
 func (x *UndeleteVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[74]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5025,7 +5206,7 @@ func (x *UndeleteVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeleteVolumeResponse.ProtoReflect.Descriptor instead.
 func (*UndeleteVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{74}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *UndeleteVolumeResponse) GetVolume() *VolumeInfo {
@@ -5045,7 +5226,7 @@ type PurgeVolumeRequest struct {
 
 func (x *PurgeVolumeRequest) Reset() {
 	*x = PurgeVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5057,7 +5238,7 @@ func (x *PurgeVolumeRequest) String() string {
 func (*PurgeVolumeRequest) ProtoMessage() {}
 
 func (x *PurgeVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[75]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5070,7 +5251,7 @@ func (x *PurgeVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeVolumeRequest.ProtoReflect.Descriptor instead.
 func (*PurgeVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{75}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PurgeVolumeRequest) GetVolume() string {
@@ -5088,7 +5269,7 @@ type PurgeVolumeResponse struct {
 
 func (x *PurgeVolumeResponse) Reset() {
 	*x = PurgeVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5100,7 +5281,7 @@ func (x *PurgeVolumeResponse) String() string {
 func (*PurgeVolumeResponse) ProtoMessage() {}
 
 func (x *PurgeVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[76]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5113,7 +5294,7 @@ func (x *PurgeVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeVolumeResponse.ProtoReflect.Descriptor instead.
 func (*PurgeVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{76}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
 }
 
 type StartVolumeRequest struct {
@@ -5127,7 +5308,7 @@ type StartVolumeRequest struct {
 
 func (x *StartVolumeRequest) Reset() {
 	*x = StartVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5139,7 +5320,7 @@ func (x *StartVolumeRequest) String() string {
 func (*StartVolumeRequest) ProtoMessage() {}
 
 func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[77]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5152,7 +5333,7 @@ func (x *StartVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StartVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{77}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *StartVolumeRequest) GetVolume() string {
@@ -5178,7 +5359,7 @@ type StartVolumeResponse struct {
 
 func (x *StartVolumeResponse) Reset() {
 	*x = StartVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5190,7 +5371,7 @@ func (x *StartVolumeResponse) String() string {
 func (*StartVolumeResponse) ProtoMessage() {}
 
 func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[78]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5203,7 +5384,7 @@ func (x *StartVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StartVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{78}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *StartVolumeResponse) GetVolume() *VolumeInfo {
@@ -5223,7 +5404,7 @@ type StopVolumeRequest struct {
 
 func (x *StopVolumeRequest) Reset() {
 	*x = StopVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5235,7 +5416,7 @@ func (x *StopVolumeRequest) String() string {
 func (*StopVolumeRequest) ProtoMessage() {}
 
 func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[79]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5248,7 +5429,7 @@ func (x *StopVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeRequest.ProtoReflect.Descriptor instead.
 func (*StopVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{79}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *StopVolumeRequest) GetVolume() string {
@@ -5273,7 +5454,7 @@ type StopVolumeResponse struct {
 
 func (x *StopVolumeResponse) Reset() {
 	*x = StopVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5285,7 +5466,7 @@ func (x *StopVolumeResponse) String() string {
 func (*StopVolumeResponse) ProtoMessage() {}
 
 func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[80]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5298,7 +5479,7 @@ func (x *StopVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StopVolumeResponse.ProtoReflect.Descriptor instead.
 func (*StopVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{80}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
 }
 
 type ResizeVolumeRequest struct {
@@ -5316,7 +5497,7 @@ type ResizeVolumeRequest struct {
 
 func (x *ResizeVolumeRequest) Reset() {
 	*x = ResizeVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5328,7 +5509,7 @@ func (x *ResizeVolumeRequest) String() string {
 func (*ResizeVolumeRequest) ProtoMessage() {}
 
 func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[81]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5341,7 +5522,7 @@ func (x *ResizeVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{81}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ResizeVolumeRequest) GetVolume() string {
@@ -5381,7 +5562,7 @@ type ResizeVolumeResponse struct {
 
 func (x *ResizeVolumeResponse) Reset() {
 	*x = ResizeVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5393,7 +5574,7 @@ func (x *ResizeVolumeResponse) String() string {
 func (*ResizeVolumeResponse) ProtoMessage() {}
 
 func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[82]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5406,7 +5587,7 @@ func (x *ResizeVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResizeVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ResizeVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{82}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ResizeVolumeResponse) GetVolume() *VolumeInfo {
@@ -5441,7 +5622,7 @@ type SetVolumeRequest struct {
 
 func (x *SetVolumeRequest) Reset() {
 	*x = SetVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5453,7 +5634,7 @@ func (x *SetVolumeRequest) String() string {
 func (*SetVolumeRequest) ProtoMessage() {}
 
 func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[83]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5466,7 +5647,7 @@ func (x *SetVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{83}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *SetVolumeRequest) GetVolume() string {
@@ -5562,7 +5743,7 @@ type SetVolumeResponse struct {
 
 func (x *SetVolumeResponse) Reset() {
 	*x = SetVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5574,7 +5755,7 @@ func (x *SetVolumeResponse) String() string {
 func (*SetVolumeResponse) ProtoMessage() {}
 
 func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[84]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5587,7 +5768,7 @@ func (x *SetVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{84}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *SetVolumeResponse) GetVolume() *VolumeInfo {
@@ -5608,7 +5789,7 @@ type AddMirrorRequest struct {
 
 func (x *AddMirrorRequest) Reset() {
 	*x = AddMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5620,7 +5801,7 @@ func (x *AddMirrorRequest) String() string {
 func (*AddMirrorRequest) ProtoMessage() {}
 
 func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[85]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5633,7 +5814,7 @@ func (x *AddMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorRequest.ProtoReflect.Descriptor instead.
 func (*AddMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{85}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AddMirrorRequest) GetVolume() string {
@@ -5666,7 +5847,7 @@ type AddMirrorResponse struct {
 
 func (x *AddMirrorResponse) Reset() {
 	*x = AddMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5678,7 +5859,7 @@ func (x *AddMirrorResponse) String() string {
 func (*AddMirrorResponse) ProtoMessage() {}
 
 func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[86]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5691,7 +5872,7 @@ func (x *AddMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddMirrorResponse.ProtoReflect.Descriptor instead.
 func (*AddMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{86}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AddMirrorResponse) GetVolume() *VolumeInfo {
@@ -5711,7 +5892,7 @@ type RemoveMirrorRequest struct {
 
 func (x *RemoveMirrorRequest) Reset() {
 	*x = RemoveMirrorRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5723,7 +5904,7 @@ func (x *RemoveMirrorRequest) String() string {
 func (*RemoveMirrorRequest) ProtoMessage() {}
 
 func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[87]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5736,7 +5917,7 @@ func (x *RemoveMirrorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{87}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *RemoveMirrorRequest) GetVolume() string {
@@ -5762,7 +5943,7 @@ type RemoveMirrorResponse struct {
 
 func (x *RemoveMirrorResponse) Reset() {
 	*x = RemoveMirrorResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5774,7 +5955,7 @@ func (x *RemoveMirrorResponse) String() string {
 func (*RemoveMirrorResponse) ProtoMessage() {}
 
 func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[88]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5787,7 +5968,7 @@ func (x *RemoveMirrorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMirrorResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMirrorResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{88}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *RemoveMirrorResponse) GetVolume() *VolumeInfo {
@@ -5808,7 +5989,7 @@ type SetPlexRequest struct {
 
 func (x *SetPlexRequest) Reset() {
 	*x = SetPlexRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5820,7 +6001,7 @@ func (x *SetPlexRequest) String() string {
 func (*SetPlexRequest) ProtoMessage() {}
 
 func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[89]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5833,7 +6014,7 @@ func (x *SetPlexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexRequest.ProtoReflect.Descriptor instead.
 func (*SetPlexRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{89}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *SetPlexRequest) GetVolume() string {
@@ -5866,7 +6047,7 @@ type SetPlexResponse struct {
 
 func (x *SetPlexResponse) Reset() {
 	*x = SetPlexResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5878,7 +6059,7 @@ func (x *SetPlexResponse) String() string {
 func (*SetPlexResponse) ProtoMessage() {}
 
 func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[90]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5891,7 +6072,7 @@ func (x *SetPlexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetPlexResponse.ProtoReflect.Descriptor instead.
 func (*SetPlexResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{90}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SetPlexResponse) GetVolume() *VolumeInfo {
@@ -5919,7 +6100,7 @@ type AttachVolumeRequest struct {
 
 func (x *AttachVolumeRequest) Reset() {
 	*x = AttachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5931,7 +6112,7 @@ func (x *AttachVolumeRequest) String() string {
 func (*AttachVolumeRequest) ProtoMessage() {}
 
 func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[91]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5944,7 +6125,7 @@ func (x *AttachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*AttachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{91}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *AttachVolumeRequest) GetVolume() string {
@@ -6000,7 +6181,7 @@ type AttachVolumeResponse struct {
 
 func (x *AttachVolumeResponse) Reset() {
 	*x = AttachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6012,7 +6193,7 @@ func (x *AttachVolumeResponse) String() string {
 func (*AttachVolumeResponse) ProtoMessage() {}
 
 func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[92]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6025,7 +6206,7 @@ func (x *AttachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*AttachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{92}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *AttachVolumeResponse) GetDevice() string {
@@ -6054,7 +6235,7 @@ type DetachVolumeRequest struct {
 
 func (x *DetachVolumeRequest) Reset() {
 	*x = DetachVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6066,7 +6247,7 @@ func (x *DetachVolumeRequest) String() string {
 func (*DetachVolumeRequest) ProtoMessage() {}
 
 func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[93]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6079,7 +6260,7 @@ func (x *DetachVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeRequest.ProtoReflect.Descriptor instead.
 func (*DetachVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{93}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *DetachVolumeRequest) GetVolume() string {
@@ -6111,7 +6292,7 @@ type DetachVolumeResponse struct {
 
 func (x *DetachVolumeResponse) Reset() {
 	*x = DetachVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6123,7 +6304,7 @@ func (x *DetachVolumeResponse) String() string {
 func (*DetachVolumeResponse) ProtoMessage() {}
 
 func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[94]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6136,7 +6317,7 @@ func (x *DetachVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachVolumeResponse.ProtoReflect.Descriptor instead.
 func (*DetachVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{94}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
 }
 
 type SetVolumeUserRequest struct {
@@ -6153,7 +6334,7 @@ type SetVolumeUserRequest struct {
 
 func (x *SetVolumeUserRequest) Reset() {
 	*x = SetVolumeUserRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6165,7 +6346,7 @@ func (x *SetVolumeUserRequest) String() string {
 func (*SetVolumeUserRequest) ProtoMessage() {}
 
 func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[95]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6178,7 +6359,7 @@ func (x *SetVolumeUserRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserRequest.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{95}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SetVolumeUserRequest) GetVolume() string {
@@ -6217,7 +6398,7 @@ type SetVolumeUserResponse struct {
 
 func (x *SetVolumeUserResponse) Reset() {
 	*x = SetVolumeUserResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6229,7 +6410,7 @@ func (x *SetVolumeUserResponse) String() string {
 func (*SetVolumeUserResponse) ProtoMessage() {}
 
 func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[96]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6242,7 +6423,7 @@ func (x *SetVolumeUserResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetVolumeUserResponse.ProtoReflect.Descriptor instead.
 func (*SetVolumeUserResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{96}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
 }
 
 type ScrubVolumeRequest struct {
@@ -6254,7 +6435,7 @@ type ScrubVolumeRequest struct {
 
 func (x *ScrubVolumeRequest) Reset() {
 	*x = ScrubVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6266,7 +6447,7 @@ func (x *ScrubVolumeRequest) String() string {
 func (*ScrubVolumeRequest) ProtoMessage() {}
 
 func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[97]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6279,7 +6460,7 @@ func (x *ScrubVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{97}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *ScrubVolumeRequest) GetVolume() string {
@@ -6297,7 +6478,7 @@ type ScrubVolumeResponse struct {
 
 func (x *ScrubVolumeResponse) Reset() {
 	*x = ScrubVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6309,7 +6490,7 @@ func (x *ScrubVolumeResponse) String() string {
 func (*ScrubVolumeResponse) ProtoMessage() {}
 
 func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[98]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6322,7 +6503,7 @@ func (x *ScrubVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ScrubVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{98}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
 }
 
 type LargestVolumeRequest struct {
@@ -6336,7 +6517,7 @@ type LargestVolumeRequest struct {
 
 func (x *LargestVolumeRequest) Reset() {
 	*x = LargestVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6348,7 +6529,7 @@ func (x *LargestVolumeRequest) String() string {
 func (*LargestVolumeRequest) ProtoMessage() {}
 
 func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[99]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6361,7 +6542,7 @@ func (x *LargestVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeRequest.ProtoReflect.Descriptor instead.
 func (*LargestVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{99}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *LargestVolumeRequest) GetGroup() string {
@@ -6394,7 +6575,7 @@ type LargestVolumeResponse struct {
 
 func (x *LargestVolumeResponse) Reset() {
 	*x = LargestVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6406,7 +6587,7 @@ func (x *LargestVolumeResponse) String() string {
 func (*LargestVolumeResponse) ProtoMessage() {}
 
 func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[100]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6419,7 +6600,7 @@ func (x *LargestVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LargestVolumeResponse.ProtoReflect.Descriptor instead.
 func (*LargestVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{100}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *LargestVolumeResponse) GetSize() int64 {
@@ -6445,7 +6626,7 @@ type ExportVolumeRequest struct {
 
 func (x *ExportVolumeRequest) Reset() {
 	*x = ExportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6457,7 +6638,7 @@ func (x *ExportVolumeRequest) String() string {
 func (*ExportVolumeRequest) ProtoMessage() {}
 
 func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[101]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6470,7 +6651,7 @@ func (x *ExportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ExportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{101}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *ExportVolumeRequest) GetVolume() string {
@@ -6524,7 +6705,7 @@ type ExportVolumeResponse struct {
 
 func (x *ExportVolumeResponse) Reset() {
 	*x = ExportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6536,7 +6717,7 @@ func (x *ExportVolumeResponse) String() string {
 func (*ExportVolumeResponse) ProtoMessage() {}
 
 func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[102]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6549,7 +6730,7 @@ func (x *ExportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ExportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{102}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ExportVolumeResponse) GetExport() *ExportInfo {
@@ -6571,7 +6752,7 @@ type UnexportVolumeRequest struct {
 
 func (x *UnexportVolumeRequest) Reset() {
 	*x = UnexportVolumeRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6583,7 +6764,7 @@ func (x *UnexportVolumeRequest) String() string {
 func (*UnexportVolumeRequest) ProtoMessage() {}
 
 func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[103]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6596,7 +6777,7 @@ func (x *UnexportVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeRequest.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{103}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *UnexportVolumeRequest) GetVolume() string {
@@ -6628,7 +6809,7 @@ type UnexportVolumeResponse struct {
 
 func (x *UnexportVolumeResponse) Reset() {
 	*x = UnexportVolumeResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6640,7 +6821,7 @@ func (x *UnexportVolumeResponse) String() string {
 func (*UnexportVolumeResponse) ProtoMessage() {}
 
 func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[104]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6653,7 +6834,7 @@ func (x *UnexportVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportVolumeResponse.ProtoReflect.Descriptor instead.
 func (*UnexportVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{104}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
 }
 
 type VolumeSetInfo struct {
@@ -6668,7 +6849,7 @@ type VolumeSetInfo struct {
 
 func (x *VolumeSetInfo) Reset() {
 	*x = VolumeSetInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6680,7 +6861,7 @@ func (x *VolumeSetInfo) String() string {
 func (*VolumeSetInfo) ProtoMessage() {}
 
 func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[105]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6693,7 +6874,7 @@ func (x *VolumeSetInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSetInfo.ProtoReflect.Descriptor instead.
 func (*VolumeSetInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{105}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *VolumeSetInfo) GetGroup() string {
@@ -6726,7 +6907,7 @@ type ListVolumeSetsRequest struct {
 
 func (x *ListVolumeSetsRequest) Reset() {
 	*x = ListVolumeSetsRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6738,7 +6919,7 @@ func (x *ListVolumeSetsRequest) String() string {
 func (*ListVolumeSetsRequest) ProtoMessage() {}
 
 func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[106]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6751,7 +6932,7 @@ func (x *ListVolumeSetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsRequest.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{106}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *ListVolumeSetsRequest) GetGroup() string {
@@ -6770,7 +6951,7 @@ type ListVolumeSetsResponse struct {
 
 func (x *ListVolumeSetsResponse) Reset() {
 	*x = ListVolumeSetsResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6782,7 +6963,7 @@ func (x *ListVolumeSetsResponse) String() string {
 func (*ListVolumeSetsResponse) ProtoMessage() {}
 
 func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[107]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6795,7 +6976,7 @@ func (x *ListVolumeSetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVolumeSetsResponse.ProtoReflect.Descriptor instead.
 func (*ListVolumeSetsResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{107}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *ListVolumeSetsResponse) GetSets() []*VolumeSetInfo {
@@ -6818,7 +6999,7 @@ type ChangeVolumeSetRequest struct {
 
 func (x *ChangeVolumeSetRequest) Reset() {
 	*x = ChangeVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6830,7 +7011,7 @@ func (x *ChangeVolumeSetRequest) String() string {
 func (*ChangeVolumeSetRequest) ProtoMessage() {}
 
 func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[108]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6843,7 +7024,7 @@ func (x *ChangeVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{108}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *ChangeVolumeSetRequest) GetSet() string {
@@ -6876,7 +7057,7 @@ type ChangeVolumeSetResponse struct {
 
 func (x *ChangeVolumeSetResponse) Reset() {
 	*x = ChangeVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6888,7 +7069,7 @@ func (x *ChangeVolumeSetResponse) String() string {
 func (*ChangeVolumeSetResponse) ProtoMessage() {}
 
 func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[109]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6901,7 +7082,7 @@ func (x *ChangeVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*ChangeVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{109}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ChangeVolumeSetResponse) GetSet() *VolumeSetInfo {
@@ -6925,7 +7106,7 @@ type RunVolumeSetRequest struct {
 
 func (x *RunVolumeSetRequest) Reset() {
 	*x = RunVolumeSetRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6937,7 +7118,7 @@ func (x *RunVolumeSetRequest) String() string {
 func (*RunVolumeSetRequest) ProtoMessage() {}
 
 func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[110]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6950,7 +7131,7 @@ func (x *RunVolumeSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetRequest.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{110}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *RunVolumeSetRequest) GetSet() string {
@@ -6983,7 +7164,7 @@ type RunVolumeSetResponse struct {
 
 func (x *RunVolumeSetResponse) Reset() {
 	*x = RunVolumeSetResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6995,7 +7176,7 @@ func (x *RunVolumeSetResponse) String() string {
 func (*RunVolumeSetResponse) ProtoMessage() {}
 
 func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[111]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7008,7 +7189,7 @@ func (x *RunVolumeSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunVolumeSetResponse.ProtoReflect.Descriptor instead.
 func (*RunVolumeSetResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{111}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *RunVolumeSetResponse) GetVolumes() []*VolumeInfo {
@@ -7043,7 +7224,7 @@ type TaskInfo struct {
 
 func (x *TaskInfo) Reset() {
 	*x = TaskInfo{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7055,7 +7236,7 @@ func (x *TaskInfo) String() string {
 func (*TaskInfo) ProtoMessage() {}
 
 func (x *TaskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[112]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7068,7 +7249,7 @@ func (x *TaskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskInfo.ProtoReflect.Descriptor instead.
 func (*TaskInfo) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{112}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *TaskInfo) GetId() string {
@@ -7164,7 +7345,7 @@ type ListTasksRequest struct {
 
 func (x *ListTasksRequest) Reset() {
 	*x = ListTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7176,7 +7357,7 @@ func (x *ListTasksRequest) String() string {
 func (*ListTasksRequest) ProtoMessage() {}
 
 func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[113]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7189,7 +7370,7 @@ func (x *ListTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksRequest.ProtoReflect.Descriptor instead.
 func (*ListTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{113}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ListTasksRequest) GetVolume() string {
@@ -7208,7 +7389,7 @@ type ListTasksResponse struct {
 
 func (x *ListTasksResponse) Reset() {
 	*x = ListTasksResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7220,7 +7401,7 @@ func (x *ListTasksResponse) String() string {
 func (*ListTasksResponse) ProtoMessage() {}
 
 func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[114]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7233,7 +7414,7 @@ func (x *ListTasksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTasksResponse.ProtoReflect.Descriptor instead.
 func (*ListTasksResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{114}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ListTasksResponse) GetTasks() []*TaskInfo {
@@ -7252,7 +7433,7 @@ type WatchTasksRequest struct {
 
 func (x *WatchTasksRequest) Reset() {
 	*x = WatchTasksRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7264,7 +7445,7 @@ func (x *WatchTasksRequest) String() string {
 func (*WatchTasksRequest) ProtoMessage() {}
 
 func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[115]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7277,7 +7458,7 @@ func (x *WatchTasksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchTasksRequest.ProtoReflect.Descriptor instead.
 func (*WatchTasksRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{115}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *WatchTasksRequest) GetVolume() string {
@@ -7300,7 +7481,7 @@ type SetTaskRequest struct {
 
 func (x *SetTaskRequest) Reset() {
 	*x = SetTaskRequest{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7312,7 +7493,7 @@ func (x *SetTaskRequest) String() string {
 func (*SetTaskRequest) ProtoMessage() {}
 
 func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[116]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7325,7 +7506,7 @@ func (x *SetTaskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskRequest.ProtoReflect.Descriptor instead.
 func (*SetTaskRequest) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{116}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *SetTaskRequest) GetId() string {
@@ -7364,7 +7545,7 @@ type SetTaskResponse struct {
 
 func (x *SetTaskResponse) Reset() {
 	*x = SetTaskResponse{}
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7376,7 +7557,7 @@ func (x *SetTaskResponse) String() string {
 func (*SetTaskResponse) ProtoMessage() {}
 
 func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[117]
+	mi := &file_api_holdfast_v1_volumes_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7389,7 +7570,7 @@ func (x *SetTaskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskResponse.ProtoReflect.Descriptor instead.
 func (*SetTaskResponse) Descriptor() ([]byte, []int) {
-	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{117}
+	return file_api_holdfast_v1_volumes_proto_rawDescGZIP(), []int{118}
 }
 
 var File_api_holdfast_v1_volumes_proto protoreflect.FileDescriptor
@@ -7454,7 +7635,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x13IdentifyDiskRequest\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\"A\n" +
 	"\x14IdentifyDiskResponse\x12)\n" +
-	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\xec\x03\n" +
+	"\x04disk\x18\x01 \x01(\v2\x15.holdfast.v1.DiskInfoR\x04disk\"\xcb\x05\n" +
 	"\rDiskGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -7478,12 +7659,19 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x06outage\x18\x0e \x01(\tR\x06outage\x12\x14\n" +
 	"\x05level\x182 \x01(\rR\x05level\x12)\n" +
 	"\x10evacuate_failing\x18< \x01(\bR\x0fevacuateFailing\x12'\n" +
-	"\x0fsite_consistent\x18> \x01(\bR\x0esiteConsistent\"3\n" +
+	"\x0fsite_consistent\x18> \x01(\bR\x0esiteConsistent\x12\x1c\n" +
+	"\tdestroyed\x18? \x01(\bR\tdestroyed\x12R\n" +
+	"\rmissing_disks\x18\xaa\x01 \x03(\v2,.holdfast.v1.DiskGroupInfo.MissingDisksEntryR\fmissingDisks\x12*\n" +
+	"\x10unwritable_disks\x18\xab\x01 \x03(\tR\x0funwritableDisks\x1a?\n" +
+	"\x11MissingDisksEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"3\n" +
 	"\x15ListDiskGroupsRequest\x12\x1a\n" +
-	"\bimported\x18\x01 \x01(\bR\bimported\"i\n" +
+	"\bimported\x18\x01 \x01(\bR\bimported\"\x82\x01\n" +
 	"\x16ListDiskGroupsResponse\x122\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1a.holdfast.v1.DiskGroupInfoR\x06groups\x12\x1b\n" +
-	"\tmax_level\x182 \x01(\rR\bmaxLevel\"@\n" +
+	"\tmax_level\x182 \x01(\rR\bmaxLevel\x12\x17\n" +
+	"\x06absent\x18\xaa\x01 \x03(\tR\x06absent\"@\n" +
 	"\x14ShowDiskGroupRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05trees\x18d \x01(\bR\x05trees\"\x82\x02\n" +
@@ -7624,18 +7812,41 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
 	"\x05nodes\x18\x04 \x03(\tR\x05nodes\x120\n" +
-	"\x06groups\x18\x05 \x03(\v2\x18.holdfast.v1.SharedGroupR\x06groups\"\x94\x01\n" +
+	"\x06groups\x18\x05 \x03(\v2\x18.holdfast.v1.SharedGroupR\x06groups\"\xc0\x02\n" +
 	"\vSharedGroup\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
 	"\x06master\x18\x03 \x01(\tR\x06master\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x123\n" +
-	"\avolumes\x18\x05 \x03(\v2\x19.holdfast.v1.SharedVolumeR\avolumes\"}\n" +
+	"\avolumes\x18\x05 \x03(\v2\x19.holdfast.v1.SharedVolumeR\avolumes\x126\n" +
+	"\x04free\x18\x06 \x03(\v2\".holdfast.v1.SharedGroup.FreeEntryR\x04free\x129\n" +
+	"\tschedules\x18\a \x03(\v2\x1b.holdfast.v1.SharedScheduleR\tschedules\x1a7\n" +
+	"\tFreeEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xa4\x01\n" +
+	"\x0eSharedSchedule\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\avolumes\x18\x02 \x03(\tR\avolumes\x12#\n" +
+	"\revery_seconds\x18\x03 \x01(\x03R\feverySeconds\x12\x12\n" +
+	"\x04keep\x18\x04 \x01(\rR\x04keep\x12\x0e\n" +
+	"\x02at\x18\x05 \x01(\tR\x02at\x12\x1b\n" +
+	"\ttime_zone\x18\x06 \x01(\tR\btimeZone\"\xb0\x03\n" +
 	"\fSharedVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12-\n" +
 	"\x05users\x18\x03 \x03(\v2\x17.holdfast.v1.VolumeUserR\x05users\x12\x16\n" +
-	"\x06device\x18\x04 \x01(\tR\x06device\"o\n" +
+	"\x06device\x18\x04 \x01(\tR\x06device\x127\n" +
+	"\x04tags\x18\x05 \x03(\v2#.holdfast.v1.SharedVolume.TagsEntryR\x04tags\x12=\n" +
+	"\x06copies\x18\x06 \x03(\v2%.holdfast.v1.SharedVolume.CopiesEntryR\x06copies\x12\x16\n" +
+	"\x06source\x18\a \x01(\tR\x06source\x12\x19\n" +
+	"\btaken_ms\x18\b \x01(\x03R\atakenMs\x12\x12\n" +
+	"\x04role\x18\t \x01(\tR\x04role\x1a7\n" +
+	"\tTagsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
+	"\vCopiesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"o\n" +
 	"\n" +
 	"VolumeUser\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
@@ -8025,7 +8236,7 @@ func file_api_holdfast_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_api_holdfast_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 122)
+var file_api_holdfast_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 127)
 var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(DiskState)(0),                     // 0: holdfast.v1.DiskState
 	(VolumeState)(0),                   // 1: holdfast.v1.VolumeState
@@ -8079,256 +8290,266 @@ var file_api_holdfast_v1_volumes_proto_goTypes = []any{
 	(*ShowVolumeClusterRequest)(nil),   // 49: holdfast.v1.ShowVolumeClusterRequest
 	(*ShowVolumeClusterResponse)(nil),  // 50: holdfast.v1.ShowVolumeClusterResponse
 	(*SharedGroup)(nil),                // 51: holdfast.v1.SharedGroup
-	(*SharedVolume)(nil),               // 52: holdfast.v1.SharedVolume
-	(*VolumeUser)(nil),                 // 53: holdfast.v1.VolumeUser
-	(*DiskGroupHistoryRequest)(nil),    // 54: holdfast.v1.DiskGroupHistoryRequest
-	(*DiskGroupHistoryResponse)(nil),   // 55: holdfast.v1.DiskGroupHistoryResponse
-	(*DiskGroupChange)(nil),            // 56: holdfast.v1.DiskGroupChange
-	(*VolumeInfo)(nil),                 // 57: holdfast.v1.VolumeInfo
-	(*ScrubInfo)(nil),                  // 58: holdfast.v1.ScrubInfo
-	(*VolumeLimits)(nil),               // 59: holdfast.v1.VolumeLimits
-	(*PlexInfo)(nil),                   // 60: holdfast.v1.PlexInfo
-	(*ExportInfo)(nil),                 // 61: holdfast.v1.ExportInfo
-	(*ListVolumesRequest)(nil),         // 62: holdfast.v1.ListVolumesRequest
-	(*ListVolumesResponse)(nil),        // 63: holdfast.v1.ListVolumesResponse
-	(*ShowVolumeRequest)(nil),          // 64: holdfast.v1.ShowVolumeRequest
-	(*ShowVolumeResponse)(nil),         // 65: holdfast.v1.ShowVolumeResponse
-	(*CreateVolumeRequest)(nil),        // 66: holdfast.v1.CreateVolumeRequest
-	(*VolumeRules)(nil),                // 67: holdfast.v1.VolumeRules
-	(*RelayoutInfo)(nil),               // 68: holdfast.v1.RelayoutInfo
-	(*CreateVolumeResponse)(nil),       // 69: holdfast.v1.CreateVolumeResponse
-	(*DeleteVolumeRequest)(nil),        // 70: holdfast.v1.DeleteVolumeRequest
-	(*DeleteVolumeResponse)(nil),       // 71: holdfast.v1.DeleteVolumeResponse
-	(*DeletedVolumeInfo)(nil),          // 72: holdfast.v1.DeletedVolumeInfo
-	(*ListDeletedVolumesRequest)(nil),  // 73: holdfast.v1.ListDeletedVolumesRequest
-	(*ListDeletedVolumesResponse)(nil), // 74: holdfast.v1.ListDeletedVolumesResponse
-	(*UndeleteVolumeRequest)(nil),      // 75: holdfast.v1.UndeleteVolumeRequest
-	(*UndeleteVolumeResponse)(nil),     // 76: holdfast.v1.UndeleteVolumeResponse
-	(*PurgeVolumeRequest)(nil),         // 77: holdfast.v1.PurgeVolumeRequest
-	(*PurgeVolumeResponse)(nil),        // 78: holdfast.v1.PurgeVolumeResponse
-	(*StartVolumeRequest)(nil),         // 79: holdfast.v1.StartVolumeRequest
-	(*StartVolumeResponse)(nil),        // 80: holdfast.v1.StartVolumeResponse
-	(*StopVolumeRequest)(nil),          // 81: holdfast.v1.StopVolumeRequest
-	(*StopVolumeResponse)(nil),         // 82: holdfast.v1.StopVolumeResponse
-	(*ResizeVolumeRequest)(nil),        // 83: holdfast.v1.ResizeVolumeRequest
-	(*ResizeVolumeResponse)(nil),       // 84: holdfast.v1.ResizeVolumeResponse
-	(*SetVolumeRequest)(nil),           // 85: holdfast.v1.SetVolumeRequest
-	(*SetVolumeResponse)(nil),          // 86: holdfast.v1.SetVolumeResponse
-	(*AddMirrorRequest)(nil),           // 87: holdfast.v1.AddMirrorRequest
-	(*AddMirrorResponse)(nil),          // 88: holdfast.v1.AddMirrorResponse
-	(*RemoveMirrorRequest)(nil),        // 89: holdfast.v1.RemoveMirrorRequest
-	(*RemoveMirrorResponse)(nil),       // 90: holdfast.v1.RemoveMirrorResponse
-	(*SetPlexRequest)(nil),             // 91: holdfast.v1.SetPlexRequest
-	(*SetPlexResponse)(nil),            // 92: holdfast.v1.SetPlexResponse
-	(*AttachVolumeRequest)(nil),        // 93: holdfast.v1.AttachVolumeRequest
-	(*AttachVolumeResponse)(nil),       // 94: holdfast.v1.AttachVolumeResponse
-	(*DetachVolumeRequest)(nil),        // 95: holdfast.v1.DetachVolumeRequest
-	(*DetachVolumeResponse)(nil),       // 96: holdfast.v1.DetachVolumeResponse
-	(*SetVolumeUserRequest)(nil),       // 97: holdfast.v1.SetVolumeUserRequest
-	(*SetVolumeUserResponse)(nil),      // 98: holdfast.v1.SetVolumeUserResponse
-	(*ScrubVolumeRequest)(nil),         // 99: holdfast.v1.ScrubVolumeRequest
-	(*ScrubVolumeResponse)(nil),        // 100: holdfast.v1.ScrubVolumeResponse
-	(*LargestVolumeRequest)(nil),       // 101: holdfast.v1.LargestVolumeRequest
-	(*LargestVolumeResponse)(nil),      // 102: holdfast.v1.LargestVolumeResponse
-	(*ExportVolumeRequest)(nil),        // 103: holdfast.v1.ExportVolumeRequest
-	(*ExportVolumeResponse)(nil),       // 104: holdfast.v1.ExportVolumeResponse
-	(*UnexportVolumeRequest)(nil),      // 105: holdfast.v1.UnexportVolumeRequest
-	(*UnexportVolumeResponse)(nil),     // 106: holdfast.v1.UnexportVolumeResponse
-	(*VolumeSetInfo)(nil),              // 107: holdfast.v1.VolumeSetInfo
-	(*ListVolumeSetsRequest)(nil),      // 108: holdfast.v1.ListVolumeSetsRequest
-	(*ListVolumeSetsResponse)(nil),     // 109: holdfast.v1.ListVolumeSetsResponse
-	(*ChangeVolumeSetRequest)(nil),     // 110: holdfast.v1.ChangeVolumeSetRequest
-	(*ChangeVolumeSetResponse)(nil),    // 111: holdfast.v1.ChangeVolumeSetResponse
-	(*RunVolumeSetRequest)(nil),        // 112: holdfast.v1.RunVolumeSetRequest
-	(*RunVolumeSetResponse)(nil),       // 113: holdfast.v1.RunVolumeSetResponse
-	(*TaskInfo)(nil),                   // 114: holdfast.v1.TaskInfo
-	(*ListTasksRequest)(nil),           // 115: holdfast.v1.ListTasksRequest
-	(*ListTasksResponse)(nil),          // 116: holdfast.v1.ListTasksResponse
-	(*WatchTasksRequest)(nil),          // 117: holdfast.v1.WatchTasksRequest
-	(*SetTaskRequest)(nil),             // 118: holdfast.v1.SetTaskRequest
-	(*SetTaskResponse)(nil),            // 119: holdfast.v1.SetTaskResponse
-	nil,                                // 120: holdfast.v1.MeasureDiskResponse.SizesEntry
-	nil,                                // 121: holdfast.v1.VolumeInfo.TagsEntry
-	nil,                                // 122: holdfast.v1.CreateVolumeRequest.TagsEntry
-	nil,                                // 123: holdfast.v1.SetVolumeRequest.TagsEntry
-	(*timestamppb.Timestamp)(nil),      // 124: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),        // 125: google.protobuf.Duration
+	(*SharedSchedule)(nil),             // 52: holdfast.v1.SharedSchedule
+	(*SharedVolume)(nil),               // 53: holdfast.v1.SharedVolume
+	(*VolumeUser)(nil),                 // 54: holdfast.v1.VolumeUser
+	(*DiskGroupHistoryRequest)(nil),    // 55: holdfast.v1.DiskGroupHistoryRequest
+	(*DiskGroupHistoryResponse)(nil),   // 56: holdfast.v1.DiskGroupHistoryResponse
+	(*DiskGroupChange)(nil),            // 57: holdfast.v1.DiskGroupChange
+	(*VolumeInfo)(nil),                 // 58: holdfast.v1.VolumeInfo
+	(*ScrubInfo)(nil),                  // 59: holdfast.v1.ScrubInfo
+	(*VolumeLimits)(nil),               // 60: holdfast.v1.VolumeLimits
+	(*PlexInfo)(nil),                   // 61: holdfast.v1.PlexInfo
+	(*ExportInfo)(nil),                 // 62: holdfast.v1.ExportInfo
+	(*ListVolumesRequest)(nil),         // 63: holdfast.v1.ListVolumesRequest
+	(*ListVolumesResponse)(nil),        // 64: holdfast.v1.ListVolumesResponse
+	(*ShowVolumeRequest)(nil),          // 65: holdfast.v1.ShowVolumeRequest
+	(*ShowVolumeResponse)(nil),         // 66: holdfast.v1.ShowVolumeResponse
+	(*CreateVolumeRequest)(nil),        // 67: holdfast.v1.CreateVolumeRequest
+	(*VolumeRules)(nil),                // 68: holdfast.v1.VolumeRules
+	(*RelayoutInfo)(nil),               // 69: holdfast.v1.RelayoutInfo
+	(*CreateVolumeResponse)(nil),       // 70: holdfast.v1.CreateVolumeResponse
+	(*DeleteVolumeRequest)(nil),        // 71: holdfast.v1.DeleteVolumeRequest
+	(*DeleteVolumeResponse)(nil),       // 72: holdfast.v1.DeleteVolumeResponse
+	(*DeletedVolumeInfo)(nil),          // 73: holdfast.v1.DeletedVolumeInfo
+	(*ListDeletedVolumesRequest)(nil),  // 74: holdfast.v1.ListDeletedVolumesRequest
+	(*ListDeletedVolumesResponse)(nil), // 75: holdfast.v1.ListDeletedVolumesResponse
+	(*UndeleteVolumeRequest)(nil),      // 76: holdfast.v1.UndeleteVolumeRequest
+	(*UndeleteVolumeResponse)(nil),     // 77: holdfast.v1.UndeleteVolumeResponse
+	(*PurgeVolumeRequest)(nil),         // 78: holdfast.v1.PurgeVolumeRequest
+	(*PurgeVolumeResponse)(nil),        // 79: holdfast.v1.PurgeVolumeResponse
+	(*StartVolumeRequest)(nil),         // 80: holdfast.v1.StartVolumeRequest
+	(*StartVolumeResponse)(nil),        // 81: holdfast.v1.StartVolumeResponse
+	(*StopVolumeRequest)(nil),          // 82: holdfast.v1.StopVolumeRequest
+	(*StopVolumeResponse)(nil),         // 83: holdfast.v1.StopVolumeResponse
+	(*ResizeVolumeRequest)(nil),        // 84: holdfast.v1.ResizeVolumeRequest
+	(*ResizeVolumeResponse)(nil),       // 85: holdfast.v1.ResizeVolumeResponse
+	(*SetVolumeRequest)(nil),           // 86: holdfast.v1.SetVolumeRequest
+	(*SetVolumeResponse)(nil),          // 87: holdfast.v1.SetVolumeResponse
+	(*AddMirrorRequest)(nil),           // 88: holdfast.v1.AddMirrorRequest
+	(*AddMirrorResponse)(nil),          // 89: holdfast.v1.AddMirrorResponse
+	(*RemoveMirrorRequest)(nil),        // 90: holdfast.v1.RemoveMirrorRequest
+	(*RemoveMirrorResponse)(nil),       // 91: holdfast.v1.RemoveMirrorResponse
+	(*SetPlexRequest)(nil),             // 92: holdfast.v1.SetPlexRequest
+	(*SetPlexResponse)(nil),            // 93: holdfast.v1.SetPlexResponse
+	(*AttachVolumeRequest)(nil),        // 94: holdfast.v1.AttachVolumeRequest
+	(*AttachVolumeResponse)(nil),       // 95: holdfast.v1.AttachVolumeResponse
+	(*DetachVolumeRequest)(nil),        // 96: holdfast.v1.DetachVolumeRequest
+	(*DetachVolumeResponse)(nil),       // 97: holdfast.v1.DetachVolumeResponse
+	(*SetVolumeUserRequest)(nil),       // 98: holdfast.v1.SetVolumeUserRequest
+	(*SetVolumeUserResponse)(nil),      // 99: holdfast.v1.SetVolumeUserResponse
+	(*ScrubVolumeRequest)(nil),         // 100: holdfast.v1.ScrubVolumeRequest
+	(*ScrubVolumeResponse)(nil),        // 101: holdfast.v1.ScrubVolumeResponse
+	(*LargestVolumeRequest)(nil),       // 102: holdfast.v1.LargestVolumeRequest
+	(*LargestVolumeResponse)(nil),      // 103: holdfast.v1.LargestVolumeResponse
+	(*ExportVolumeRequest)(nil),        // 104: holdfast.v1.ExportVolumeRequest
+	(*ExportVolumeResponse)(nil),       // 105: holdfast.v1.ExportVolumeResponse
+	(*UnexportVolumeRequest)(nil),      // 106: holdfast.v1.UnexportVolumeRequest
+	(*UnexportVolumeResponse)(nil),     // 107: holdfast.v1.UnexportVolumeResponse
+	(*VolumeSetInfo)(nil),              // 108: holdfast.v1.VolumeSetInfo
+	(*ListVolumeSetsRequest)(nil),      // 109: holdfast.v1.ListVolumeSetsRequest
+	(*ListVolumeSetsResponse)(nil),     // 110: holdfast.v1.ListVolumeSetsResponse
+	(*ChangeVolumeSetRequest)(nil),     // 111: holdfast.v1.ChangeVolumeSetRequest
+	(*ChangeVolumeSetResponse)(nil),    // 112: holdfast.v1.ChangeVolumeSetResponse
+	(*RunVolumeSetRequest)(nil),        // 113: holdfast.v1.RunVolumeSetRequest
+	(*RunVolumeSetResponse)(nil),       // 114: holdfast.v1.RunVolumeSetResponse
+	(*TaskInfo)(nil),                   // 115: holdfast.v1.TaskInfo
+	(*ListTasksRequest)(nil),           // 116: holdfast.v1.ListTasksRequest
+	(*ListTasksResponse)(nil),          // 117: holdfast.v1.ListTasksResponse
+	(*WatchTasksRequest)(nil),          // 118: holdfast.v1.WatchTasksRequest
+	(*SetTaskRequest)(nil),             // 119: holdfast.v1.SetTaskRequest
+	(*SetTaskResponse)(nil),            // 120: holdfast.v1.SetTaskResponse
+	nil,                                // 121: holdfast.v1.MeasureDiskResponse.SizesEntry
+	nil,                                // 122: holdfast.v1.DiskGroupInfo.MissingDisksEntry
+	nil,                                // 123: holdfast.v1.SharedGroup.FreeEntry
+	nil,                                // 124: holdfast.v1.SharedVolume.TagsEntry
+	nil,                                // 125: holdfast.v1.SharedVolume.CopiesEntry
+	nil,                                // 126: holdfast.v1.VolumeInfo.TagsEntry
+	nil,                                // 127: holdfast.v1.CreateVolumeRequest.TagsEntry
+	nil,                                // 128: holdfast.v1.SetVolumeRequest.TagsEntry
+	(*timestamppb.Timestamp)(nil),      // 129: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),        // 130: google.protobuf.Duration
 }
 var file_api_holdfast_v1_volumes_proto_depIdxs = []int32{
 	10,  // 0: holdfast.v1.ResizeDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	120, // 1: holdfast.v1.MeasureDiskResponse.sizes:type_name -> holdfast.v1.MeasureDiskResponse.SizesEntry
+	121, // 1: holdfast.v1.MeasureDiskResponse.sizes:type_name -> holdfast.v1.MeasureDiskResponse.SizesEntry
 	10,  // 2: holdfast.v1.ListDisksResponse.disks:type_name -> holdfast.v1.DiskInfo
 	0,   // 3: holdfast.v1.DiskInfo.state:type_name -> holdfast.v1.DiskState
 	10,  // 4: holdfast.v1.InitDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
 	10,  // 5: holdfast.v1.IdentifyDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	17,  // 6: holdfast.v1.ListDiskGroupsResponse.groups:type_name -> holdfast.v1.DiskGroupInfo
-	17,  // 7: holdfast.v1.ShowDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	10,  // 8: holdfast.v1.ShowDiskGroupResponse.disks:type_name -> holdfast.v1.DiskInfo
-	57,  // 9: holdfast.v1.ShowDiskGroupResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	25,  // 10: holdfast.v1.ShowDiskGroupResponse.maps:type_name -> holdfast.v1.DiskMap
-	22,  // 11: holdfast.v1.ShowDiskGroupResponse.trees:type_name -> holdfast.v1.VolumeTree
-	67,  // 12: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
-	23,  // 13: holdfast.v1.VolumeTree.plexes:type_name -> holdfast.v1.PlexTree
-	24,  // 14: holdfast.v1.PlexTree.pieces:type_name -> holdfast.v1.PlexPiece
-	22,  // 15: holdfast.v1.PlexPiece.volume:type_name -> holdfast.v1.VolumeTree
-	26,  // 16: holdfast.v1.DiskMap.uses:type_name -> holdfast.v1.DiskUse
-	17,  // 17: holdfast.v1.CreateDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	17,  // 18: holdfast.v1.ImportDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	10,  // 19: holdfast.v1.AddDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
-	10,  // 20: holdfast.v1.ReplaceDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	10,  // 21: holdfast.v1.SetDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
-	17,  // 22: holdfast.v1.SetDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
-	51,  // 23: holdfast.v1.ShowVolumeClusterResponse.groups:type_name -> holdfast.v1.SharedGroup
-	52,  // 24: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
-	53,  // 25: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
-	56,  // 26: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
-	124, // 27: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
-	1,   // 28: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
-	60,  // 29: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
-	121, // 30: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
-	61,  // 31: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
-	53,  // 32: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
-	59,  // 33: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
-	68,  // 34: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
-	58,  // 35: holdfast.v1.VolumeInfo.scrub:type_name -> holdfast.v1.ScrubInfo
-	124, // 36: holdfast.v1.ScrubInfo.last:type_name -> google.protobuf.Timestamp
-	125, // 37: holdfast.v1.ScrubInfo.every:type_name -> google.protobuf.Duration
-	124, // 38: holdfast.v1.ScrubInfo.due:type_name -> google.protobuf.Timestamp
-	125, // 39: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
-	57,  // 40: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	57,  // 41: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	67,  // 42: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	122, // 43: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
-	125, // 44: holdfast.v1.CreateVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
-	67,  // 45: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
-	67,  // 46: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
-	57,  // 47: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	72,  // 48: holdfast.v1.DeleteVolumeResponse.kept:type_name -> holdfast.v1.DeletedVolumeInfo
-	124, // 49: holdfast.v1.DeletedVolumeInfo.deleted:type_name -> google.protobuf.Timestamp
-	124, // 50: holdfast.v1.DeletedVolumeInfo.until:type_name -> google.protobuf.Timestamp
-	72,  // 51: holdfast.v1.ListDeletedVolumesResponse.volumes:type_name -> holdfast.v1.DeletedVolumeInfo
-	57,  // 52: holdfast.v1.UndeleteVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 53: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 54: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	123, // 55: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
-	125, // 56: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
-	125, // 57: holdfast.v1.SetVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
-	57,  // 58: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 59: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 60: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	57,  // 61: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
-	53,  // 62: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
-	67,  // 63: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
-	61,  // 64: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
-	107, // 65: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
-	107, // 66: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
-	57,  // 67: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
-	124, // 68: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
-	125, // 69: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
-	114, // 70: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
-	8,   // 71: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
-	11,  // 72: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
-	13,  // 73: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
-	15,  // 74: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
-	6,   // 75: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
-	2,   // 76: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
-	4,   // 77: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
-	18,  // 78: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
-	20,  // 79: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
-	27,  // 80: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
-	29,  // 81: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
-	31,  // 82: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
-	33,  // 83: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
-	35,  // 84: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
-	37,  // 85: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
-	39,  // 86: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
-	41,  // 87: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
-	43,  // 88: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
-	45,  // 89: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
-	47,  // 90: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
-	49,  // 91: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
-	54,  // 92: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
-	62,  // 93: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
-	64,  // 94: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
-	66,  // 95: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
-	70,  // 96: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
-	73,  // 97: holdfast.v1.VolumeService.ListDeleted:input_type -> holdfast.v1.ListDeletedVolumesRequest
-	75,  // 98: holdfast.v1.VolumeService.Undelete:input_type -> holdfast.v1.UndeleteVolumeRequest
-	77,  // 99: holdfast.v1.VolumeService.Purge:input_type -> holdfast.v1.PurgeVolumeRequest
-	79,  // 100: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
-	81,  // 101: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
-	83,  // 102: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
-	85,  // 103: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
-	87,  // 104: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
-	89,  // 105: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
-	91,  // 106: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
-	93,  // 107: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
-	97,  // 108: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
-	95,  // 109: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
-	99,  // 110: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
-	101, // 111: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
-	103, // 112: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
-	105, // 113: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
-	108, // 114: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
-	110, // 115: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
-	112, // 116: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
-	115, // 117: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
-	117, // 118: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
-	118, // 119: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
-	9,   // 120: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
-	12,  // 121: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
-	14,  // 122: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
-	16,  // 123: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
-	7,   // 124: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
-	3,   // 125: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
-	5,   // 126: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
-	19,  // 127: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
-	21,  // 128: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
-	28,  // 129: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
-	30,  // 130: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
-	32,  // 131: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
-	34,  // 132: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
-	36,  // 133: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
-	38,  // 134: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
-	40,  // 135: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
-	42,  // 136: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
-	44,  // 137: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
-	46,  // 138: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
-	48,  // 139: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
-	50,  // 140: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
-	55,  // 141: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
-	63,  // 142: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
-	65,  // 143: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
-	69,  // 144: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
-	71,  // 145: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
-	74,  // 146: holdfast.v1.VolumeService.ListDeleted:output_type -> holdfast.v1.ListDeletedVolumesResponse
-	76,  // 147: holdfast.v1.VolumeService.Undelete:output_type -> holdfast.v1.UndeleteVolumeResponse
-	78,  // 148: holdfast.v1.VolumeService.Purge:output_type -> holdfast.v1.PurgeVolumeResponse
-	80,  // 149: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
-	82,  // 150: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
-	84,  // 151: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
-	86,  // 152: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
-	88,  // 153: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
-	90,  // 154: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
-	92,  // 155: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
-	94,  // 156: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
-	98,  // 157: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
-	96,  // 158: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
-	100, // 159: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
-	102, // 160: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
-	104, // 161: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
-	106, // 162: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
-	109, // 163: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
-	111, // 164: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
-	113, // 165: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
-	116, // 166: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
-	116, // 167: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
-	119, // 168: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
-	120, // [120:169] is the sub-list for method output_type
-	71,  // [71:120] is the sub-list for method input_type
-	71,  // [71:71] is the sub-list for extension type_name
-	71,  // [71:71] is the sub-list for extension extendee
-	0,   // [0:71] is the sub-list for field type_name
+	122, // 6: holdfast.v1.DiskGroupInfo.missing_disks:type_name -> holdfast.v1.DiskGroupInfo.MissingDisksEntry
+	17,  // 7: holdfast.v1.ListDiskGroupsResponse.groups:type_name -> holdfast.v1.DiskGroupInfo
+	17,  // 8: holdfast.v1.ShowDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	10,  // 9: holdfast.v1.ShowDiskGroupResponse.disks:type_name -> holdfast.v1.DiskInfo
+	58,  // 10: holdfast.v1.ShowDiskGroupResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	25,  // 11: holdfast.v1.ShowDiskGroupResponse.maps:type_name -> holdfast.v1.DiskMap
+	22,  // 12: holdfast.v1.ShowDiskGroupResponse.trees:type_name -> holdfast.v1.VolumeTree
+	68,  // 13: holdfast.v1.VolumeTree.rules:type_name -> holdfast.v1.VolumeRules
+	23,  // 14: holdfast.v1.VolumeTree.plexes:type_name -> holdfast.v1.PlexTree
+	24,  // 15: holdfast.v1.PlexTree.pieces:type_name -> holdfast.v1.PlexPiece
+	22,  // 16: holdfast.v1.PlexPiece.volume:type_name -> holdfast.v1.VolumeTree
+	26,  // 17: holdfast.v1.DiskMap.uses:type_name -> holdfast.v1.DiskUse
+	17,  // 18: holdfast.v1.CreateDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	17,  // 19: holdfast.v1.ImportDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	10,  // 20: holdfast.v1.AddDiskResponse.disks:type_name -> holdfast.v1.DiskInfo
+	10,  // 21: holdfast.v1.ReplaceDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
+	10,  // 22: holdfast.v1.SetDiskResponse.disk:type_name -> holdfast.v1.DiskInfo
+	17,  // 23: holdfast.v1.SetDiskGroupResponse.group:type_name -> holdfast.v1.DiskGroupInfo
+	51,  // 24: holdfast.v1.ShowVolumeClusterResponse.groups:type_name -> holdfast.v1.SharedGroup
+	53,  // 25: holdfast.v1.SharedGroup.volumes:type_name -> holdfast.v1.SharedVolume
+	123, // 26: holdfast.v1.SharedGroup.free:type_name -> holdfast.v1.SharedGroup.FreeEntry
+	52,  // 27: holdfast.v1.SharedGroup.schedules:type_name -> holdfast.v1.SharedSchedule
+	54,  // 28: holdfast.v1.SharedVolume.users:type_name -> holdfast.v1.VolumeUser
+	124, // 29: holdfast.v1.SharedVolume.tags:type_name -> holdfast.v1.SharedVolume.TagsEntry
+	125, // 30: holdfast.v1.SharedVolume.copies:type_name -> holdfast.v1.SharedVolume.CopiesEntry
+	57,  // 31: holdfast.v1.DiskGroupHistoryResponse.changes:type_name -> holdfast.v1.DiskGroupChange
+	129, // 32: holdfast.v1.DiskGroupChange.time:type_name -> google.protobuf.Timestamp
+	1,   // 33: holdfast.v1.VolumeInfo.state:type_name -> holdfast.v1.VolumeState
+	61,  // 34: holdfast.v1.VolumeInfo.plexes:type_name -> holdfast.v1.PlexInfo
+	126, // 35: holdfast.v1.VolumeInfo.tags:type_name -> holdfast.v1.VolumeInfo.TagsEntry
+	62,  // 36: holdfast.v1.VolumeInfo.exports:type_name -> holdfast.v1.ExportInfo
+	54,  // 37: holdfast.v1.VolumeInfo.users:type_name -> holdfast.v1.VolumeUser
+	60,  // 38: holdfast.v1.VolumeInfo.limits:type_name -> holdfast.v1.VolumeLimits
+	69,  // 39: holdfast.v1.VolumeInfo.relayout:type_name -> holdfast.v1.RelayoutInfo
+	59,  // 40: holdfast.v1.VolumeInfo.scrub:type_name -> holdfast.v1.ScrubInfo
+	129, // 41: holdfast.v1.ScrubInfo.last:type_name -> google.protobuf.Timestamp
+	130, // 42: holdfast.v1.ScrubInfo.every:type_name -> google.protobuf.Duration
+	129, // 43: holdfast.v1.ScrubInfo.due:type_name -> google.protobuf.Timestamp
+	130, // 44: holdfast.v1.VolumeLimits.burst:type_name -> google.protobuf.Duration
+	58,  // 45: holdfast.v1.ListVolumesResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	58,  // 46: holdfast.v1.ShowVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	68,  // 47: holdfast.v1.CreateVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	127, // 48: holdfast.v1.CreateVolumeRequest.tags:type_name -> holdfast.v1.CreateVolumeRequest.TagsEntry
+	130, // 49: holdfast.v1.CreateVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
+	68,  // 50: holdfast.v1.RelayoutInfo.from:type_name -> holdfast.v1.VolumeRules
+	68,  // 51: holdfast.v1.RelayoutInfo.to:type_name -> holdfast.v1.VolumeRules
+	58,  // 52: holdfast.v1.CreateVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	73,  // 53: holdfast.v1.DeleteVolumeResponse.kept:type_name -> holdfast.v1.DeletedVolumeInfo
+	129, // 54: holdfast.v1.DeletedVolumeInfo.deleted:type_name -> google.protobuf.Timestamp
+	129, // 55: holdfast.v1.DeletedVolumeInfo.until:type_name -> google.protobuf.Timestamp
+	73,  // 56: holdfast.v1.ListDeletedVolumesResponse.volumes:type_name -> holdfast.v1.DeletedVolumeInfo
+	58,  // 57: holdfast.v1.UndeleteVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 58: holdfast.v1.StartVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 59: holdfast.v1.ResizeVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	128, // 60: holdfast.v1.SetVolumeRequest.tags:type_name -> holdfast.v1.SetVolumeRequest.TagsEntry
+	130, // 61: holdfast.v1.SetVolumeRequest.burst:type_name -> google.protobuf.Duration
+	130, // 62: holdfast.v1.SetVolumeRequest.scrub_every:type_name -> google.protobuf.Duration
+	58,  // 63: holdfast.v1.SetVolumeResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 64: holdfast.v1.AddMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 65: holdfast.v1.RemoveMirrorResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	58,  // 66: holdfast.v1.SetPlexResponse.volume:type_name -> holdfast.v1.VolumeInfo
+	54,  // 67: holdfast.v1.SetVolumeUserRequest.user:type_name -> holdfast.v1.VolumeUser
+	68,  // 68: holdfast.v1.LargestVolumeRequest.rules:type_name -> holdfast.v1.VolumeRules
+	62,  // 69: holdfast.v1.ExportVolumeResponse.export:type_name -> holdfast.v1.ExportInfo
+	108, // 70: holdfast.v1.ListVolumeSetsResponse.sets:type_name -> holdfast.v1.VolumeSetInfo
+	108, // 71: holdfast.v1.ChangeVolumeSetResponse.set:type_name -> holdfast.v1.VolumeSetInfo
+	58,  // 72: holdfast.v1.RunVolumeSetResponse.volumes:type_name -> holdfast.v1.VolumeInfo
+	129, // 73: holdfast.v1.TaskInfo.started:type_name -> google.protobuf.Timestamp
+	130, // 74: holdfast.v1.TaskInfo.left:type_name -> google.protobuf.Duration
+	115, // 75: holdfast.v1.ListTasksResponse.tasks:type_name -> holdfast.v1.TaskInfo
+	8,   // 76: holdfast.v1.DiskService.List:input_type -> holdfast.v1.ListDisksRequest
+	11,  // 77: holdfast.v1.DiskService.Init:input_type -> holdfast.v1.InitDiskRequest
+	13,  // 78: holdfast.v1.DiskService.Clear:input_type -> holdfast.v1.ClearDiskRequest
+	15,  // 79: holdfast.v1.DiskService.Identify:input_type -> holdfast.v1.IdentifyDiskRequest
+	6,   // 80: holdfast.v1.DiskService.Share:input_type -> holdfast.v1.ShareDisksRequest
+	2,   // 81: holdfast.v1.DiskService.Resize:input_type -> holdfast.v1.ResizeDiskRequest
+	4,   // 82: holdfast.v1.DiskService.Measure:input_type -> holdfast.v1.MeasureDiskRequest
+	18,  // 83: holdfast.v1.DiskGroupService.List:input_type -> holdfast.v1.ListDiskGroupsRequest
+	20,  // 84: holdfast.v1.DiskGroupService.Show:input_type -> holdfast.v1.ShowDiskGroupRequest
+	27,  // 85: holdfast.v1.DiskGroupService.Create:input_type -> holdfast.v1.CreateDiskGroupRequest
+	29,  // 86: holdfast.v1.DiskGroupService.Import:input_type -> holdfast.v1.ImportDiskGroupRequest
+	31,  // 87: holdfast.v1.DiskGroupService.Deport:input_type -> holdfast.v1.DeportDiskGroupRequest
+	33,  // 88: holdfast.v1.DiskGroupService.Destroy:input_type -> holdfast.v1.DestroyDiskGroupRequest
+	35,  // 89: holdfast.v1.DiskGroupService.Rename:input_type -> holdfast.v1.RenameDiskGroupRequest
+	37,  // 90: holdfast.v1.DiskGroupService.AddDisk:input_type -> holdfast.v1.AddDiskRequest
+	39,  // 91: holdfast.v1.DiskGroupService.RemoveDisk:input_type -> holdfast.v1.RemoveDiskRequest
+	41,  // 92: holdfast.v1.DiskGroupService.ReplaceDisk:input_type -> holdfast.v1.ReplaceDiskRequest
+	43,  // 93: holdfast.v1.DiskGroupService.SetDisk:input_type -> holdfast.v1.SetDiskRequest
+	45,  // 94: holdfast.v1.DiskGroupService.Set:input_type -> holdfast.v1.SetDiskGroupRequest
+	47,  // 95: holdfast.v1.DiskGroupService.SetMaster:input_type -> holdfast.v1.SetMasterRequest
+	49,  // 96: holdfast.v1.DiskGroupService.ShowCluster:input_type -> holdfast.v1.ShowVolumeClusterRequest
+	55,  // 97: holdfast.v1.DiskGroupService.History:input_type -> holdfast.v1.DiskGroupHistoryRequest
+	63,  // 98: holdfast.v1.VolumeService.List:input_type -> holdfast.v1.ListVolumesRequest
+	65,  // 99: holdfast.v1.VolumeService.Show:input_type -> holdfast.v1.ShowVolumeRequest
+	67,  // 100: holdfast.v1.VolumeService.Create:input_type -> holdfast.v1.CreateVolumeRequest
+	71,  // 101: holdfast.v1.VolumeService.Delete:input_type -> holdfast.v1.DeleteVolumeRequest
+	74,  // 102: holdfast.v1.VolumeService.ListDeleted:input_type -> holdfast.v1.ListDeletedVolumesRequest
+	76,  // 103: holdfast.v1.VolumeService.Undelete:input_type -> holdfast.v1.UndeleteVolumeRequest
+	78,  // 104: holdfast.v1.VolumeService.Purge:input_type -> holdfast.v1.PurgeVolumeRequest
+	80,  // 105: holdfast.v1.VolumeService.Start:input_type -> holdfast.v1.StartVolumeRequest
+	82,  // 106: holdfast.v1.VolumeService.Stop:input_type -> holdfast.v1.StopVolumeRequest
+	84,  // 107: holdfast.v1.VolumeService.Resize:input_type -> holdfast.v1.ResizeVolumeRequest
+	86,  // 108: holdfast.v1.VolumeService.Set:input_type -> holdfast.v1.SetVolumeRequest
+	88,  // 109: holdfast.v1.VolumeService.AddMirror:input_type -> holdfast.v1.AddMirrorRequest
+	90,  // 110: holdfast.v1.VolumeService.RemoveMirror:input_type -> holdfast.v1.RemoveMirrorRequest
+	92,  // 111: holdfast.v1.VolumeService.SetPlex:input_type -> holdfast.v1.SetPlexRequest
+	94,  // 112: holdfast.v1.VolumeService.Attach:input_type -> holdfast.v1.AttachVolumeRequest
+	98,  // 113: holdfast.v1.VolumeService.SetUser:input_type -> holdfast.v1.SetVolumeUserRequest
+	96,  // 114: holdfast.v1.VolumeService.Detach:input_type -> holdfast.v1.DetachVolumeRequest
+	100, // 115: holdfast.v1.VolumeService.Scrub:input_type -> holdfast.v1.ScrubVolumeRequest
+	102, // 116: holdfast.v1.VolumeService.Largest:input_type -> holdfast.v1.LargestVolumeRequest
+	104, // 117: holdfast.v1.VolumeService.Export:input_type -> holdfast.v1.ExportVolumeRequest
+	106, // 118: holdfast.v1.VolumeService.Unexport:input_type -> holdfast.v1.UnexportVolumeRequest
+	109, // 119: holdfast.v1.VolumeService.ListSets:input_type -> holdfast.v1.ListVolumeSetsRequest
+	111, // 120: holdfast.v1.VolumeService.ChangeSet:input_type -> holdfast.v1.ChangeVolumeSetRequest
+	113, // 121: holdfast.v1.VolumeService.RunSet:input_type -> holdfast.v1.RunVolumeSetRequest
+	116, // 122: holdfast.v1.TaskService.List:input_type -> holdfast.v1.ListTasksRequest
+	118, // 123: holdfast.v1.TaskService.Watch:input_type -> holdfast.v1.WatchTasksRequest
+	119, // 124: holdfast.v1.TaskService.Set:input_type -> holdfast.v1.SetTaskRequest
+	9,   // 125: holdfast.v1.DiskService.List:output_type -> holdfast.v1.ListDisksResponse
+	12,  // 126: holdfast.v1.DiskService.Init:output_type -> holdfast.v1.InitDiskResponse
+	14,  // 127: holdfast.v1.DiskService.Clear:output_type -> holdfast.v1.ClearDiskResponse
+	16,  // 128: holdfast.v1.DiskService.Identify:output_type -> holdfast.v1.IdentifyDiskResponse
+	7,   // 129: holdfast.v1.DiskService.Share:output_type -> holdfast.v1.ShareDisksResponse
+	3,   // 130: holdfast.v1.DiskService.Resize:output_type -> holdfast.v1.ResizeDiskResponse
+	5,   // 131: holdfast.v1.DiskService.Measure:output_type -> holdfast.v1.MeasureDiskResponse
+	19,  // 132: holdfast.v1.DiskGroupService.List:output_type -> holdfast.v1.ListDiskGroupsResponse
+	21,  // 133: holdfast.v1.DiskGroupService.Show:output_type -> holdfast.v1.ShowDiskGroupResponse
+	28,  // 134: holdfast.v1.DiskGroupService.Create:output_type -> holdfast.v1.CreateDiskGroupResponse
+	30,  // 135: holdfast.v1.DiskGroupService.Import:output_type -> holdfast.v1.ImportDiskGroupResponse
+	32,  // 136: holdfast.v1.DiskGroupService.Deport:output_type -> holdfast.v1.DeportDiskGroupResponse
+	34,  // 137: holdfast.v1.DiskGroupService.Destroy:output_type -> holdfast.v1.DestroyDiskGroupResponse
+	36,  // 138: holdfast.v1.DiskGroupService.Rename:output_type -> holdfast.v1.RenameDiskGroupResponse
+	38,  // 139: holdfast.v1.DiskGroupService.AddDisk:output_type -> holdfast.v1.AddDiskResponse
+	40,  // 140: holdfast.v1.DiskGroupService.RemoveDisk:output_type -> holdfast.v1.RemoveDiskResponse
+	42,  // 141: holdfast.v1.DiskGroupService.ReplaceDisk:output_type -> holdfast.v1.ReplaceDiskResponse
+	44,  // 142: holdfast.v1.DiskGroupService.SetDisk:output_type -> holdfast.v1.SetDiskResponse
+	46,  // 143: holdfast.v1.DiskGroupService.Set:output_type -> holdfast.v1.SetDiskGroupResponse
+	48,  // 144: holdfast.v1.DiskGroupService.SetMaster:output_type -> holdfast.v1.SetMasterResponse
+	50,  // 145: holdfast.v1.DiskGroupService.ShowCluster:output_type -> holdfast.v1.ShowVolumeClusterResponse
+	56,  // 146: holdfast.v1.DiskGroupService.History:output_type -> holdfast.v1.DiskGroupHistoryResponse
+	64,  // 147: holdfast.v1.VolumeService.List:output_type -> holdfast.v1.ListVolumesResponse
+	66,  // 148: holdfast.v1.VolumeService.Show:output_type -> holdfast.v1.ShowVolumeResponse
+	70,  // 149: holdfast.v1.VolumeService.Create:output_type -> holdfast.v1.CreateVolumeResponse
+	72,  // 150: holdfast.v1.VolumeService.Delete:output_type -> holdfast.v1.DeleteVolumeResponse
+	75,  // 151: holdfast.v1.VolumeService.ListDeleted:output_type -> holdfast.v1.ListDeletedVolumesResponse
+	77,  // 152: holdfast.v1.VolumeService.Undelete:output_type -> holdfast.v1.UndeleteVolumeResponse
+	79,  // 153: holdfast.v1.VolumeService.Purge:output_type -> holdfast.v1.PurgeVolumeResponse
+	81,  // 154: holdfast.v1.VolumeService.Start:output_type -> holdfast.v1.StartVolumeResponse
+	83,  // 155: holdfast.v1.VolumeService.Stop:output_type -> holdfast.v1.StopVolumeResponse
+	85,  // 156: holdfast.v1.VolumeService.Resize:output_type -> holdfast.v1.ResizeVolumeResponse
+	87,  // 157: holdfast.v1.VolumeService.Set:output_type -> holdfast.v1.SetVolumeResponse
+	89,  // 158: holdfast.v1.VolumeService.AddMirror:output_type -> holdfast.v1.AddMirrorResponse
+	91,  // 159: holdfast.v1.VolumeService.RemoveMirror:output_type -> holdfast.v1.RemoveMirrorResponse
+	93,  // 160: holdfast.v1.VolumeService.SetPlex:output_type -> holdfast.v1.SetPlexResponse
+	95,  // 161: holdfast.v1.VolumeService.Attach:output_type -> holdfast.v1.AttachVolumeResponse
+	99,  // 162: holdfast.v1.VolumeService.SetUser:output_type -> holdfast.v1.SetVolumeUserResponse
+	97,  // 163: holdfast.v1.VolumeService.Detach:output_type -> holdfast.v1.DetachVolumeResponse
+	101, // 164: holdfast.v1.VolumeService.Scrub:output_type -> holdfast.v1.ScrubVolumeResponse
+	103, // 165: holdfast.v1.VolumeService.Largest:output_type -> holdfast.v1.LargestVolumeResponse
+	105, // 166: holdfast.v1.VolumeService.Export:output_type -> holdfast.v1.ExportVolumeResponse
+	107, // 167: holdfast.v1.VolumeService.Unexport:output_type -> holdfast.v1.UnexportVolumeResponse
+	110, // 168: holdfast.v1.VolumeService.ListSets:output_type -> holdfast.v1.ListVolumeSetsResponse
+	112, // 169: holdfast.v1.VolumeService.ChangeSet:output_type -> holdfast.v1.ChangeVolumeSetResponse
+	114, // 170: holdfast.v1.VolumeService.RunSet:output_type -> holdfast.v1.RunVolumeSetResponse
+	117, // 171: holdfast.v1.TaskService.List:output_type -> holdfast.v1.ListTasksResponse
+	117, // 172: holdfast.v1.TaskService.Watch:output_type -> holdfast.v1.ListTasksResponse
+	120, // 173: holdfast.v1.TaskService.Set:output_type -> holdfast.v1.SetTaskResponse
+	125, // [125:174] is the sub-list for method output_type
+	76,  // [76:125] is the sub-list for method input_type
+	76,  // [76:76] is the sub-list for extension type_name
+	76,  // [76:76] is the sub-list for extension extendee
+	0,   // [0:76] is the sub-list for field type_name
 }
 
 func init() { file_api_holdfast_v1_volumes_proto_init() }
@@ -8338,16 +8559,16 @@ func file_api_holdfast_v1_volumes_proto_init() {
 	}
 	file_api_holdfast_v1_volumes_proto_msgTypes[41].OneofWrappers = []any{}
 	file_api_holdfast_v1_volumes_proto_msgTypes[43].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[55].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[83].OneofWrappers = []any{}
-	file_api_holdfast_v1_volumes_proto_msgTypes[116].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[56].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[84].OneofWrappers = []any{}
+	file_api_holdfast_v1_volumes_proto_msgTypes[117].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_api_holdfast_v1_volumes_proto_rawDesc), len(file_api_holdfast_v1_volumes_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   122,
+			NumMessages:   127,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -43,7 +43,7 @@ func (s *site) addMount() error {
 	if err != nil {
 		return err
 	}
-	base, own, err := fscmd.Adoption(s.Ctx, s.App, s.Client, volume, point, nodes)
+	base, own, err := fscmd.Adoption(s.Ctx, s.Client, volume, point, nodes)
 	if err != nil {
 		return err
 	}
@@ -56,16 +56,12 @@ func (s *site) addMount() error {
 	if group != "" {
 		own.Name = group
 	}
-	// With an autoStartList it would start at once.
-	own.AutoStartList = nil
-	if err := s.apply(base, own); err != nil {
-		return err
-	}
-	if err := s.Begin("group offline", nil, own.Name); err != nil {
+	if err := s.apply(base); err != nil {
 		return err
 	}
 	own.AutoStartList = nodes
-	return s.apply(own)
+	_, err = s.Run(s.Ctx, s.Client, own, nil, nil)
+	return err
 }
 
 // join puts the resource of a file system's own group into an existing one.

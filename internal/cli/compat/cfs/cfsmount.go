@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -32,7 +33,7 @@ func onMounts(do func(s *site, fs *v1.ClusterFS, nodes []string) error) func(*to
 func (s *site) mount(fs *v1.ClusterFS, nodes []string) error {
 	return s.turn(fs, nodes, "fs mount", func(m *v1.ClusterFSMount) error {
 		on := []string{"--node=" + m.GetNode()}
-		if m.GetState() == "faulted" {
+		if m.GetState() == states.MountFaulted {
 			if err := s.Native("group clear", on, m.GetGroup()); err != nil {
 				return err
 			}
@@ -61,7 +62,7 @@ func (s *site) turn(fs *v1.ClusterFS, nodes []string, command string, alone func
 		mounts = append(slices.Concat(mounts[:i], mounts[i+1:]), mounts[i])
 	}
 	for _, m := range mounts {
-		if m.GetState() == "away" && len(nodes) == 0 {
+		if m.GetState() == states.MountAway && len(nodes) == 0 {
 			fmt.Fprintf(s.Err, "%s is away, and is left out.\n", m.GetNode())
 			continue
 		}

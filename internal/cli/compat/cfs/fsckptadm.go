@@ -6,6 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -58,7 +59,7 @@ func (s *site) checkpointsOf(volume string) (list []*v1.SnapshotInfo, _ error) {
 	group, source, _ := strings.Cut(volume, "/")
 	all, err := kit.Call(s.Ctx, v.Client, v.Snapshots.List, &v1.ListSnapshotsRequest{Group: group})
 	for _, c := range slices.Backward(all.GetSnapshots()) {
-		if c.GetSource() == source && c.GetState() != "deleted" {
+		if c.GetSource() == source && c.GetState() != states.SnapshotDeleted {
 			c.Name = strings.TrimPrefix(c.GetName(), source+".")
 			list = append(list, c)
 		}
@@ -102,7 +103,7 @@ func (s *site) printCheckpoint(c *v1.SnapshotInfo) {
 	if c.GetCache() != "" {
 		flags += ", removable"
 	}
-	if c.GetState() != "ready" {
+	if c.GetState() != states.SnapshotReady {
 		flags += ", " + c.GetState()
 	}
 	s.Printf("%s:", c.GetName())

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 )
 
 // The tools of Pacemaker that promotable OCF agents call.
@@ -56,7 +56,7 @@ func crmScore(x *tool.Call, resource, lifetime string) error {
 	if resource = cmp.Or(resource, os.Getenv("OCF_RESOURCE_INSTANCE")); resource == "" {
 		return kit.Usage("name the resource: only an agent may leave it out")
 	}
-	return crmUse(x, state.ScoreAttribute(resource), cmp.Or(x.Value("-l"), lifetime))
+	return crmUse(x, terms.ScoreAttribute(resource), cmp.Or(x.Value("-l"), lifetime))
 }
 
 // crmUse sets, removes or prints an attribute in a section of Pacemaker's configuration.

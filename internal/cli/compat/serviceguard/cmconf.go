@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
@@ -75,7 +76,7 @@ func cmApply(x *tool.Call, dry bool) error {
 func cmImport(x *tool.Call, base *v1.Configuration) (*foreign.Result, error) {
 	paths := slices.Concat(x.Options["-C"], x.Options["-P"])
 	if x.Has("-p") {
-		list, err := kit.ReadFile(x.Value("-p"))
+		list, err := admin.ReadFile(x.Value("-p"))
 		if err != nil {
 			return nil, kit.Usage("%v", err)
 		}
@@ -101,7 +102,7 @@ func cmImport(x *tool.Call, base *v1.Configuration) (*foreign.Result, error) {
 	o.Base, o.Subnets, o.NoOldCluster = base, knownSubnets(base), true
 	r := serviceguard.Import(files, o)
 	if len(r.Errors) > 0 {
-		return nil, kit.BadConfig(r.Errors)
+		return nil, admin.BadConfig(r.Errors)
 	}
 	if r.Report.Worst() > foreign.Note || x.Has("-v") {
 		r.Report.Write(x.Err, false)

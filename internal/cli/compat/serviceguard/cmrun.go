@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/groupcmd"
@@ -77,7 +78,7 @@ const cmPartial = "start single resources with holdfast resource online, and hal
 
 func cmrunpkg() tool.Command {
 	run := func(x *tool.Call, v *tool.View) error {
-		return cmEach(x, v, "package run", v.ChildrenFirst(x.Operands), v.Self())
+		return cmEach(x, v, "package run", apiview.ChildrenFirst(v.Cfg, x.Operands), v.Self())
 	}
 	return tool.Command{Name: "cmrunpkg", Short: "Run packages", Native: "package run", Getopt: true,
 		Forms:   []tool.Form{tool.NewForm("[-v] [-t] [-n NODE]... PACKAGE...", "package run", tool.WithView(run))},
@@ -86,7 +87,7 @@ func cmrunpkg() tool.Command {
 
 func cmhaltpkg() tool.Command {
 	halt := func(x *tool.Call, v *tool.View) error {
-		packages := v.ChildrenFirst(x.Operands)
+		packages := apiview.ChildrenFirst(v.Cfg, x.Operands)
 		slices.Reverse(packages)
 		return cmEach(x, v, "package halt", packages, "")
 	}

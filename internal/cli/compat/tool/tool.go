@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/apiview"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -187,7 +188,7 @@ func (x *Call) Begin(command string, flags []string, operands ...string) error {
 	for stream.Receive() {
 		switch op := stream.Msg().GetOperation(); {
 		case op.GetState() == v1.OperationState_OPERATION_STATE_FAILED:
-			return kit.OperationFailure(op, false)
+			return apiview.OrderFailure(op, false)
 		case op.GetState() == v1.OperationState_OPERATION_STATE_DONE, stream.Msg().GetProgress() != "":
 			return nil
 		}

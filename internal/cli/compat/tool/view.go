@@ -101,30 +101,6 @@ func StatusOn(r *v1.ResourceInfo, node string) *v1.ResourceStatus {
 	return nil
 }
 
-// ChildrenFirst orders groups so that each follows those of them that it depends on.
-func (v *View) ChildrenFirst(groups []string) (ordered []string) {
-	seen := map[string]bool{}
-	var visit func(string)
-	visit = func(name string) {
-		if seen[name] {
-			return
-		}
-		seen[name] = true
-		for _, d := range kit.ByName(v.Cfg.GetGroups(), name).GetDependsOn() {
-			if d.GetCategory() != v1.GroupDependency_OFFLINE {
-				visit(d.GetGroup())
-			}
-		}
-		if slices.Contains(groups, name) {
-			ordered = append(ordered, name)
-		}
-	}
-	for _, name := range groups {
-		visit(name)
-	}
-	return ordered
-}
-
 func Exists(what, name string) error {
 	return &kit.Failure{Code: errcode.Conflict, Message: "the " + what + " " + name + " exists already"}
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/admin"
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
@@ -224,7 +225,7 @@ func haVerify(x *tool.Call) error {
 	}
 	r := vcs.Import(files, foreign.Machine(x.Ctx, ""))
 	if len(r.Errors) > 0 {
-		return kit.BadConfig(r.Errors)
+		return admin.BadConfig(r.Errors)
 	}
 	fmt.Fprintf(x.Err, "the cluster does not read this file: holdfast import vcs %s translates it\n", path)
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/replicacmd"
@@ -147,7 +148,7 @@ func (x *vxCall) addSite(command string) error {
 func (x *vxCall) resync() error {
 	r, err := replicacmd.ShowReplica(x.ctx, x.v, volumecmd.ReplicaRef{Group: x.group(), Name: x.operands[0]})
 	for _, m := range replicacmd.LinksOf(r) {
-		if err == nil && m.GetState() == "stale" {
+		if err == nil && m.GetState() == states.LinkStale {
 			err = x.onLink("resume", r, m)
 		}
 	}
@@ -179,9 +180,9 @@ func vrDataStatus(r *v1.ReplicaInfo, m *v1.ReplicaMember) string {
 	switch {
 	case !replicacmd.SecondaryUsable(r, m):
 		return "inconsistent"
-	case m.GetOverflowed() || m.GetState() == "stale" || m.GetState() == "stopped":
+	case m.GetOverflowed() || m.GetState() == states.LinkStale || m.GetState() == states.LinkStopped:
 		return "consistent, stale"
-	case m.GetBehindBytes() > 0 || r.GetRole() != "primary" && !m.GetConnected():
+	case m.GetBehindBytes() > 0 || r.GetRole() != states.RolePrimary && !m.GetConnected():
 		return "consistent, behind"
 	}
 	return "consistent, up-to-date"
@@ -202,13 +203,13 @@ func vrLag(m *v1.ReplicaMember) string {
 func vrLine(w io.Writer, name string, value any) { fmt.Fprintf(w, "  %-28s%v\n", name+":", value) }
 
 func (x *vxCall) repstatus(r *v1.ReplicaInfo) error {
-	w, primary := x.Out, r.GetRole() == "primary"
+	w, primary := x.Out, r.GetRole() == states.RolePrimary
 	fmt.Fprintf(w, "Replicated Data Set: %s\n\nPrimary:\n", r.GetName())
 	vrLine(w, "Host name", r.GetPrimary())
 	vrLine(w, "RVG name", r.GetName())
 	if primary {
 		vrLine(w, "DG name", r.GetGroup())
-		vrLine(w, "RVG state", map[bool]string{true: "enabled", false: "disabled"}[r.GetState() != "failed"]+" for I/O")
+		vrLine(w, "RVG state", kit.Either(r.GetState() != states.ReplicaFailed, "enabled", "disabled")+" for I/O")
 	}
 	vrLine(w, "Data volumes", len(r.GetVolumes()))
 	vrLine(w, "SRL name", r.GetLog())
@@ -251,7 +252,9 @@ func (x *vxCall) repstatus(r *v1.ReplicaInfo) error {
 	return nil
 }
 
-func vrInDCM(m *v1.ReplicaMember) bool { return m.GetOverflowed() || m.GetState() == "resynchronising" }
+func vrInDCM(m *v1.ReplicaMember) bool {
+	return m.GetOverflowed() || m.GetState() == states.LinkResynchronising
+}
 
 func vrDCMBytes(m *v1.ReplicaMember) int64 { return m.GetResyncBytes() - m.GetResyncDone() }
 

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
 
@@ -204,7 +205,7 @@ func (x *vxCall) awaitPlexes(v *v1.VolumeInfo, named ...string) error {
 		}
 		name := vxPlexName(awaited[0].GetVolume(), awaited[0].GetNumber())
 		switch p := vxFindPlex(now, name); {
-		case p.GetState() == "active":
+		case p.GetState() == states.PlexActive:
 			awaited = awaited[1:]
 		case !vxCopying(p) || kit.IsDisabled(now):
 			return &kit.Failure{Code: errcode.Failed,

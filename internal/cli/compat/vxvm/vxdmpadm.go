@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
-	"github.com/holdfast-ha/holdfast/internal/volume/multipath"
 )
 
 // dmpEnclosure holds all disks, as in DMP those do that no array library claims.
@@ -67,7 +67,7 @@ func (p dmpPath) name() string { return filepath.Base(p.GetDevice()) }
 func (p dmpPath) node() string { return cmp.Or(p.disk.GetName(), filepath.Base(p.disk.GetDevice())) }
 func (p dmpPath) ctlr() string { return strings.Replace(p.GetController(), "host", "c", 1) }
 
-func dmpWorks(p *v1.PathInfo) bool { return multipath.State(p.GetState()).Works() }
+func dmpWorks(p *v1.PathInfo) bool { return terms.PathWorks(p.GetState()) }
 
 func dmpState(enabled bool) string {
 	if enabled {
@@ -242,9 +242,10 @@ func dmpManages(paths []dmpPath) error {
 }
 
 func (d dmp) setPolicy(ctx context.Context, paths []dmpPath, name string) error {
-	policy := map[string]multipath.Policy{
-		"minimumq": multipath.LeastQueue, "round-robin": multipath.RoundRobin, "singleactive": multipath.ActivePassive,
-		"adaptive": multipath.Latency, "adaptiveminq": multipath.Latency,
+	policy := map[string]string{
+		"minimumq": terms.PolicyLeastQueue, "round-robin": terms.PolicyRoundRobin,
+		"singleactive": terms.PolicyActivePassive,
+		"adaptive":     terms.PolicyLatency, "adaptiveminq": terms.PolicyLatency,
 	}[strings.ToLower(name)]
 	if policy == "" {
 		return kit.Usage("iopolicy is minimumq, round-robin, adaptive or singleactive here; see holdfast path policy")
@@ -253,7 +254,7 @@ func (d dmp) setPolicy(ctx context.Context, paths []dmpPath, name string) error 
 		return err
 	}
 	for _, p := range onePerDisk(paths) {
-		q := &v1.SetPathPolicyRequest{Disk: p.disk.GetId(), Policy: string(policy)}
+		q := &v1.SetPathPolicyRequest{Disk: p.disk.GetId(), Policy: policy}
 		if _, err := kit.Call(ctx, d.v.Client, d.v.Paths.SetPolicy, q); err != nil {
 			return err
 		}

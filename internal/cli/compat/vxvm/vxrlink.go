@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 	"github.com/holdfast-ha/holdfast/internal/cli/replicacmd"
@@ -50,7 +51,7 @@ func (x *vxCall) repeat(do func() error) error {
 
 // onLink runs a command for the Secondary of a link, which may be this site.
 func (x *vxCall) onLink(command string, r *v1.ReplicaInfo, m *v1.ReplicaMember) error {
-	if r.GetRole() != "primary" && m.GetSite() == r.GetPrimary() {
+	if r.GetRole() != states.RolePrimary && m.GetSite() == r.GetPrimary() {
 		return x.native("replica "+command, nil, volumecmd.RefOf(r).String())
 	}
 	return x.native("replica "+command, []string{"--site=" + m.GetSite()}, volumecmd.RefOf(r).String())
@@ -88,17 +89,17 @@ func vxrlink() vxTool {
 func (x *vxCall) rlinkStatus(r *v1.ReplicaInfo, m *v1.ReplicaMember) error {
 	name := rlinkName(r, m)
 	switch {
-	case m.GetState() == "resynchronising":
+	case m.GetState() == states.LinkResynchronising:
 		fmt.Fprintf(x.Out, "Rlink %s is in AUTOSYNC. %d Kbytes remaining.\n", name, vrDCMBytes(m)>>10)
 	case vrInDCM(m):
 		fmt.Fprintf(x.Out, "DCM is in use on rlink %s. DCM contains %d Kbytes.\n", name, vrDCMBytes(m)>>10)
 	case m.GetBehindBytes() > 0:
 		fmt.Fprintf(x.Out, "Rlink %s has %d outstanding writes, occupying %d Kbytes (%d%%) on the SRL\n", name,
 			m.GetBehindWrites(), m.GetBehindBytes()>>10, vrFull(r, m))
-	case m.GetState() == "replicating" && replicacmd.SecondaryUsable(r, m):
+	case m.GetState() == states.LinkReplicating && replicacmd.SecondaryUsable(r, m):
 		fmt.Fprintf(x.Out, "Rlink %s is up to date\n", name)
 	}
-	if m.GetState() != "replicating" && m.GetState() != "resynchronising" {
+	if m.GetState() != states.LinkReplicating && m.GetState() != states.LinkResynchronising {
 		fmt.Fprintf(x.Out, "Rlink %s is not currently replicating (%s)\n", name, m.GetState())
 	} else if !vrInDCM(m) && !replicacmd.SecondaryUsable(r, m) {
 		fmt.Fprintf(x.Out, "Rlink %s is inconsistent\n", name)
@@ -111,7 +112,7 @@ func (x *vxCall) rlinkStatus(r *v1.ReplicaInfo, m *v1.ReplicaMember) error {
 
 // rlinkUpdates counts writes, which all members number alike.
 func (x *vxCall) rlinkUpdates(r *v1.ReplicaInfo, m *v1.ReplicaMember) error {
-	if r.GetRole() == "primary" {
+	if r.GetRole() == states.RolePrimary {
 		return kit.Usage("run vxrlink updates at a Secondary; here, use vxrlink status")
 	}
 	n := uint64(r.GetWrites())

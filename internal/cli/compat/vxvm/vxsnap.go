@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errcode"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -156,10 +157,10 @@ func (x *vxCall) restore() error {
 func (x *vxCall) syncwait() error {
 	for ; ; x.pause(kit.PollEvery) {
 		s, err := x.snapshot(x.operands[0], "")
-		if err != nil || s.GetState() == "ready" {
+		if err != nil || s.GetState() == states.SnapshotReady {
 			return err
 		}
-		if s.GetState() != "filling" && s.GetState() != "restoring" {
+		if s.GetState() != states.SnapshotFilling && s.GetState() != states.SnapshotRestoring {
 			return &kit.Failure{Code: errcode.Failed, Message: "snapshot " + s.GetName() + " is " + s.GetState(),
 				Next: "holdfast snapshot list says why"}
 		}

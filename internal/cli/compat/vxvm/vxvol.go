@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cli/compat/tool"
 	"github.com/holdfast-ha/holdfast/internal/cli/kit"
 )
@@ -140,6 +141,10 @@ func vxFindPlex(v *v1.VolumeInfo, name string) *v1.PlexInfo {
 }
 
 // vxInternal volumes serve snapshots, and hold no file system.
-func vxInternal(v *v1.VolumeInfo) bool { return v.GetRole() == "cache" || v.GetRole() == "log" }
+func vxInternal(v *v1.VolumeInfo) bool {
+	return v.GetRole() == states.VolumeCache || v.GetRole() == states.VolumeLog
+}
 
-func vxCopying(p *v1.PlexInfo) bool { return p.GetState() == "temp" || p.GetState() == "returning" }
+func vxCopying(p *v1.PlexInfo) bool {
+	return p.GetState() == states.PlexTemp || p.GetState() == states.PlexReturning
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 )
 
 // batchMax bounds a transaction.
@@ -23,6 +24,8 @@ type committer struct {
 	wake  chan struct{}
 	ended chan struct{} // nothing is committed any more
 	stats func(changes int)
+	// overdue: a proof has waited for the disk too long.
+	overdue atomic.Bool
 
 	mu      sync.Mutex
 	waiting []change

@@ -21,6 +21,7 @@
 //	A7  any failure to write ends the process, so that what is on the disk is
 //	    read again before anything else is promised
 //	A8  only the clusters that share a ticket can change or renew it
+//	A9  a look is answered only if the store has lately taken a durable write
 //
 // One goroutine commits: all changes that wait go into one transaction. A
 // cluster that asks nothing costs its record in the file and its name in memory.

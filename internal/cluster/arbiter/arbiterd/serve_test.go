@@ -346,6 +346,7 @@ func TestSlowNode(t *testing.T) {
 func TestConnectionsAreBounded(t *testing.T) {
 	w := newWorld(t, func(o *Options) { o.ConnectionsMax = 3 })
 	n := w.registered("shop")
+	w.waitClosed(w.s.open) // that of the registration
 	var all []*node
 	for i := range 3 {
 		m := w.sibling(n, fmt.Sprintf("m%d", i))
@@ -414,6 +415,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 func TestMetrics(t *testing.T) {
 	w := newWorld(t, func(o *Options) { o.Metrics = "127.0.0.1:0" })
 	n := w.registered("shop")
+	w.waitClosed(w.s.open) // that of the registration
 	w.do(n, n.Prepare("n1", 5))
 	w.do(n, n.Prepare("n1", 4))
 	_, _ = w.register(n.Cluster, n.tls, "hfa-x", 1)
@@ -524,6 +526,7 @@ func TestOneAtATime(t *testing.T) {
 func TestPipelining(t *testing.T) {
 	w := newWorld(t)
 	n := w.registered("shop")
+	w.waitClosed(w.s.open) // that of the registration
 	must(t, n.Warm(w.ctx()))
 	var wg sync.WaitGroup
 	for i := range uint64(300) {

@@ -180,6 +180,7 @@ func (s *Server) Serve(ctx context.Context) error {
 	s.wg.Go(func() { s.accept() })
 	s.wg.Go(func() { s.answerLooks() })
 	s.wg.Go(func() { s.serveControl() })
+	s.wg.Go(func() { s.committer.proveWrites(s.ctx) })
 	if s.web != nil {
 		mux := http.NewServeMux()
 		mux.Handle("GET /metrics", promhttp.HandlerFor(s.metrics.registry, promhttp.HandlerOpts{}))

@@ -88,6 +88,9 @@ func (t *table) do(c *cluster, r *witnesspb.Request, later func(*witnesspb.Reply
 	if c.forgotten {
 		return refused(witnesspb.Refused_REASON_WRONG_CLUSTER, "this arbiter was told to forget the cluster: replace the coordination point")
 	}
+	if r.GetLook() != nil && t.committer.overdue.Load() {
+		return refused(witnesspb.Refused_REASON_DAMAGED, "a write to the arbiter's disk hangs, so it could not vote")
+	}
 	before, err := t.load(c)
 	if err != nil {
 		t.log.Error("arbiter: what is kept of a cluster can't be read", "cluster", c.id, "error", err)

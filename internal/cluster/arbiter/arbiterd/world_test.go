@@ -20,6 +20,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter"
 	"github.com/holdfast-ha/holdfast/internal/cluster/arbiter/arbiterbench/testcluster"
 	"github.com/holdfast-ha/holdfast/internal/cluster/witness/witnesspb"
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 )
 
 // Environment of the test binary when it is not to run tests.
@@ -148,6 +149,16 @@ func (w *world) restart() {
 	w.t.Helper()
 	w.stop()
 	w.start()
+}
+
+// waitClosed waits until the arbiter has seen the end of the connections that clients have closed, and count is 0.
+func (w *world) waitClosed(count func() int) {
+	w.t.Helper()
+	for end := time.Now().Add(20 * time.Second); count() > 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			testkit.TimedOut(w.t, "%d connections stay open", count())
+		}
+	}
 }
 
 func (w *world) token(name string) string {

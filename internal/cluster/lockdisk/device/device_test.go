@@ -339,7 +339,12 @@ func TestNotShared(t *testing.T) {
 			}
 		}
 	})
-	r, err := Check(t.Context(), path, CheckOptions{Expect: []string{"n1", "n2"}, Patience: 600 * time.Millisecond})
+	o := CheckOptions{Expect: []string{"n1", "n2"}, Patience: 600 * time.Millisecond}
+	r, err := Check(t.Context(), path, o)
+	for err == nil && len(r.GetMoved()) == 0 && o.Patience < 4*time.Second { // one write may take that long
+		o.Patience *= 2
+		r, err = Check(t.Context(), path, o)
+	}
 	close(stop)
 	wg.Wait()
 	if err != nil || !slices.Equal(r.GetMoved(), []string{"n1"}) || !slices.Equal(r.GetSilent(), []string{"n2"}) {
@@ -467,10 +472,18 @@ func TestHang(t *testing.T) {
 		t.Fatalf("%v: the other process says: %s", err, first[:n])
 	}
 	d := open(t, path, h, slot, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-	defer cancel()
-	_, err = d.Do(ctx, prepare(d, 1))
-	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "waiting for something on this machine that uses the same block") {
+	const waiting = "waiting for something on this machine that uses the same block"
+	var ctx context.Context
+	for range 200 { // a caller may give up before the request has reached the block
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(t.Context(), 50*time.Millisecond)
+		_, err = d.Do(ctx, prepare(d, 1))
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || strings.Contains(err.Error(), waiting) {
+			break
+		}
+	}
+	if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), waiting) {
 		t.Errorf("%v", err)
 	}
 	if _, err = d.Do(ctx, prepare(d, 1)); !errors.Is(err, context.DeadlineExceeded) {
@@ -588,7 +601,8 @@ func TestFree(t *testing.T) {
 		}
 		writing <- nil
 	}()
-	_, err = giveBack(t.Context(), path, cluster, 200*time.Millisecond)
+	// A write must end between its two looks. There is no second try, since the slot would be gone.
+	_, err = giveBack(t.Context(), path, cluster, 3*time.Second)
 	stop()
 	if werr := <-writing; werr != nil {
 		t.Fatal(werr)

@@ -15,9 +15,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/protoyaml"
 )
 
@@ -124,22 +124,16 @@ func oneLine(text string, secrets []string) string {
 			text = strings.ReplaceAll(text, s, "***")
 		}
 	}
-	text = printable(text)
+	text = squeezed(text)
 	if r := []rune(text); len(r) > maxError {
 		return string(r[:maxError]) + "…"
 	}
 	return text
 }
 
-// printable is text in one line (D2).
-func printable(text string) string {
-	text = strings.Map(func(r rune) rune {
-		if !unicode.IsPrint(r) {
-			return ' '
-		}
-		return r
-	}, strings.ToValidUTF8(text, "?"))
-	return strings.Join(strings.Fields(text), " ")
+// squeezed is text in one line (D2).
+func squeezed(text string) string {
+	return strings.Join(strings.Fields(printable.Line(text)), " ")
 }
 
 // maxFile bounds the files that a notifier names.

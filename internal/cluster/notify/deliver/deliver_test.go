@@ -154,7 +154,15 @@ func TestProgramThatFails(t *testing.T) {
 
 func TestProgramThatTakesTooLong(t *testing.T) {
 	script := file(t, "hang", "#!/bin/sh\necho looking for paper\nsleep 1000\n")
-	fails(t, send(t, context.Background(), byProgram(script, 300*time.Millisecond), message()), "longer than 300ms", "looking for paper")
+	for limit := 300 * time.Millisecond; ; limit *= 2 {
+		err := send(t, context.Background(), byProgram(script, limit), message())
+		fails(t, err, fmt.Sprintf("longer than %v", limit))
+		if err != nil && !strings.Contains(err.Error(), "looking for paper") && limit < 4*time.Second {
+			continue // the shell may have been killed before its first line
+		}
+		fails(t, err, "looking for paper")
+		break
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	fails(t, send(t, ctx, byProgram(script, 0), message()), "canceled")

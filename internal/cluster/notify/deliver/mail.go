@@ -166,7 +166,8 @@ func (e *envelope) letter(m *Message) []byte {
 	for _, t := range e.to {
 		to = append(to, t.String())
 	}
-	subject := []rune(fmt.Sprintf("[%s] %s %s: %s", printable(m.Cluster), strings.ToUpper(protoyaml.EnumName(ev.GetSeverity())), printable(ev.GetCode()), printable(ev.GetMessage())))
+	subject := []rune(fmt.Sprintf("[%s] %s %s: %s", squeezed(m.Cluster),
+		strings.ToUpper(protoyaml.EnumName(ev.GetSeverity())), squeezed(ev.GetCode()), squeezed(ev.GetMessage())))
 	if len(subject) > maxSubject {
 		subject = append(subject[:maxSubject], '…')
 	}
@@ -182,10 +183,12 @@ func (e *envelope) letter(m *Message) []byte {
 	b.WriteString("\r\n")
 	q := quotedprintable.NewWriter(&b)
 	for _, line := range [][2]string{
-		{"", printable(ev.GetMessage())}, {"", ""},
-		{"cluster", printable(m.Cluster)}, {"event", eventNumber(ev)}, {"time", time.UnixMilli(ev.GetTimeMs()).UTC().Format(time.RFC3339)},
-		{"severity", protoyaml.EnumName(ev.GetSeverity())}, {"code", printable(ev.GetCode())},
-		{"node", printable(ev.GetNode())}, {"group", printable(ev.GetGroup())}, {"resource", printable(ev.GetResource())}, {"notifier", printable(ev.GetNotifier())},
+		{"", squeezed(ev.GetMessage())}, {"", ""},
+		{"cluster", squeezed(m.Cluster)}, {"event", eventNumber(ev)},
+		{"time", time.UnixMilli(ev.GetTimeMs()).UTC().Format(time.RFC3339)},
+		{"severity", protoyaml.EnumName(ev.GetSeverity())}, {"code", squeezed(ev.GetCode())},
+		{"node", squeezed(ev.GetNode())}, {"group", squeezed(ev.GetGroup())},
+		{"resource", squeezed(ev.GetResource())}, {"notifier", squeezed(ev.GetNotifier())},
 	} {
 		switch {
 		case line[0] == "":

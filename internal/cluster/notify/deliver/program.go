@@ -57,7 +57,7 @@ func (p program) send(ctx context.Context, notifier string, m *Message, _ *[]str
 		return err
 	}
 	status, said := p.run(ctx, notifier, argv, append(m.JSON(notifier), '\n'), cmp.Or(p.GetTimeout().AsDuration(), programTimeout))
-	text := []rune(printable(said))
+	text := []rune(squeezed(said))
 	if len(text) > maxSaid {
 		text = append([]rune("…"), text[len(text)-maxSaid:]...)
 	}

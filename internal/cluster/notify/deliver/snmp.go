@@ -152,7 +152,7 @@ func trap(m *Message) []gosnmp.SnmpPDU {
 		kind = trapTest
 	}
 	text := func(s string) []byte {
-		s = printable(s)
+		s = squeezed(s)
 		return []byte(strings.ToValidUTF8(s[:min(len(s), maxDisplay)], "")) // not in the middle of a character
 	}
 	str := func(n int, s string) gosnmp.SnmpPDU {

@@ -170,7 +170,7 @@ func (w webhook) send(ctx context.Context, notifier string, m *Message, secrets 
 	if resp.StatusCode >= 200 && resp.StatusCode <= 299 {
 		return nil
 	}
-	said := printable(string(answer))
+	said := squeezed(string(answer))
 	if said != "" {
 		said = ": " + said
 	}

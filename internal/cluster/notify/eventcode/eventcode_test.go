@@ -24,7 +24,8 @@ import (
 //go:generate go test -run ^TestDocument$ -rewrite
 
 // emitters are the trees whose packages make events.
-var emitters = []string{
+var emitters = []string{"internal/base/audit",
+
 	"internal/cluster/state", "internal/group", "internal/node", "internal/cluster/notify",
 	"internal/volume/manager", "internal/volume/replica",
 }

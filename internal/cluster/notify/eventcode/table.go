@@ -22,6 +22,11 @@ var Table = []Code{
 	{"cluster.destroyed", one(critical), "An administrator destroyed the cluster.", ""},
 	{"cluster.started", one(information), "Enough nodes have seen each other, so groups now start automatically.", ""},
 
+	{"condition.begun", either(warning, failure),
+		"A [condition](conditions.md) has lasted for 30 seconds. Effects of another one, and conditions with an " +
+			"event of their own, are left out.", "Do as the message says, or run `holdfast condition acknowledge`."},
+	{"condition.ended", one(information), "Such a condition has been gone for 30 seconds.", ""},
+
 	{"config.changed", one(information), "The configuration was changed; the audit event after it says by whom.", ""},
 
 	{"fence.confirmed", one(warning),

@@ -9,6 +9,7 @@
 package peerpb
 
 import (
+	messages "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	statepb "github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
@@ -355,7 +356,9 @@ func (*Message_Troubles) isMessage_Body() {}
 type Troubles struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Messages for people, by the code of their condition.
-	Messages      map[string]string `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Messages map[string]string `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The conditions of the disk groups that it has imported.
+	Storage       []*messages.RawCondition `protobuf:"bytes,2,rep,name=storage,proto3" json:"storage,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -393,6 +396,13 @@ func (*Troubles) Descriptor() ([]byte, []int) {
 func (x *Troubles) GetMessages() map[string]string {
 	if x != nil {
 		return x.Messages
+	}
+	return nil
+}
+
+func (x *Troubles) GetStorage() []*messages.RawCondition {
+	if x != nil {
+		return x.Storage
 	}
 	return nil
 }
@@ -1845,7 +1855,7 @@ var File_internal_cluster_peer_peerpb_peer_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\n" +
-	"'internal/cluster/peer/peerpb/peer.proto\x12\x10holdfast.peer.v1\x1a*internal/cluster/state/statepb/state.proto\"\xdd\x06\n" +
+	"'internal/cluster/peer/peerpb/peer.proto\x12\x10holdfast.peer.v1\x1a\x1capi/holdfast/v1/health.proto\x1a*internal/cluster/state/statepb/state.proto\"\xdd\x06\n" +
 	"\aMessage\x12/\n" +
 	"\x05hello\x18\x01 \x01(\v2\x17.holdfast.peer.v1.HelloH\x00R\x05hello\x12\x14\n" +
 	"\x04raft\x18\x02 \x01(\fH\x00R\x04raft\x12;\n" +
@@ -1866,9 +1876,10 @@ const file_internal_cluster_peer_peerpb_peer_proto_rawDesc = "" +
 	"\x0esecret_request\x18( \x01(\v2\x1f.holdfast.peer.v1.SecretRequestH\x00R\rsecretRequest\x12B\n" +
 	"\fsecret_reply\x18) \x01(\v2\x1d.holdfast.peer.v1.SecretReplyH\x00R\vsecretReply\x128\n" +
 	"\btroubles\x18* \x01(\v2\x1a.holdfast.peer.v1.TroublesH\x00R\btroublesB\x06\n" +
-	"\x04body\"\x8d\x01\n" +
+	"\x04body\"\xc2\x01\n" +
 	"\bTroubles\x12D\n" +
-	"\bmessages\x18\x01 \x03(\v2(.holdfast.peer.v1.Troubles.MessagesEntryR\bmessages\x1a;\n" +
+	"\bmessages\x18\x01 \x03(\v2(.holdfast.peer.v1.Troubles.MessagesEntryR\bmessages\x123\n" +
+	"\astorage\x18\x02 \x03(\v2\x19.holdfast.v1.RawConditionR\astorage\x1a;\n" +
 	"\rMessagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x84\x03\n" +
@@ -2023,33 +2034,34 @@ func file_internal_cluster_peer_peerpb_peer_proto_rawDescGZIP() []byte {
 var file_internal_cluster_peer_peerpb_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
 var file_internal_cluster_peer_peerpb_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_internal_cluster_peer_peerpb_peer_proto_goTypes = []any{
-	(SecretKind)(0),           // 0: holdfast.peer.v1.SecretKind
-	(*Message)(nil),           // 1: holdfast.peer.v1.Message
-	(*Troubles)(nil),          // 2: holdfast.peer.v1.Troubles
-	(*Hello)(nil),             // 3: holdfast.peer.v1.Hello
-	(*SecretRequest)(nil),     // 4: holdfast.peer.v1.SecretRequest
-	(*SecretReply)(nil),       // 5: holdfast.peer.v1.SecretReply
-	(*Invitation)(nil),        // 6: holdfast.peer.v1.Invitation
-	(*EnrollRequest)(nil),     // 7: holdfast.peer.v1.EnrollRequest
-	(*Probe)(nil),             // 8: holdfast.peer.v1.Probe
-	(*ProbeReply)(nil),        // 9: holdfast.peer.v1.ProbeReply
-	(*EnrollReply)(nil),       // 10: holdfast.peer.v1.EnrollReply
-	(*Suspicion)(nil),         // 11: holdfast.peer.v1.Suspicion
-	(*HeardAgain)(nil),        // 12: holdfast.peer.v1.HeardAgain
-	(*Proposal)(nil),          // 13: holdfast.peer.v1.Proposal
-	(*ProposalResult)(nil),    // 14: holdfast.peer.v1.ProposalResult
-	(*JoinRequest)(nil),       // 15: holdfast.peer.v1.JoinRequest
-	(*StillKnown)(nil),        // 16: holdfast.peer.v1.StillKnown
-	(*JoinReply)(nil),         // 17: holdfast.peer.v1.JoinReply
-	(*NotMember)(nil),         // 18: holdfast.peer.v1.NotMember
-	(*Applied)(nil),           // 19: holdfast.peer.v1.Applied
-	(*GuestOffer)(nil),        // 20: holdfast.peer.v1.GuestOffer
-	(*GuestAnswer)(nil),       // 21: holdfast.peer.v1.GuestAnswer
-	nil,                       // 22: holdfast.peer.v1.Troubles.MessagesEntry
-	nil,                       // 23: holdfast.peer.v1.GuestOffer.HardwareEntry
-	nil,                       // 24: holdfast.peer.v1.GuestOffer.FeaturesEntry
-	nil,                       // 25: holdfast.peer.v1.GuestOffer.AttributesEntry
-	(*statepb.Statement)(nil), // 26: holdfast.state.v1.Statement
+	(SecretKind)(0),               // 0: holdfast.peer.v1.SecretKind
+	(*Message)(nil),               // 1: holdfast.peer.v1.Message
+	(*Troubles)(nil),              // 2: holdfast.peer.v1.Troubles
+	(*Hello)(nil),                 // 3: holdfast.peer.v1.Hello
+	(*SecretRequest)(nil),         // 4: holdfast.peer.v1.SecretRequest
+	(*SecretReply)(nil),           // 5: holdfast.peer.v1.SecretReply
+	(*Invitation)(nil),            // 6: holdfast.peer.v1.Invitation
+	(*EnrollRequest)(nil),         // 7: holdfast.peer.v1.EnrollRequest
+	(*Probe)(nil),                 // 8: holdfast.peer.v1.Probe
+	(*ProbeReply)(nil),            // 9: holdfast.peer.v1.ProbeReply
+	(*EnrollReply)(nil),           // 10: holdfast.peer.v1.EnrollReply
+	(*Suspicion)(nil),             // 11: holdfast.peer.v1.Suspicion
+	(*HeardAgain)(nil),            // 12: holdfast.peer.v1.HeardAgain
+	(*Proposal)(nil),              // 13: holdfast.peer.v1.Proposal
+	(*ProposalResult)(nil),        // 14: holdfast.peer.v1.ProposalResult
+	(*JoinRequest)(nil),           // 15: holdfast.peer.v1.JoinRequest
+	(*StillKnown)(nil),            // 16: holdfast.peer.v1.StillKnown
+	(*JoinReply)(nil),             // 17: holdfast.peer.v1.JoinReply
+	(*NotMember)(nil),             // 18: holdfast.peer.v1.NotMember
+	(*Applied)(nil),               // 19: holdfast.peer.v1.Applied
+	(*GuestOffer)(nil),            // 20: holdfast.peer.v1.GuestOffer
+	(*GuestAnswer)(nil),           // 21: holdfast.peer.v1.GuestAnswer
+	nil,                           // 22: holdfast.peer.v1.Troubles.MessagesEntry
+	nil,                           // 23: holdfast.peer.v1.GuestOffer.HardwareEntry
+	nil,                           // 24: holdfast.peer.v1.GuestOffer.FeaturesEntry
+	nil,                           // 25: holdfast.peer.v1.GuestOffer.AttributesEntry
+	(*messages.RawCondition)(nil), // 26: holdfast.v1.RawCondition
+	(*statepb.Statement)(nil),     // 27: holdfast.state.v1.Statement
 }
 var file_internal_cluster_peer_peerpb_peer_proto_depIdxs = []int32{
 	3,  // 0: holdfast.peer.v1.Message.hello:type_name -> holdfast.peer.v1.Hello
@@ -2066,19 +2078,20 @@ var file_internal_cluster_peer_peerpb_peer_proto_depIdxs = []int32{
 	5,  // 11: holdfast.peer.v1.Message.secret_reply:type_name -> holdfast.peer.v1.SecretReply
 	2,  // 12: holdfast.peer.v1.Message.troubles:type_name -> holdfast.peer.v1.Troubles
 	22, // 13: holdfast.peer.v1.Troubles.messages:type_name -> holdfast.peer.v1.Troubles.MessagesEntry
-	0,  // 14: holdfast.peer.v1.SecretRequest.kind:type_name -> holdfast.peer.v1.SecretKind
-	0,  // 15: holdfast.peer.v1.SecretReply.kind:type_name -> holdfast.peer.v1.SecretKind
-	8,  // 16: holdfast.peer.v1.EnrollRequest.probe:type_name -> holdfast.peer.v1.Probe
-	9,  // 17: holdfast.peer.v1.EnrollReply.probe:type_name -> holdfast.peer.v1.ProbeReply
-	26, // 18: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
-	23, // 19: holdfast.peer.v1.GuestOffer.hardware:type_name -> holdfast.peer.v1.GuestOffer.HardwareEntry
-	24, // 20: holdfast.peer.v1.GuestOffer.features:type_name -> holdfast.peer.v1.GuestOffer.FeaturesEntry
-	25, // 21: holdfast.peer.v1.GuestOffer.attributes:type_name -> holdfast.peer.v1.GuestOffer.AttributesEntry
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	26, // 14: holdfast.peer.v1.Troubles.storage:type_name -> holdfast.v1.RawCondition
+	0,  // 15: holdfast.peer.v1.SecretRequest.kind:type_name -> holdfast.peer.v1.SecretKind
+	0,  // 16: holdfast.peer.v1.SecretReply.kind:type_name -> holdfast.peer.v1.SecretKind
+	8,  // 17: holdfast.peer.v1.EnrollRequest.probe:type_name -> holdfast.peer.v1.Probe
+	9,  // 18: holdfast.peer.v1.EnrollReply.probe:type_name -> holdfast.peer.v1.ProbeReply
+	27, // 19: holdfast.peer.v1.Suspicion.statement:type_name -> holdfast.state.v1.Statement
+	23, // 20: holdfast.peer.v1.GuestOffer.hardware:type_name -> holdfast.peer.v1.GuestOffer.HardwareEntry
+	24, // 21: holdfast.peer.v1.GuestOffer.features:type_name -> holdfast.peer.v1.GuestOffer.FeaturesEntry
+	25, // 22: holdfast.peer.v1.GuestOffer.attributes:type_name -> holdfast.peer.v1.GuestOffer.AttributesEntry
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_peer_peerpb_peer_proto_init() }

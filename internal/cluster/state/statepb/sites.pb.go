@@ -593,7 +593,18 @@ type GroupNews struct {
 	// Groups that run here, and would give way to it.
 	Displaces []string `protobuf:"bytes,21,rep,name=displaces,proto3" json:"displaces,omitempty"`
 	// Its preonline may veto a start here.
-	MayVeto       bool `protobuf:"varint,22,opt,name=may_veto,json=mayVeto,proto3" json:"may_veto,omitempty"`
+	MayVeto bool `protobuf:"varint,22,opt,name=may_veto,json=mayVeto,proto3" json:"may_veto,omitempty"`
+	// The codes of the evidence that the site has looked for, and what it has found. An older release tells neither.
+	Checked  []string                `protobuf:"bytes,160,rep,name=checked,proto3" json:"checked,omitempty"`
+	Findings []*messages.SiteFinding `protobuf:"bytes,161,rep,name=findings,proto3" json:"findings,omitempty"`
+	// The volumes that its resources name, sorted.
+	Volumes []string `protobuf:"bytes,162,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	// The formats of its data, by resource, as far as this site sees them.
+	Formats map[string]string `protobuf:"bytes,163,rep,name=formats,proto3" json:"formats,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The site has its ticket, and no person holds it offline. An older release does not tell.
+	ShouldRun bool `protobuf:"varint,164,opt,name=should_run,json=shouldRun,proto3" json:"should_run,omitempty"`
+	// It is active without the ticket, but guard has ended all its processes and addresses. The rest does not stop.
+	Remnant       bool `protobuf:"varint,165,opt,name=remnant,proto3" json:"remnant,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -782,6 +793,48 @@ func (x *GroupNews) GetMayVeto() bool {
 	return false
 }
 
+func (x *GroupNews) GetChecked() []string {
+	if x != nil {
+		return x.Checked
+	}
+	return nil
+}
+
+func (x *GroupNews) GetFindings() []*messages.SiteFinding {
+	if x != nil {
+		return x.Findings
+	}
+	return nil
+}
+
+func (x *GroupNews) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *GroupNews) GetFormats() map[string]string {
+	if x != nil {
+		return x.Formats
+	}
+	return nil
+}
+
+func (x *GroupNews) GetShouldRun() bool {
+	if x != nil {
+		return x.ShouldRun
+	}
+	return false
+}
+
+func (x *GroupNews) GetRemnant() bool {
+	if x != nil {
+		return x.Remnant
+	}
+	return false
+}
+
 // Ticket is what this site keeps of one.
 type Ticket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -811,7 +864,9 @@ type Ticket struct {
 	// Sites.doubts at that time. After another doubt this site no longer serves.
 	ProvisionalDoubts uint64 `protobuf:"varint,13,opt,name=provisional_doubts,json=provisionalDoubts,proto3" json:"provisional_doubts,omitempty"`
 	// A person has forced the ticket here while a site with a provisional takeover was silent.
-	Overruled     bool `protobuf:"varint,14,opt,name=overruled,proto3" json:"overruled,omitempty"`
+	Overruled bool `protobuf:"varint,14,opt,name=overruled,proto3" json:"overruled,omitempty"`
+	// The nodes do not renew the ticket in this term, so that another site takes it. From protocol 4 on.
+	LapsingTerm   uint64 `protobuf:"varint,160,opt,name=lapsing_term,json=lapsingTerm,proto3" json:"lapsing_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -944,6 +999,13 @@ func (x *Ticket) GetOverruled() bool {
 	return false
 }
 
+func (x *Ticket) GetLapsingTerm() uint64 {
+	if x != nil {
+		return x.LapsingTerm
+	}
+	return 0
+}
+
 // TicketReplica is what this site's member of a replica has said last.
 type TicketReplica struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -961,7 +1023,11 @@ type TicketReplica struct {
 	// Why a planned move could not bring its role here.
 	Unready string `protobuf:"bytes,7,opt,name=unready,proto3" json:"unready,omitempty"`
 	// Of a Primary: why its role could not go to a site soon, by site.
-	Behind        map[string]string `protobuf:"bytes,8,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Behind map[string]string `protobuf:"bytes,8,rep,name=behind,proto3" json:"behind,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Those of its volumes that have no writable block device here.
+	Unattached []string `protobuf:"bytes,160,rep,name=unattached,proto3" json:"unattached,omitempty"`
+	// The last question about it has got no answer.
+	Silent        bool `protobuf:"varint,161,opt,name=silent,proto3" json:"silent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1050,6 +1116,20 @@ func (x *TicketReplica) GetBehind() map[string]string {
 		return x.Behind
 	}
 	return nil
+}
+
+func (x *TicketReplica) GetUnattached() []string {
+	if x != nil {
+		return x.Unattached
+	}
+	return nil
+}
+
+func (x *TicketReplica) GetSilent() bool {
+	if x != nil {
+		return x.Silent
+	}
+	return false
 }
 
 // TicketRecord is a Record of package ticket, with the default times.
@@ -2464,7 +2544,7 @@ var File_internal_cluster_state_statepb_sites_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\x1a\x1fapi/holdfast/v1/siteplans.proto\"\xf1\x06\n" +
+	"*internal/cluster/state/statepb/sites.proto\x12\x11holdfast.state.v1\x1a\x1capi/holdfast/v1/health.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a api/holdfast/v1/sitedrills.proto\x1a\x1fapi/holdfast/v1/siteplans.proto\"\xf1\x06\n" +
 	"\x05Sites\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1d\n" +
 	"\n" +
@@ -2529,7 +2609,7 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.state.v1.GroupNewsR\x05value:\x028\x01\x1a<\n" +
 	"\x0eKnownKeysEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x99\x06\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\xc3\b\n" +
 	"\tGroupNews\x12!\n" +
 	"\fcluster_list\x18\x01 \x03(\tR\vclusterList\x12\x1b\n" +
 	"\tever_held\x18\x02 \x01(\bR\beverHeld\x12\x16\n" +
@@ -2555,10 +2635,20 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\acrowded\x18\x13 \x01(\tR\acrowded\x12@\n" +
 	"\x06behind\x18\x14 \x03(\v2(.holdfast.state.v1.GroupNews.BehindEntryR\x06behind\x12\x1c\n" +
 	"\tdisplaces\x18\x15 \x03(\tR\tdisplaces\x12\x19\n" +
-	"\bmay_veto\x18\x16 \x01(\bR\amayVeto\x1a9\n" +
+	"\bmay_veto\x18\x16 \x01(\bR\amayVeto\x12\x19\n" +
+	"\achecked\x18\xa0\x01 \x03(\tR\achecked\x125\n" +
+	"\bfindings\x18\xa1\x01 \x03(\v2\x18.holdfast.v1.SiteFindingR\bfindings\x12\x19\n" +
+	"\avolumes\x18\xa2\x01 \x03(\tR\avolumes\x12D\n" +
+	"\aformats\x18\xa3\x01 \x03(\v2).holdfast.state.v1.GroupNews.FormatsEntryR\aformats\x12\x1e\n" +
+	"\n" +
+	"should_run\x18\xa4\x01 \x01(\bR\tshouldRun\x12\x19\n" +
+	"\aremnant\x18\xa5\x01 \x01(\bR\aremnant\x1a9\n" +
 	"\vBehindEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a:\n" +
+	"\fFormatsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb5\x05\n" +
 	"\x06Ticket\x127\n" +
 	"\x06record\x18\x01 \x01(\v2\x1f.holdfast.state.v1.TicketRecordR\x06record\x12\x16\n" +
 	"\x06doubts\x18\x02 \x01(\x04R\x06doubts\x12\x14\n" +
@@ -2574,10 +2664,11 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\fstarted_term\x18\v \x01(\x04R\vstartedTerm\x12 \n" +
 	"\vprovisional\x18\f \x01(\bR\vprovisional\x12-\n" +
 	"\x12provisional_doubts\x18\r \x01(\x04R\x11provisionalDoubts\x12\x1c\n" +
-	"\toverruled\x18\x0e \x01(\bR\toverruled\x1a]\n" +
+	"\toverruled\x18\x0e \x01(\bR\toverruled\x12\"\n" +
+	"\flapsing_term\x18\xa0\x01 \x01(\x04R\vlapsingTerm\x1a]\n" +
 	"\rReplicasEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
-	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\xd0\x02\n" +
+	"\x05value\x18\x02 \x01(\v2 .holdfast.state.v1.TicketReplicaR\x05value:\x028\x01\"\x8a\x03\n" +
 	"\rTicketReplica\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12&\n" +
 	"\x0fprimary_in_term\x18\x02 \x01(\x04R\rprimaryInTerm\x12\x16\n" +
@@ -2586,7 +2677,11 @@ const file_internal_cluster_state_statepb_sites_proto_rawDesc = "" +
 	"\atrouble\x18\x05 \x01(\tR\atrouble\x12\x18\n" +
 	"\avolumes\x18\x06 \x03(\tR\avolumes\x12\x18\n" +
 	"\aunready\x18\a \x01(\tR\aunready\x12D\n" +
-	"\x06behind\x18\b \x03(\v2,.holdfast.state.v1.TicketReplica.BehindEntryR\x06behind\x1a9\n" +
+	"\x06behind\x18\b \x03(\v2,.holdfast.state.v1.TicketReplica.BehindEntryR\x06behind\x12\x1f\n" +
+	"\n" +
+	"unattached\x18\xa0\x01 \x03(\tR\n" +
+	"unattached\x12\x17\n" +
+	"\x06silent\x18\xa1\x01 \x01(\bR\x06silent\x1a9\n" +
 	"\vBehindEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc0\x05\n" +
@@ -2741,7 +2836,7 @@ func file_internal_cluster_state_statepb_sites_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_sites_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_internal_cluster_state_statepb_sites_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	(TicketValue_State)(0),       // 0: holdfast.state.v1.TicketValue.State
 	(TicketGrant_Basis)(0),       // 1: holdfast.state.v1.TicketGrant.Basis
@@ -2776,85 +2871,89 @@ var file_internal_cluster_state_statepb_sites_proto_goTypes = []any{
 	nil,                          // 30: holdfast.state.v1.SiteNews.GroupsEntry
 	nil,                          // 31: holdfast.state.v1.SiteNews.KnownKeysEntry
 	nil,                          // 32: holdfast.state.v1.GroupNews.BehindEntry
-	nil,                          // 33: holdfast.state.v1.Ticket.ReplicasEntry
-	nil,                          // 34: holdfast.state.v1.TicketReplica.BehindEntry
-	nil,                          // 35: holdfast.state.v1.TicketRecord.AskedEntry
-	nil,                          // 36: holdfast.state.v1.TicketRecord.ConfirmedEntry
-	nil,                          // 37: holdfast.state.v1.TicketValue.ListsEntry
-	nil,                          // 38: holdfast.state.v1.SitesProgress.PeersEntry
-	nil,                          // 39: holdfast.state.v1.SitesProgress.TicketsEntry
-	(*messages.SiteDrill)(nil),   // 40: holdfast.v1.SiteDrill
-	(*messages.PlanRun)(nil),     // 41: holdfast.v1.PlanRun
-	(messages.Role)(0),           // 42: holdfast.v1.Role
-	(messages.OperationState)(0), // 43: holdfast.v1.OperationState
-	(*messages.Operation)(nil),   // 44: holdfast.v1.Operation
+	nil,                          // 33: holdfast.state.v1.GroupNews.FormatsEntry
+	nil,                          // 34: holdfast.state.v1.Ticket.ReplicasEntry
+	nil,                          // 35: holdfast.state.v1.TicketReplica.BehindEntry
+	nil,                          // 36: holdfast.state.v1.TicketRecord.AskedEntry
+	nil,                          // 37: holdfast.state.v1.TicketRecord.ConfirmedEntry
+	nil,                          // 38: holdfast.state.v1.TicketValue.ListsEntry
+	nil,                          // 39: holdfast.state.v1.SitesProgress.PeersEntry
+	nil,                          // 40: holdfast.state.v1.SitesProgress.TicketsEntry
+	(*messages.SiteDrill)(nil),   // 41: holdfast.v1.SiteDrill
+	(*messages.PlanRun)(nil),     // 42: holdfast.v1.PlanRun
+	(messages.Role)(0),           // 43: holdfast.v1.Role
+	(messages.OperationState)(0), // 44: holdfast.v1.OperationState
+	(*messages.SiteFinding)(nil), // 45: holdfast.v1.SiteFinding
+	(*messages.Operation)(nil),   // 46: holdfast.v1.Operation
 }
 var file_internal_cluster_state_statepb_sites_proto_depIdxs = []int32{
 	25, // 0: holdfast.state.v1.Sites.invitations:type_name -> holdfast.state.v1.Sites.InvitationsEntry
 	26, // 1: holdfast.state.v1.Sites.peers:type_name -> holdfast.state.v1.Sites.PeersEntry
 	27, // 2: holdfast.state.v1.Sites.tickets:type_name -> holdfast.state.v1.Sites.TicketsEntry
 	28, // 3: holdfast.state.v1.Sites.nodes:type_name -> holdfast.state.v1.Sites.NodesEntry
-	40, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
-	41, // 5: holdfast.state.v1.Sites.plans:type_name -> holdfast.v1.PlanRun
+	41, // 4: holdfast.state.v1.Sites.drills:type_name -> holdfast.v1.SiteDrill
+	42, // 5: holdfast.state.v1.Sites.plans:type_name -> holdfast.v1.PlanRun
 	29, // 6: holdfast.state.v1.NodeTickets.confirmed:type_name -> holdfast.state.v1.NodeTickets.ConfirmedEntry
 	5,  // 7: holdfast.state.v1.Site.news:type_name -> holdfast.state.v1.SiteNews
-	42, // 8: holdfast.state.v1.Site.role:type_name -> holdfast.v1.Role
+	43, // 8: holdfast.state.v1.Site.role:type_name -> holdfast.v1.Role
 	30, // 9: holdfast.state.v1.SiteNews.groups:type_name -> holdfast.state.v1.SiteNews.GroupsEntry
 	31, // 10: holdfast.state.v1.SiteNews.known_keys:type_name -> holdfast.state.v1.SiteNews.KnownKeysEntry
-	43, // 11: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
+	44, // 11: holdfast.state.v1.GroupNews.start:type_name -> holdfast.v1.OperationState
 	32, // 12: holdfast.state.v1.GroupNews.behind:type_name -> holdfast.state.v1.GroupNews.BehindEntry
-	9,  // 13: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
-	12, // 14: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
-	33, // 15: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
-	34, // 16: holdfast.state.v1.TicketReplica.behind:type_name -> holdfast.state.v1.TicketReplica.BehindEntry
-	11, // 17: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 18: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 19: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
-	17, // 20: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
-	35, // 21: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
-	36, // 22: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
-	11, // 23: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
-	0,  // 24: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
-	13, // 25: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
-	37, // 26: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
-	12, // 27: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
-	11, // 28: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
-	11, // 29: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
-	12, // 30: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
-	11, // 31: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
-	1,  // 32: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
-	11, // 33: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
-	13, // 34: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
-	20, // 35: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
-	21, // 36: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
-	22, // 37: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
-	23, // 38: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
-	3,  // 39: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
-	40, // 40: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
-	40, // 41: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
-	41, // 42: holdfast.state.v1.ChangeSites.begin_plan:type_name -> holdfast.v1.PlanRun
-	19, // 43: holdfast.state.v1.ChangeSites.change_plan:type_name -> holdfast.state.v1.PlanChange
-	24, // 44: holdfast.state.v1.ChangeSites.set_role:type_name -> holdfast.state.v1.SiteRole
-	38, // 45: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
-	39, // 46: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
-	44, // 47: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
-	44, // 48: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
-	42, // 49: holdfast.state.v1.SiteRole.role:type_name -> holdfast.v1.Role
-	4,  // 50: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 51: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	3,  // 52: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
-	6,  // 53: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
-	8,  // 54: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
-	10, // 55: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 56: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
-	10, // 57: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
-	4,  // 58: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
-	7,  // 59: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
-	60, // [60:60] is the sub-list for method output_type
-	60, // [60:60] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	45, // 13: holdfast.state.v1.GroupNews.findings:type_name -> holdfast.v1.SiteFinding
+	33, // 14: holdfast.state.v1.GroupNews.formats:type_name -> holdfast.state.v1.GroupNews.FormatsEntry
+	9,  // 15: holdfast.state.v1.Ticket.record:type_name -> holdfast.state.v1.TicketRecord
+	12, // 16: holdfast.state.v1.Ticket.newer:type_name -> holdfast.state.v1.TicketValue
+	34, // 17: holdfast.state.v1.Ticket.replicas:type_name -> holdfast.state.v1.Ticket.ReplicasEntry
+	35, // 18: holdfast.state.v1.TicketReplica.behind:type_name -> holdfast.state.v1.TicketReplica.BehindEntry
+	11, // 19: holdfast.state.v1.TicketRecord.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 20: holdfast.state.v1.TicketRecord.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 21: holdfast.state.v1.TicketRecord.highest:type_name -> holdfast.state.v1.TicketBallot
+	17, // 22: holdfast.state.v1.TicketRecord.grant:type_name -> holdfast.state.v1.TicketGrant
+	36, // 23: holdfast.state.v1.TicketRecord.asked:type_name -> holdfast.state.v1.TicketRecord.AskedEntry
+	37, // 24: holdfast.state.v1.TicketRecord.confirmed:type_name -> holdfast.state.v1.TicketRecord.ConfirmedEntry
+	11, // 25: holdfast.state.v1.TicketValue.ballot:type_name -> holdfast.state.v1.TicketBallot
+	0,  // 26: holdfast.state.v1.TicketValue.state:type_name -> holdfast.state.v1.TicketValue.State
+	13, // 27: holdfast.state.v1.TicketValue.setup:type_name -> holdfast.state.v1.TicketSetup
+	38, // 28: holdfast.state.v1.TicketValue.lists:type_name -> holdfast.state.v1.TicketValue.ListsEntry
+	12, // 29: holdfast.state.v1.TicketPoll.value:type_name -> holdfast.state.v1.TicketValue
+	11, // 30: holdfast.state.v1.TicketPoll.prepare:type_name -> holdfast.state.v1.TicketBallot
+	11, // 31: holdfast.state.v1.TicketVote.promised:type_name -> holdfast.state.v1.TicketBallot
+	12, // 32: holdfast.state.v1.TicketVote.accepted:type_name -> holdfast.state.v1.TicketValue
+	11, // 33: holdfast.state.v1.TicketRenewal.ballot:type_name -> holdfast.state.v1.TicketBallot
+	1,  // 34: holdfast.state.v1.TicketGrant.basis:type_name -> holdfast.state.v1.TicketGrant.Basis
+	11, // 35: holdfast.state.v1.TicketGrant.ballot:type_name -> holdfast.state.v1.TicketBallot
+	13, // 36: holdfast.state.v1.TicketGrant.setup:type_name -> holdfast.state.v1.TicketSetup
+	20, // 37: holdfast.state.v1.ChangeSites.invite:type_name -> holdfast.state.v1.SiteInvitation
+	21, // 38: holdfast.state.v1.ChangeSites.join:type_name -> holdfast.state.v1.JoinSite
+	22, // 39: holdfast.state.v1.ChangeSites.set_addresses:type_name -> holdfast.state.v1.SiteAddresses
+	23, // 40: holdfast.state.v1.ChangeSites.progress:type_name -> holdfast.state.v1.SitesProgress
+	3,  // 41: holdfast.state.v1.ChangeSites.node:type_name -> holdfast.state.v1.NodeTickets
+	41, // 42: holdfast.state.v1.ChangeSites.begin_drill:type_name -> holdfast.v1.SiteDrill
+	41, // 43: holdfast.state.v1.ChangeSites.end_drill:type_name -> holdfast.v1.SiteDrill
+	42, // 44: holdfast.state.v1.ChangeSites.begin_plan:type_name -> holdfast.v1.PlanRun
+	19, // 45: holdfast.state.v1.ChangeSites.change_plan:type_name -> holdfast.state.v1.PlanChange
+	24, // 46: holdfast.state.v1.ChangeSites.set_role:type_name -> holdfast.state.v1.SiteRole
+	39, // 47: holdfast.state.v1.SitesProgress.peers:type_name -> holdfast.state.v1.SitesProgress.PeersEntry
+	40, // 48: holdfast.state.v1.SitesProgress.tickets:type_name -> holdfast.state.v1.SitesProgress.TicketsEntry
+	46, // 49: holdfast.state.v1.SitesProgress.moves:type_name -> holdfast.v1.Operation
+	46, // 50: holdfast.state.v1.SitesProgress.begin:type_name -> holdfast.v1.Operation
+	43, // 51: holdfast.state.v1.SiteRole.role:type_name -> holdfast.v1.Role
+	4,  // 52: holdfast.state.v1.Sites.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 53: holdfast.state.v1.Sites.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	3,  // 54: holdfast.state.v1.Sites.NodesEntry.value:type_name -> holdfast.state.v1.NodeTickets
+	6,  // 55: holdfast.state.v1.SiteNews.GroupsEntry.value:type_name -> holdfast.state.v1.GroupNews
+	8,  // 56: holdfast.state.v1.Ticket.ReplicasEntry.value:type_name -> holdfast.state.v1.TicketReplica
+	10, // 57: holdfast.state.v1.TicketRecord.AskedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 58: holdfast.state.v1.TicketRecord.ConfirmedEntry.value:type_name -> holdfast.state.v1.TicketList
+	10, // 59: holdfast.state.v1.TicketValue.ListsEntry.value:type_name -> holdfast.state.v1.TicketList
+	4,  // 60: holdfast.state.v1.SitesProgress.PeersEntry.value:type_name -> holdfast.state.v1.Site
+	7,  // 61: holdfast.state.v1.SitesProgress.TicketsEntry.value:type_name -> holdfast.state.v1.Ticket
+	62, // [62:62] is the sub-list for method output_type
+	62, // [62:62] is the sub-list for method input_type
+	62, // [62:62] is the sub-list for extension type_name
+	62, // [62:62] is the sub-list for extension extendee
+	0,  // [0:62] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_sites_proto_init() }
@@ -2888,7 +2987,7 @@ func file_internal_cluster_state_statepb_sites_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_sites_proto_rawDesc), len(file_internal_cluster_state_statepb_sites_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

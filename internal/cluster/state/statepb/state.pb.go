@@ -519,8 +519,14 @@ type State struct {
 	Certified map[string]*Certify `protobuf:"bytes,110,rep,name=certified,proto3" json:"certified,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// When each user's newest certificate ends, in Unix milliseconds.
 	UserCertificates map[string]int64 `protobuf:"bytes,111,rep,name=user_certificates,json=userCertificates,proto3" json:"user_certificates,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// The conditions whose beginning was an event, and whose end was not yet: that event, by the condition's id.
+	Announced map[string]*messages.Event `protobuf:"bytes,130,rep,name=announced,proto3" json:"announced,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// By the id of the condition.
+	Acknowledged map[string]*messages.Acknowledgement `protobuf:"bytes,131,rep,name=acknowledged,proto3" json:"acknowledged,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Operations of several steps, oldest first.
+	Runs          []*messages.RunRecord `protobuf:"bytes,140,rep,name=runs,proto3" json:"runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *State) Reset() {
@@ -927,6 +933,27 @@ func (x *State) GetCertified() map[string]*Certify {
 func (x *State) GetUserCertificates() map[string]int64 {
 	if x != nil {
 		return x.UserCertificates
+	}
+	return nil
+}
+
+func (x *State) GetAnnounced() map[string]*messages.Event {
+	if x != nil {
+		return x.Announced
+	}
+	return nil
+}
+
+func (x *State) GetAcknowledged() map[string]*messages.Acknowledgement {
+	if x != nil {
+		return x.Acknowledged
+	}
+	return nil
+}
+
+func (x *State) GetRuns() []*messages.RunRecord {
+	if x != nil {
+		return x.Runs
 	}
 	return nil
 }
@@ -4391,6 +4418,9 @@ type Command struct {
 	//	*Command_CancelOperation
 	//	*Command_Certify
 	//	*Command_NoteUserCertificate
+	//	*Command_AnnounceConditions
+	//	*Command_AcknowledgeConditions
+	//	*Command_RecordRun
 	Change isCommand_Change `protobuf_oneof:"change"`
 	// Who asked for it, if a person did. Becomes an event if it is applied.
 	Audit         *Audit `protobuf:"bytes,49,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -5003,6 +5033,33 @@ func (x *Command) GetNoteUserCertificate() *NoteUserCertificate {
 	return nil
 }
 
+func (x *Command) GetAnnounceConditions() *AnnounceConditions {
+	if x != nil {
+		if x, ok := x.Change.(*Command_AnnounceConditions); ok {
+			return x.AnnounceConditions
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAcknowledgeConditions() *AcknowledgeConditions {
+	if x != nil {
+		if x, ok := x.Change.(*Command_AcknowledgeConditions); ok {
+			return x.AcknowledgeConditions
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetRecordRun() *messages.RunRecord {
+	if x != nil {
+		if x, ok := x.Change.(*Command_RecordRun); ok {
+			return x.RecordRun
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *Audit {
 	if x != nil {
 		return x.Audit
@@ -5254,6 +5311,18 @@ type Command_NoteUserCertificate struct {
 	NoteUserCertificate *NoteUserCertificate `protobuf:"bytes,111,opt,name=note_user_certificate,json=noteUserCertificate,proto3,oneof"`
 }
 
+type Command_AnnounceConditions struct {
+	AnnounceConditions *AnnounceConditions `protobuf:"bytes,130,opt,name=announce_conditions,json=announceConditions,proto3,oneof"`
+}
+
+type Command_AcknowledgeConditions struct {
+	AcknowledgeConditions *AcknowledgeConditions `protobuf:"bytes,131,opt,name=acknowledge_conditions,json=acknowledgeConditions,proto3,oneof"`
+}
+
+type Command_RecordRun struct {
+	RecordRun *messages.RunRecord `protobuf:"bytes,140,opt,name=record_run,json=recordRun,proto3,oneof"`
+}
+
 func (*Command_Configure) isCommand_Change() {}
 
 func (*Command_GuardStarted) isCommand_Change() {}
@@ -5373,6 +5442,12 @@ func (*Command_CancelOperation) isCommand_Change() {}
 func (*Command_Certify) isCommand_Change() {}
 
 func (*Command_NoteUserCertificate) isCommand_Change() {}
+
+func (*Command_AnnounceConditions) isCommand_Change() {}
+
+func (*Command_AcknowledgeConditions) isCommand_Change() {}
+
+func (*Command_RecordRun) isCommand_Change() {}
 
 // CancelOperation ends a switch, a migration or an evacuation early. From protocol 3 on.
 type CancelOperation struct {
@@ -7182,10 +7257,12 @@ func (x *GroupFlags) GetUnfreeze() bool {
 
 // OperationChange moves an operation on.
 type OperationChange struct {
-	state         protoimpl.MessageState  `protogen:"open.v1"`
-	Id            uint64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	State         messages.OperationState `protobuf:"varint,2,opt,name=state,proto3,enum=holdfast.v1.OperationState" json:"state,omitempty"`
-	Message       string                  `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	state   protoimpl.MessageState  `protogen:"open.v1"`
+	Id      uint64                  `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	State   messages.OperationState `protobuf:"varint,2,opt,name=state,proto3,enum=holdfast.v1.OperationState" json:"state,omitempty"`
+	Message string                  `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
+	// From protocol 4 on.
+	Held          bool `protobuf:"varint,4,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7239,6 +7316,13 @@ func (x *OperationChange) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *OperationChange) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
 }
 
 // Operate starts an operation. Apply numbers it.
@@ -8621,8 +8705,10 @@ type Audit struct {
 	From string `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
 	// "NodeService/Stop".
 	Procedure string `protobuf:"bytes,3,opt,name=procedure,proto3" json:"procedure,omitempty"`
-	// "node n2"; may be empty.
-	Object        string `protobuf:"bytes,4,opt,name=object,proto3" json:"object,omitempty"`
+	// "node n2, evacuate"; may be empty.
+	Object string `protobuf:"bytes,4,opt,name=object,proto3" json:"object,omitempty"`
+	// The event as the asked node has worded it. It counts from protocol 4 on.
+	Event         *messages.Event `protobuf:"bytes,150,opt,name=event,proto3" json:"event,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8683,6 +8769,13 @@ func (x *Audit) GetObject() string {
 		return x.Object
 	}
 	return ""
+}
+
+func (x *Audit) GetEvent() *messages.Event {
+	if x != nil {
+		return x.Event
+	}
+	return nil
 }
 
 // Invite lets a machine join. Apply fills in the generation of its certificate.
@@ -9640,11 +9733,119 @@ func (x *NoteUserCertificate) GetEndsMs() int64 {
 	return 0
 }
 
+// AnnounceConditions makes events of conditions that have begun or ended. What is no news is skipped.
+type AnnounceConditions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// By id.
+	Begun         map[string]*messages.Event `protobuf:"bytes,1,rep,name=begun,proto3" json:"begun,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Ended         []string                   `protobuf:"bytes,2,rep,name=ended,proto3" json:"ended,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AnnounceConditions) Reset() {
+	*x = AnnounceConditions{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[103]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AnnounceConditions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AnnounceConditions) ProtoMessage() {}
+
+func (x *AnnounceConditions) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[103]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AnnounceConditions.ProtoReflect.Descriptor instead.
+func (*AnnounceConditions) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{103}
+}
+
+func (x *AnnounceConditions) GetBegun() map[string]*messages.Event {
+	if x != nil {
+		return x.Begun
+	}
+	return nil
+}
+
+func (x *AnnounceConditions) GetEnded() []string {
+	if x != nil {
+		return x.Ended
+	}
+	return nil
+}
+
+// AcknowledgeConditions also forgets the acknowledgements that have run out.
+type AcknowledgeConditions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Ids   []string               `protobuf:"bytes,1,rep,name=ids,proto3" json:"ids,omitempty"`
+	// Unset: they are taken back.
+	Acknowledgement *messages.Acknowledgement `protobuf:"bytes,2,opt,name=acknowledgement,proto3" json:"acknowledgement,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *AcknowledgeConditions) Reset() {
+	*x = AcknowledgeConditions{}
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[104]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcknowledgeConditions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcknowledgeConditions) ProtoMessage() {}
+
+func (x *AcknowledgeConditions) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_cluster_state_statepb_state_proto_msgTypes[104]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcknowledgeConditions.ProtoReflect.Descriptor instead.
+func (*AcknowledgeConditions) Descriptor() ([]byte, []int) {
+	return file_internal_cluster_state_statepb_state_proto_rawDescGZIP(), []int{104}
+}
+
+func (x *AcknowledgeConditions) GetIds() []string {
+	if x != nil {
+		return x.Ids
+	}
+	return nil
+}
+
+func (x *AcknowledgeConditions) GetAcknowledgement() *messages.Acknowledgement {
+	if x != nil {
+		return x.Acknowledgement
+	}
+	return nil
+}
+
 var File_internal_cluster_state_statepb_state_proto protoreflect.FileDescriptor
 
 const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\n" +
-	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a api/holdfast/v1/lockspaces.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a*internal/cluster/state/statepb/sites.proto\"\xa2%\n" +
+	"*internal/cluster/state/statepb/state.proto\x12\x11holdfast.state.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fapi/holdfast/v1/clusterfs.proto\x1a\x1capi/holdfast/v1/groups.proto\x1a\x1capi/holdfast/v1/health.proto\x1a api/holdfast/v1/lockspaces.proto\x1a\x1dapi/holdfast/v1/objects.proto\x1a\x1aapi/holdfast/v1/runs.proto\x1a*internal/cluster/state/statepb/sites.proto\"\x99(\n" +
 	"\x05State\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12.\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.holdfast.v1.ClusterR\acluster\x129\n" +
@@ -9710,7 +9911,10 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"lockspaces\x12.\n" +
 	"\x05sites\x18a \x01(\v2\x18.holdfast.state.v1.SitesR\x05sites\x12E\n" +
 	"\tcertified\x18n \x03(\v2'.holdfast.state.v1.State.CertifiedEntryR\tcertified\x12[\n" +
-	"\x11user_certificates\x18o \x03(\v2..holdfast.state.v1.State.UserCertificatesEntryR\x10userCertificates\x1aK\n" +
+	"\x11user_certificates\x18o \x03(\v2..holdfast.state.v1.State.UserCertificatesEntryR\x10userCertificates\x12F\n" +
+	"\tannounced\x18\x82\x01 \x03(\v2'.holdfast.state.v1.State.AnnouncedEntryR\tannounced\x12O\n" +
+	"\facknowledged\x18\x83\x01 \x03(\v2*.holdfast.state.v1.State.AcknowledgedEntryR\facknowledged\x12+\n" +
+	"\x04runs\x18\x8c\x01 \x03(\v2\x16.holdfast.v1.RunRecordR\x04runs\x1aK\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
@@ -9776,7 +9980,13 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1a.holdfast.state.v1.CertifyR\x05value:\x028\x01\x1aC\n" +
 	"\x15UserCertificatesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xad\x02\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\x1aP\n" +
+	"\x0eAnnouncedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12(\n" +
+	"\x05value\x18\x02 \x01(\v2\x12.holdfast.v1.EventR\x05value:\x028\x01\x1a]\n" +
+	"\x11AcknowledgedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x122\n" +
+	"\x05value\x18\x02 \x01(\v2\x1c.holdfast.v1.AcknowledgementR\x05value:\x028\x01\"\xad\x02\n" +
 	"\x0eNodeAttributes\x12H\n" +
 	"\aforever\x18\x01 \x03(\v2..holdfast.state.v1.NodeAttributes.ForeverEntryR\aforever\x12U\n" +
 	"\funtil_reboot\x18\x02 \x03(\v22.holdfast.state.v1.NodeAttributes.UntilRebootEntryR\vuntilReboot\x1a:\n" +
@@ -10150,7 +10360,7 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.holdfast.v1.ResourceStatusR\x05value:\x028\x01\x1aS\n" +
 	"\x12ResourceWantsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
-	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xf5\x1e\n" +
+	"\x05value\x18\x02 \x01(\x0e2\x11.holdfast.v1.WantR\x05value:\x028\x01\"\xee \n" +
 	"\aCommand\x12\x16\n" +
 	"\x06format\x18\x01 \x01(\rR\x06format\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x1a\n" +
@@ -10225,7 +10435,11 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\fchange_sites\x18` \x01(\v2\x1e.holdfast.state.v1.ChangeSitesH\x00R\vchangeSites\x12O\n" +
 	"\x10cancel_operation\x18a \x01(\v2\".holdfast.state.v1.CancelOperationH\x00R\x0fcancelOperation\x126\n" +
 	"\acertify\x18n \x01(\v2\x1a.holdfast.state.v1.CertifyH\x00R\acertify\x12\\\n" +
-	"\x15note_user_certificate\x18o \x01(\v2&.holdfast.state.v1.NoteUserCertificateH\x00R\x13noteUserCertificate\x12.\n" +
+	"\x15note_user_certificate\x18o \x01(\v2&.holdfast.state.v1.NoteUserCertificateH\x00R\x13noteUserCertificate\x12Y\n" +
+	"\x13announce_conditions\x18\x82\x01 \x01(\v2%.holdfast.state.v1.AnnounceConditionsH\x00R\x12announceConditions\x12b\n" +
+	"\x16acknowledge_conditions\x18\x83\x01 \x01(\v2(.holdfast.state.v1.AcknowledgeConditionsH\x00R\x15acknowledgeConditions\x128\n" +
+	"\n" +
+	"record_run\x18\x8c\x01 \x01(\v2\x16.holdfast.v1.RunRecordH\x00R\trecordRun\x12.\n" +
 	"\x05audit\x181 \x01(\v2\x18.holdfast.state.v1.AuditR\x05auditB\b\n" +
 	"\x06change\"!\n" +
 	"\x0fCancelOperation\x12\x0e\n" +
@@ -10385,11 +10599,12 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"GroupFlags\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12#\n" +
 	"\rswitching_off\x18\x02 \x01(\tR\fswitchingOff\x12\x1a\n" +
-	"\bunfreeze\x18\x03 \x01(\bR\bunfreeze\"n\n" +
+	"\bunfreeze\x18\x03 \x01(\bR\bunfreeze\"\x82\x01\n" +
 	"\x0fOperationChange\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\x05state\x18\x02 \x01(\x0e2\x1b.holdfast.v1.OperationStateR\x05state\x12\x18\n" +
-	"\amessage\x18\x03 \x01(\tR\amessage\"?\n" +
+	"\amessage\x18\x03 \x01(\tR\amessage\x12\x12\n" +
+	"\x04held\x18\x04 \x01(\bR\x04held\"?\n" +
 	"\aOperate\x124\n" +
 	"\toperation\x18\x01 \x01(\v2\x16.holdfast.v1.OperationR\toperation\"\xba\x01\n" +
 	"\tSetFrozen\x12\x14\n" +
@@ -10487,12 +10702,13 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\araft_id\x18\x02 \x01(\x04R\x06raftId\x12+\n" +
 	"\x11guard_incarnation\x18\x03 \x01(\x04R\x10guardIncarnation\"2\n" +
 	"\x04Note\x12*\n" +
-	"\x06events\x18\x01 \x03(\v2\x12.holdfast.v1.EventR\x06events\"c\n" +
+	"\x06events\x18\x01 \x03(\v2\x12.holdfast.v1.EventR\x06events\"\x8e\x01\n" +
 	"\x05Audit\x12\x10\n" +
 	"\x03who\x18\x01 \x01(\tR\x03who\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\tR\x04from\x12\x1c\n" +
 	"\tprocedure\x18\x03 \x01(\tR\tprocedure\x12\x16\n" +
-	"\x06object\x18\x04 \x01(\tR\x06object\"G\n" +
+	"\x06object\x18\x04 \x01(\tR\x06object\x12)\n" +
+	"\x05event\x18\x96\x01 \x01(\v2\x12.holdfast.v1.EventR\x05event\"G\n" +
 	"\x06Invite\x12=\n" +
 	"\n" +
 	"invitation\x18\x01 \x01(\v2\x1d.holdfast.state.v1.InvitationR\n" +
@@ -10561,7 +10777,17 @@ const file_internal_cluster_state_statepb_state_proto_rawDesc = "" +
 	"\fcertificates\x18\x03 \x01(\fR\fcertificates\"B\n" +
 	"\x13NoteUserCertificate\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x17\n" +
-	"\aends_ms\x18\x02 \x01(\x03R\x06endsMs*k\n" +
+	"\aends_ms\x18\x02 \x01(\x03R\x06endsMs\"\xc0\x01\n" +
+	"\x12AnnounceConditions\x12F\n" +
+	"\x05begun\x18\x01 \x03(\v20.holdfast.state.v1.AnnounceConditions.BegunEntryR\x05begun\x12\x14\n" +
+	"\x05ended\x18\x02 \x03(\tR\x05ended\x1aL\n" +
+	"\n" +
+	"BegunEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12(\n" +
+	"\x05value\x18\x02 \x01(\v2\x12.holdfast.v1.EventR\x05value:\x028\x01\"q\n" +
+	"\x15AcknowledgeConditions\x12\x10\n" +
+	"\x03ids\x18\x01 \x03(\tR\x03ids\x12F\n" +
+	"\x0facknowledgement\x18\x02 \x01(\v2\x1c.holdfast.v1.AcknowledgementR\x0facknowledgement*k\n" +
 	"\rRotationPhase\x12\x1e\n" +
 	"\x1aROTATION_PHASE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18ROTATION_PHASE_SPREADING\x10\x01\x12\x1c\n" +
@@ -10602,7 +10828,7 @@ func file_internal_cluster_state_statepb_state_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_cluster_state_statepb_state_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 144)
+var file_internal_cluster_state_statepb_state_proto_msgTypes = make([]protoimpl.MessageInfo, 149)
 var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(RotationPhase)(0),                      // 0: holdfast.state.v1.RotationPhase
 	(NodePhase)(0),                          // 1: holdfast.state.v1.NodePhase
@@ -10714,300 +10940,319 @@ var file_internal_cluster_state_statepb_state_proto_goTypes = []any{
 	(*SealedAuthority)(nil),                 // 107: holdfast.state.v1.SealedAuthority
 	(*Certify)(nil),                         // 108: holdfast.state.v1.Certify
 	(*NoteUserCertificate)(nil),             // 109: holdfast.state.v1.NoteUserCertificate
-	nil,                                     // 110: holdfast.state.v1.State.NodesEntry
-	nil,                                     // 111: holdfast.state.v1.State.TypesEntry
-	nil,                                     // 112: holdfast.state.v1.State.GroupsEntry
-	nil,                                     // 113: holdfast.state.v1.State.LearnersEntry
-	nil,                                     // 114: holdfast.state.v1.State.NodeStatusEntry
-	nil,                                     // 115: holdfast.state.v1.State.GroupStatusEntry
-	nil,                                     // 116: holdfast.state.v1.State.RequestsEntry
-	nil,                                     // 117: holdfast.state.v1.State.CertificatesEntry
-	nil,                                     // 118: holdfast.state.v1.State.InvitationsEntry
-	nil,                                     // 119: holdfast.state.v1.State.UsersEntry
-	nil,                                     // 120: holdfast.state.v1.State.StandingsEntry
-	nil,                                     // 121: holdfast.state.v1.State.NotifiedEntry
-	nil,                                     // 122: holdfast.state.v1.State.SignalsEntry
-	nil,                                     // 123: holdfast.state.v1.State.DiskGroupsEntry
-	nil,                                     // 124: holdfast.state.v1.State.PasswordsEntry
-	nil,                                     // 125: holdfast.state.v1.State.EndedSessionsEntry
-	nil,                                     // 126: holdfast.state.v1.State.NodeAttributesEntry
-	nil,                                     // 127: holdfast.state.v1.State.ClonesEntry
-	nil,                                     // 128: holdfast.state.v1.State.MountedEntry
-	nil,                                     // 129: holdfast.state.v1.State.CertifiedEntry
-	nil,                                     // 130: holdfast.state.v1.State.UserCertificatesEntry
-	nil,                                     // 131: holdfast.state.v1.NodeAttributes.ForeverEntry
-	nil,                                     // 132: holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	nil,                                     // 133: holdfast.state.v1.Clone.CopiesEntry
-	nil,                                     // 134: holdfast.state.v1.DiskGroupRecord.PagesEntry
-	nil,                                     // 135: holdfast.state.v1.Signal.NodesEntry
-	nil,                                     // 136: holdfast.state.v1.TriggerRun.FactsEntry
-	nil,                                     // 137: holdfast.state.v1.Witness.TroublesEntry
-	nil,                                     // 138: holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	nil,                                     // 139: holdfast.state.v1.GroupStatus.NodesEntry
-	nil,                                     // 140: holdfast.state.v1.GroupStatus.InstancesEntry
-	nil,                                     // 141: holdfast.state.v1.GroupStatus.DisabledEntry
-	nil,                                     // 142: holdfast.state.v1.Instance.VetoesEntry
-	nil,                                     // 143: holdfast.state.v1.GroupOnNode.ResourcesEntry
-	nil,                                     // 144: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	nil,                                     // 145: holdfast.state.v1.SetPointPaths.PathsEntry
-	nil,                                     // 146: holdfast.state.v1.GroupReport.ResourcesEntry
-	nil,                                     // 147: holdfast.state.v1.Plan.ResetsEntry
-	nil,                                     // 148: holdfast.state.v1.Order.ResourceWantsEntry
-	nil,                                     // 149: holdfast.state.v1.WriteDiskGroup.PagesEntry
-	nil,                                     // 150: holdfast.state.v1.SetLoad.LoadEntry
-	(*messages.Cluster)(nil),                // 151: holdfast.v1.Cluster
-	(*messages.Operation)(nil),              // 152: holdfast.v1.Operation
-	(*messages.Event)(nil),                  // 153: holdfast.v1.Event
-	(*messages.Decision)(nil),               // 154: holdfast.v1.Decision
-	(*durationpb.Duration)(nil),             // 155: google.protobuf.Duration
-	(*messages.FenceOperation)(nil),         // 156: holdfast.v1.FenceOperation
-	(*messages.Lockspaces)(nil),             // 157: holdfast.v1.Lockspaces
-	(*Sites)(nil),                           // 158: holdfast.state.v1.Sites
-	(messages.SignalState)(0),               // 159: holdfast.v1.SignalState
-	(*messages.CoordinationPoint)(nil),      // 160: holdfast.v1.CoordinationPoint
-	(*messages.Node)(nil),                   // 161: holdfast.v1.Node
-	(messages.Replication)(0),               // 162: holdfast.v1.Replication
-	(*messages.Follower)(nil),               // 163: holdfast.v1.Follower
-	(messages.Want)(0),                      // 164: holdfast.v1.Want
-	(*messages.ChangeMountedFSRequest)(nil), // 165: holdfast.v1.ChangeMountedFSRequest
-	(*messages.ChangeLockspaceRequest)(nil), // 166: holdfast.v1.ChangeLockspaceRequest
-	(*ChangeSites)(nil),                     // 167: holdfast.state.v1.ChangeSites
-	(*messages.Configuration)(nil),          // 168: holdfast.v1.Configuration
-	(messages.OperationState)(0),            // 169: holdfast.v1.OperationState
-	(*messages.User)(nil),                   // 170: holdfast.v1.User
-	(messages.FenceResult)(0),               // 171: holdfast.v1.FenceResult
-	(*messages.ResourceType)(nil),           // 172: holdfast.v1.ResourceType
-	(*messages.Group)(nil),                  // 173: holdfast.v1.Group
-	(*messages.MountedFS)(nil),              // 174: holdfast.v1.MountedFS
-	(*messages.ResourceStatus)(nil),         // 175: holdfast.v1.ResourceStatus
+	(*AnnounceConditions)(nil),              // 110: holdfast.state.v1.AnnounceConditions
+	(*AcknowledgeConditions)(nil),           // 111: holdfast.state.v1.AcknowledgeConditions
+	nil,                                     // 112: holdfast.state.v1.State.NodesEntry
+	nil,                                     // 113: holdfast.state.v1.State.TypesEntry
+	nil,                                     // 114: holdfast.state.v1.State.GroupsEntry
+	nil,                                     // 115: holdfast.state.v1.State.LearnersEntry
+	nil,                                     // 116: holdfast.state.v1.State.NodeStatusEntry
+	nil,                                     // 117: holdfast.state.v1.State.GroupStatusEntry
+	nil,                                     // 118: holdfast.state.v1.State.RequestsEntry
+	nil,                                     // 119: holdfast.state.v1.State.CertificatesEntry
+	nil,                                     // 120: holdfast.state.v1.State.InvitationsEntry
+	nil,                                     // 121: holdfast.state.v1.State.UsersEntry
+	nil,                                     // 122: holdfast.state.v1.State.StandingsEntry
+	nil,                                     // 123: holdfast.state.v1.State.NotifiedEntry
+	nil,                                     // 124: holdfast.state.v1.State.SignalsEntry
+	nil,                                     // 125: holdfast.state.v1.State.DiskGroupsEntry
+	nil,                                     // 126: holdfast.state.v1.State.PasswordsEntry
+	nil,                                     // 127: holdfast.state.v1.State.EndedSessionsEntry
+	nil,                                     // 128: holdfast.state.v1.State.NodeAttributesEntry
+	nil,                                     // 129: holdfast.state.v1.State.ClonesEntry
+	nil,                                     // 130: holdfast.state.v1.State.MountedEntry
+	nil,                                     // 131: holdfast.state.v1.State.CertifiedEntry
+	nil,                                     // 132: holdfast.state.v1.State.UserCertificatesEntry
+	nil,                                     // 133: holdfast.state.v1.State.AnnouncedEntry
+	nil,                                     // 134: holdfast.state.v1.State.AcknowledgedEntry
+	nil,                                     // 135: holdfast.state.v1.NodeAttributes.ForeverEntry
+	nil,                                     // 136: holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	nil,                                     // 137: holdfast.state.v1.Clone.CopiesEntry
+	nil,                                     // 138: holdfast.state.v1.DiskGroupRecord.PagesEntry
+	nil,                                     // 139: holdfast.state.v1.Signal.NodesEntry
+	nil,                                     // 140: holdfast.state.v1.TriggerRun.FactsEntry
+	nil,                                     // 141: holdfast.state.v1.Witness.TroublesEntry
+	nil,                                     // 142: holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	nil,                                     // 143: holdfast.state.v1.GroupStatus.NodesEntry
+	nil,                                     // 144: holdfast.state.v1.GroupStatus.InstancesEntry
+	nil,                                     // 145: holdfast.state.v1.GroupStatus.DisabledEntry
+	nil,                                     // 146: holdfast.state.v1.Instance.VetoesEntry
+	nil,                                     // 147: holdfast.state.v1.GroupOnNode.ResourcesEntry
+	nil,                                     // 148: holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	nil,                                     // 149: holdfast.state.v1.SetPointPaths.PathsEntry
+	nil,                                     // 150: holdfast.state.v1.GroupReport.ResourcesEntry
+	nil,                                     // 151: holdfast.state.v1.Plan.ResetsEntry
+	nil,                                     // 152: holdfast.state.v1.Order.ResourceWantsEntry
+	nil,                                     // 153: holdfast.state.v1.WriteDiskGroup.PagesEntry
+	nil,                                     // 154: holdfast.state.v1.SetLoad.LoadEntry
+	nil,                                     // 155: holdfast.state.v1.AnnounceConditions.BegunEntry
+	(*messages.Cluster)(nil),                // 156: holdfast.v1.Cluster
+	(*messages.Operation)(nil),              // 157: holdfast.v1.Operation
+	(*messages.Event)(nil),                  // 158: holdfast.v1.Event
+	(*messages.Decision)(nil),               // 159: holdfast.v1.Decision
+	(*durationpb.Duration)(nil),             // 160: google.protobuf.Duration
+	(*messages.FenceOperation)(nil),         // 161: holdfast.v1.FenceOperation
+	(*messages.Lockspaces)(nil),             // 162: holdfast.v1.Lockspaces
+	(*Sites)(nil),                           // 163: holdfast.state.v1.Sites
+	(*messages.RunRecord)(nil),              // 164: holdfast.v1.RunRecord
+	(messages.SignalState)(0),               // 165: holdfast.v1.SignalState
+	(*messages.CoordinationPoint)(nil),      // 166: holdfast.v1.CoordinationPoint
+	(*messages.Node)(nil),                   // 167: holdfast.v1.Node
+	(messages.Replication)(0),               // 168: holdfast.v1.Replication
+	(*messages.Follower)(nil),               // 169: holdfast.v1.Follower
+	(messages.Want)(0),                      // 170: holdfast.v1.Want
+	(*messages.ChangeMountedFSRequest)(nil), // 171: holdfast.v1.ChangeMountedFSRequest
+	(*messages.ChangeLockspaceRequest)(nil), // 172: holdfast.v1.ChangeLockspaceRequest
+	(*ChangeSites)(nil),                     // 173: holdfast.state.v1.ChangeSites
+	(*messages.Configuration)(nil),          // 174: holdfast.v1.Configuration
+	(messages.OperationState)(0),            // 175: holdfast.v1.OperationState
+	(*messages.User)(nil),                   // 176: holdfast.v1.User
+	(messages.FenceResult)(0),               // 177: holdfast.v1.FenceResult
+	(*messages.Acknowledgement)(nil),        // 178: holdfast.v1.Acknowledgement
+	(*messages.ResourceType)(nil),           // 179: holdfast.v1.ResourceType
+	(*messages.Group)(nil),                  // 180: holdfast.v1.Group
+	(*messages.MountedFS)(nil),              // 181: holdfast.v1.MountedFS
+	(*messages.ResourceStatus)(nil),         // 182: holdfast.v1.ResourceStatus
 }
 var file_internal_cluster_state_statepb_state_proto_depIdxs = []int32{
-	151, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
-	110, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
-	111, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
-	112, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
+	156, // 0: holdfast.state.v1.State.cluster:type_name -> holdfast.v1.Cluster
+	112, // 1: holdfast.state.v1.State.nodes:type_name -> holdfast.state.v1.State.NodesEntry
+	113, // 2: holdfast.state.v1.State.types:type_name -> holdfast.state.v1.State.TypesEntry
+	114, // 3: holdfast.state.v1.State.groups:type_name -> holdfast.state.v1.State.GroupsEntry
 	9,   // 4: holdfast.state.v1.State.config_history:type_name -> holdfast.state.v1.ConfigVersion
 	32,  // 5: holdfast.state.v1.State.view:type_name -> holdfast.state.v1.View
-	113, // 6: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
-	114, // 7: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
-	115, // 8: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
-	152, // 9: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
-	153, // 10: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
-	154, // 11: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
-	155, // 12: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
+	115, // 6: holdfast.state.v1.State.learners:type_name -> holdfast.state.v1.State.LearnersEntry
+	116, // 7: holdfast.state.v1.State.node_status:type_name -> holdfast.state.v1.State.NodeStatusEntry
+	117, // 8: holdfast.state.v1.State.group_status:type_name -> holdfast.state.v1.State.GroupStatusEntry
+	157, // 9: holdfast.state.v1.State.operations:type_name -> holdfast.v1.Operation
+	158, // 10: holdfast.state.v1.State.events:type_name -> holdfast.v1.Event
+	159, // 11: holdfast.state.v1.State.decisions:type_name -> holdfast.v1.Decision
+	160, // 12: holdfast.state.v1.State.longest_peerinact:type_name -> google.protobuf.Duration
 	33,  // 13: holdfast.state.v1.State.started_by:type_name -> holdfast.state.v1.Member
-	116, // 14: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
+	118, // 14: holdfast.state.v1.State.requests:type_name -> holdfast.state.v1.State.RequestsEntry
 	23,  // 15: holdfast.state.v1.State.witness:type_name -> holdfast.state.v1.Witness
-	117, // 16: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
-	118, // 17: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
-	119, // 18: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
+	119, // 16: holdfast.state.v1.State.certificates:type_name -> holdfast.state.v1.State.CertificatesEntry
+	120, // 17: holdfast.state.v1.State.invitations:type_name -> holdfast.state.v1.State.InvitationsEntry
+	121, // 18: holdfast.state.v1.State.users:type_name -> holdfast.state.v1.State.UsersEntry
 	28,  // 19: holdfast.state.v1.State.heartbeat_key:type_name -> holdfast.state.v1.Rotation
 	28,  // 20: holdfast.state.v1.State.authority:type_name -> holdfast.state.v1.Rotation
-	120, // 21: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
-	156, // 22: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
+	122, // 21: holdfast.state.v1.State.standings:type_name -> holdfast.state.v1.State.StandingsEntry
+	161, // 22: holdfast.state.v1.State.fence_operations:type_name -> holdfast.v1.FenceOperation
 	21,  // 23: holdfast.state.v1.State.triggers:type_name -> holdfast.state.v1.TriggerRun
-	121, // 24: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
-	122, // 25: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
-	123, // 26: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
-	124, // 27: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
-	125, // 28: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
-	126, // 29: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
-	127, // 30: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
-	128, // 31: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
-	157, // 32: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
-	158, // 33: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
-	129, // 34: holdfast.state.v1.State.certified:type_name -> holdfast.state.v1.State.CertifiedEntry
-	130, // 35: holdfast.state.v1.State.user_certificates:type_name -> holdfast.state.v1.State.UserCertificatesEntry
-	131, // 36: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
-	132, // 37: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
-	92,  // 38: holdfast.state.v1.ConfigVersion.by:type_name -> holdfast.state.v1.Audit
-	133, // 39: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
-	13,  // 40: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 41: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
-	13,  // 42: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
-	4,   // 43: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
-	15,  // 44: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
-	134, // 45: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
-	135, // 46: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
-	159, // 47: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
-	155, // 48: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
-	136, // 49: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
-	155, // 50: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
-	160, // 51: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
-	25,  // 52: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
-	24,  // 53: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
-	137, // 54: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
-	160, // 55: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	160, // 56: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
-	161, // 57: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
-	0,   // 58: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
-	27,  // 59: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
-	27,  // 60: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
-	27,  // 61: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
-	30,  // 62: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
-	5,   // 63: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
-	33,  // 64: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
-	155, // 65: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
-	1,   // 66: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
-	36,  // 67: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
-	37,  // 68: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
-	138, // 69: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
-	22,  // 70: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	35,  // 71: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
-	155, // 72: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
-	155, // 73: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
-	2,   // 74: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
-	155, // 75: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
-	139, // 76: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
-	140, // 77: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
-	22,  // 78: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
-	141, // 79: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
-	142, // 80: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
-	40,  // 81: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
-	41,  // 82: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
-	162, // 83: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
-	163, // 84: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
-	164, // 85: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
-	143, // 86: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
-	144, // 87: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
-	65,  // 88: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
-	50,  // 89: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
-	51,  // 90: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
-	53,  // 91: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
-	55,  // 92: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
-	56,  // 93: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
-	57,  // 94: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
-	58,  // 95: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
-	59,  // 96: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
-	60,  // 97: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
-	62,  // 98: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
-	70,  // 99: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
-	71,  // 100: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
-	82,  // 101: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
-	85,  // 102: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
-	86,  // 103: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
-	87,  // 104: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
-	91,  // 105: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
-	83,  // 106: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
-	84,  // 107: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
-	90,  // 108: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
-	49,  // 109: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
-	47,  // 110: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
-	48,  // 111: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
-	88,  // 112: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
-	89,  // 113: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
-	45,  // 114: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
-	46,  // 115: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
-	93,  // 116: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
-	94,  // 117: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
-	95,  // 118: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
-	96,  // 119: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
-	97,  // 120: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
-	98,  // 121: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
-	99,  // 122: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
-	100, // 123: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
-	101, // 124: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
-	102, // 125: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
-	103, // 126: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
-	105, // 127: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
-	104, // 128: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
-	72,  // 129: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
-	73,  // 130: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
-	74,  // 131: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
-	76,  // 132: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
-	77,  // 133: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
-	78,  // 134: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
-	79,  // 135: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
-	80,  // 136: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
-	81,  // 137: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
-	75,  // 138: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
-	16,  // 139: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
-	17,  // 140: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
-	10,  // 141: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
-	14,  // 142: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
-	165, // 143: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
-	166, // 144: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
-	167, // 145: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
-	44,  // 146: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
-	108, // 147: holdfast.state.v1.Command.certify:type_name -> holdfast.state.v1.Certify
-	109, // 148: holdfast.state.v1.Command.note_user_certificate:type_name -> holdfast.state.v1.NoteUserCertificate
-	92,  // 149: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
-	160, // 150: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
-	145, // 151: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
-	168, // 152: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
-	155, // 153: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
-	155, // 154: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
-	54,  // 155: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
-	52,  // 156: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
-	155, // 157: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
-	155, // 158: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
-	2,   // 159: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
-	61,  // 160: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
-	146, // 161: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
-	64,  // 162: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
-	66,  // 163: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
-	154, // 164: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
-	69,  // 165: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
-	153, // 166: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
-	21,  // 167: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
-	67,  // 168: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
-	68,  // 169: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
-	147, // 170: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
-	82,  // 171: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
-	63,  // 172: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
-	164, // 173: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
-	148, // 174: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
-	65,  // 175: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
-	3,   // 176: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
-	39,  // 177: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
-	169, // 178: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
-	152, // 179: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
-	22,  // 180: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
-	20,  // 181: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
-	149, // 182: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
-	150, // 183: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
-	155, // 184: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
-	35,  // 185: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
-	155, // 186: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
-	153, // 187: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
-	26,  // 188: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
-	170, // 189: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
-	29,  // 190: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
-	6,   // 191: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
-	27,  // 192: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
-	171, // 193: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
-	107, // 194: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
-	161, // 195: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
-	172, // 196: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
-	173, // 197: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
-	33,  // 198: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
-	34,  // 199: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
-	38,  // 200: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
-	31,  // 201: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
-	26,  // 202: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
-	170, // 203: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
-	29,  // 204: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
-	19,  // 205: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
-	18,  // 206: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
-	15,  // 207: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
-	8,   // 208: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
-	11,  // 209: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
-	174, // 210: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
-	108, // 211: holdfast.state.v1.State.CertifiedEntry.value:type_name -> holdfast.state.v1.Certify
-	12,  // 212: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
-	20,  // 213: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
-	5,   // 214: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
-	42,  // 215: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
-	39,  // 216: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
-	175, // 217: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	164, // 218: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	175, // 219: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
-	164, // 220: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
-	221, // [221:221] is the sub-list for method output_type
-	221, // [221:221] is the sub-list for method input_type
-	221, // [221:221] is the sub-list for extension type_name
-	221, // [221:221] is the sub-list for extension extendee
-	0,   // [0:221] is the sub-list for field type_name
+	123, // 24: holdfast.state.v1.State.notified:type_name -> holdfast.state.v1.State.NotifiedEntry
+	124, // 25: holdfast.state.v1.State.signals:type_name -> holdfast.state.v1.State.SignalsEntry
+	125, // 26: holdfast.state.v1.State.disk_groups:type_name -> holdfast.state.v1.State.DiskGroupsEntry
+	126, // 27: holdfast.state.v1.State.passwords:type_name -> holdfast.state.v1.State.PasswordsEntry
+	127, // 28: holdfast.state.v1.State.ended_sessions:type_name -> holdfast.state.v1.State.EndedSessionsEntry
+	128, // 29: holdfast.state.v1.State.node_attributes:type_name -> holdfast.state.v1.State.NodeAttributesEntry
+	129, // 30: holdfast.state.v1.State.clones:type_name -> holdfast.state.v1.State.ClonesEntry
+	130, // 31: holdfast.state.v1.State.mounted:type_name -> holdfast.state.v1.State.MountedEntry
+	162, // 32: holdfast.state.v1.State.lockspaces:type_name -> holdfast.v1.Lockspaces
+	163, // 33: holdfast.state.v1.State.sites:type_name -> holdfast.state.v1.Sites
+	131, // 34: holdfast.state.v1.State.certified:type_name -> holdfast.state.v1.State.CertifiedEntry
+	132, // 35: holdfast.state.v1.State.user_certificates:type_name -> holdfast.state.v1.State.UserCertificatesEntry
+	133, // 36: holdfast.state.v1.State.announced:type_name -> holdfast.state.v1.State.AnnouncedEntry
+	134, // 37: holdfast.state.v1.State.acknowledged:type_name -> holdfast.state.v1.State.AcknowledgedEntry
+	164, // 38: holdfast.state.v1.State.runs:type_name -> holdfast.v1.RunRecord
+	135, // 39: holdfast.state.v1.NodeAttributes.forever:type_name -> holdfast.state.v1.NodeAttributes.ForeverEntry
+	136, // 40: holdfast.state.v1.NodeAttributes.until_reboot:type_name -> holdfast.state.v1.NodeAttributes.UntilRebootEntry
+	92,  // 41: holdfast.state.v1.ConfigVersion.by:type_name -> holdfast.state.v1.Audit
+	137, // 42: holdfast.state.v1.Clone.copies:type_name -> holdfast.state.v1.Clone.CopiesEntry
+	13,  // 43: holdfast.state.v1.Clone.notifications:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 44: holdfast.state.v1.Copy.role:type_name -> holdfast.state.v1.Copy.Role
+	13,  // 45: holdfast.state.v1.Copy.announced:type_name -> holdfast.state.v1.CloneNotification
+	4,   // 46: holdfast.state.v1.TellClone.role:type_name -> holdfast.state.v1.Copy.Role
+	15,  // 47: holdfast.state.v1.SetPassword.password:type_name -> holdfast.state.v1.Password
+	138, // 48: holdfast.state.v1.DiskGroupRecord.pages:type_name -> holdfast.state.v1.DiskGroupRecord.PagesEntry
+	139, // 49: holdfast.state.v1.Signal.nodes:type_name -> holdfast.state.v1.Signal.NodesEntry
+	165, // 50: holdfast.state.v1.SignalValue.state:type_name -> holdfast.v1.SignalState
+	160, // 51: holdfast.state.v1.SignalValue.time_to_live:type_name -> google.protobuf.Duration
+	140, // 52: holdfast.state.v1.TriggerRun.facts:type_name -> holdfast.state.v1.TriggerRun.FactsEntry
+	160, // 53: holdfast.state.v1.TriggerRun.timeout:type_name -> google.protobuf.Duration
+	166, // 54: holdfast.state.v1.Witness.points:type_name -> holdfast.v1.CoordinationPoint
+	25,  // 55: holdfast.state.v1.Witness.wanted:type_name -> holdfast.state.v1.Points
+	24,  // 56: holdfast.state.v1.Witness.former:type_name -> holdfast.state.v1.FormerPoints
+	141, // 57: holdfast.state.v1.Witness.troubles:type_name -> holdfast.state.v1.Witness.TroublesEntry
+	166, // 58: holdfast.state.v1.FormerPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	166, // 59: holdfast.state.v1.Points.points:type_name -> holdfast.v1.CoordinationPoint
+	167, // 60: holdfast.state.v1.Invitation.node:type_name -> holdfast.v1.Node
+	0,   // 61: holdfast.state.v1.Rotation.phase:type_name -> holdfast.state.v1.RotationPhase
+	27,  // 62: holdfast.state.v1.Rotation.current:type_name -> holdfast.state.v1.Secret
+	27,  // 63: holdfast.state.v1.Rotation.next:type_name -> holdfast.state.v1.Secret
+	27,  // 64: holdfast.state.v1.Rotation.previous:type_name -> holdfast.state.v1.Secret
+	30,  // 65: holdfast.state.v1.Standing.points:type_name -> holdfast.state.v1.PointTrouble
+	5,   // 66: holdfast.state.v1.PointTrouble.kind:type_name -> holdfast.state.v1.PointTrouble.Kind
+	33,  // 67: holdfast.state.v1.View.members:type_name -> holdfast.state.v1.Member
+	160, // 68: holdfast.state.v1.Member.watchdog:type_name -> google.protobuf.Duration
+	1,   // 69: holdfast.state.v1.NodeStatus.phase:type_name -> holdfast.state.v1.NodePhase
+	36,  // 70: holdfast.state.v1.NodeStatus.fence:type_name -> holdfast.state.v1.Fence
+	37,  // 71: holdfast.state.v1.NodeStatus.silence:type_name -> holdfast.state.v1.Silence
+	142, // 72: holdfast.state.v1.NodeStatus.dynamic_load:type_name -> holdfast.state.v1.NodeStatus.DynamicLoadEntry
+	22,  // 73: holdfast.state.v1.NodeStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	35,  // 74: holdfast.state.v1.NodeStatus.pace:type_name -> holdfast.state.v1.Pace
+	160, // 75: holdfast.state.v1.Pace.peerinact:type_name -> google.protobuf.Duration
+	160, // 76: holdfast.state.v1.Fence.wait:type_name -> google.protobuf.Duration
+	2,   // 77: holdfast.state.v1.Fence.proven:type_name -> holdfast.state.v1.Proof
+	160, // 78: holdfast.state.v1.Silence.length:type_name -> google.protobuf.Duration
+	143, // 79: holdfast.state.v1.GroupStatus.nodes:type_name -> holdfast.state.v1.GroupStatus.NodesEntry
+	144, // 80: holdfast.state.v1.GroupStatus.instances:type_name -> holdfast.state.v1.GroupStatus.InstancesEntry
+	22,  // 81: holdfast.state.v1.GroupStatus.freeze:type_name -> holdfast.state.v1.Freeze
+	145, // 82: holdfast.state.v1.GroupStatus.disabled:type_name -> holdfast.state.v1.GroupStatus.DisabledEntry
+	146, // 83: holdfast.state.v1.Instance.vetoes:type_name -> holdfast.state.v1.Instance.VetoesEntry
+	40,  // 84: holdfast.state.v1.Instance.lead:type_name -> holdfast.state.v1.Lead
+	41,  // 85: holdfast.state.v1.Instance.catch_up:type_name -> holdfast.state.v1.CatchUp
+	168, // 86: holdfast.state.v1.Lead.replication:type_name -> holdfast.v1.Replication
+	169, // 87: holdfast.state.v1.Lead.followers:type_name -> holdfast.v1.Follower
+	170, // 88: holdfast.state.v1.GroupOnNode.want:type_name -> holdfast.v1.Want
+	147, // 89: holdfast.state.v1.GroupOnNode.resources:type_name -> holdfast.state.v1.GroupOnNode.ResourcesEntry
+	148, // 90: holdfast.state.v1.GroupOnNode.resource_wants:type_name -> holdfast.state.v1.GroupOnNode.ResourceWantsEntry
+	65,  // 91: holdfast.state.v1.GroupOnNode.migration:type_name -> holdfast.state.v1.Migration
+	50,  // 92: holdfast.state.v1.Command.configure:type_name -> holdfast.state.v1.Configure
+	51,  // 93: holdfast.state.v1.Command.guard_started:type_name -> holdfast.state.v1.GuardStarted
+	53,  // 94: holdfast.state.v1.Command.evict:type_name -> holdfast.state.v1.Evict
+	55,  // 95: holdfast.state.v1.Command.stays:type_name -> holdfast.state.v1.Stays
+	56,  // 96: holdfast.state.v1.Command.leave:type_name -> holdfast.state.v1.Leave
+	57,  // 97: holdfast.state.v1.Command.join:type_name -> holdfast.state.v1.Join
+	58,  // 98: holdfast.state.v1.Command.promote:type_name -> holdfast.state.v1.Promote
+	59,  // 99: holdfast.state.v1.Command.proven:type_name -> holdfast.state.v1.Proven
+	60,  // 100: holdfast.state.v1.Command.report:type_name -> holdfast.state.v1.Report
+	62,  // 101: holdfast.state.v1.Command.plan:type_name -> holdfast.state.v1.Plan
+	70,  // 102: holdfast.state.v1.Command.operate:type_name -> holdfast.state.v1.Operate
+	71,  // 103: holdfast.state.v1.Command.set_frozen:type_name -> holdfast.state.v1.SetFrozen
+	82,  // 104: holdfast.state.v1.Command.clear:type_name -> holdfast.state.v1.Clear
+	85,  // 105: holdfast.state.v1.Command.announce_silence:type_name -> holdfast.state.v1.AnnounceSilence
+	86,  // 106: holdfast.state.v1.Command.silence_over:type_name -> holdfast.state.v1.SilenceOver
+	87,  // 107: holdfast.state.v1.Command.timers_settled:type_name -> holdfast.state.v1.TimersSettled
+	91,  // 108: holdfast.state.v1.Command.note:type_name -> holdfast.state.v1.Note
+	83,  // 109: holdfast.state.v1.Command.flush:type_name -> holdfast.state.v1.Flush
+	84,  // 110: holdfast.state.v1.Command.probe:type_name -> holdfast.state.v1.Probe
+	90,  // 111: holdfast.state.v1.Command.cluster_started:type_name -> holdfast.state.v1.ClusterStarted
+	49,  // 112: holdfast.state.v1.Command.set_points:type_name -> holdfast.state.v1.SetPoints
+	47,  // 113: holdfast.state.v1.Command.want_points:type_name -> holdfast.state.v1.WantPoints
+	48,  // 114: holdfast.state.v1.Command.set_point_paths:type_name -> holdfast.state.v1.SetPointPaths
+	88,  // 115: holdfast.state.v1.Command.set_pace:type_name -> holdfast.state.v1.SetPace
+	89,  // 116: holdfast.state.v1.Command.shorten:type_name -> holdfast.state.v1.Shorten
+	45,  // 117: holdfast.state.v1.Command.steady:type_name -> holdfast.state.v1.Steady
+	46,  // 118: holdfast.state.v1.Command.end_join:type_name -> holdfast.state.v1.EndJoin
+	93,  // 119: holdfast.state.v1.Command.invite:type_name -> holdfast.state.v1.Invite
+	94,  // 120: holdfast.state.v1.Command.enroll:type_name -> holdfast.state.v1.Enroll
+	95,  // 121: holdfast.state.v1.Command.withdraw:type_name -> holdfast.state.v1.Withdraw
+	96,  // 122: holdfast.state.v1.Command.remove_node:type_name -> holdfast.state.v1.RemoveNode
+	97,  // 123: holdfast.state.v1.Command.set_user:type_name -> holdfast.state.v1.SetUser
+	98,  // 124: holdfast.state.v1.Command.delete_user:type_name -> holdfast.state.v1.DeleteUser
+	99,  // 125: holdfast.state.v1.Command.stand:type_name -> holdfast.state.v1.Stand
+	100, // 126: holdfast.state.v1.Command.rotate:type_name -> holdfast.state.v1.Rotate
+	101, // 127: holdfast.state.v1.Command.destroy:type_name -> holdfast.state.v1.Destroy
+	102, // 128: holdfast.state.v1.Command.fence_started:type_name -> holdfast.state.v1.FenceStarted
+	103, // 129: holdfast.state.v1.Command.fence_done:type_name -> holdfast.state.v1.FenceDone
+	105, // 130: holdfast.state.v1.Command.confirm_down:type_name -> holdfast.state.v1.ConfirmDown
+	104, // 131: holdfast.state.v1.Command.unfence:type_name -> holdfast.state.v1.Unfence
+	72,  // 132: holdfast.state.v1.Command.trigger_done:type_name -> holdfast.state.v1.TriggerDone
+	73,  // 133: holdfast.state.v1.Command.notified:type_name -> holdfast.state.v1.Notified
+	74,  // 134: holdfast.state.v1.Command.set_signal:type_name -> holdfast.state.v1.SetSignal
+	76,  // 135: holdfast.state.v1.Command.set_load:type_name -> holdfast.state.v1.SetLoad
+	77,  // 136: holdfast.state.v1.Command.enable:type_name -> holdfast.state.v1.Enable
+	78,  // 137: holdfast.state.v1.Command.set_switching:type_name -> holdfast.state.v1.SetSwitching
+	79,  // 138: holdfast.state.v1.Command.clear_admin_wait:type_name -> holdfast.state.v1.ClearAdminWait
+	80,  // 139: holdfast.state.v1.Command.set_maintenance:type_name -> holdfast.state.v1.SetMaintenance
+	81,  // 140: holdfast.state.v1.Command.operation_done:type_name -> holdfast.state.v1.OperationDone
+	75,  // 141: holdfast.state.v1.Command.write_disk_group:type_name -> holdfast.state.v1.WriteDiskGroup
+	16,  // 142: holdfast.state.v1.Command.set_password:type_name -> holdfast.state.v1.SetPassword
+	17,  // 143: holdfast.state.v1.Command.end_session:type_name -> holdfast.state.v1.EndSession
+	10,  // 144: holdfast.state.v1.Command.set_node_attribute:type_name -> holdfast.state.v1.SetNodeAttribute
+	14,  // 145: holdfast.state.v1.Command.tell_clone:type_name -> holdfast.state.v1.TellClone
+	171, // 146: holdfast.state.v1.Command.change_mounted:type_name -> holdfast.v1.ChangeMountedFSRequest
+	172, // 147: holdfast.state.v1.Command.change_lockspace:type_name -> holdfast.v1.ChangeLockspaceRequest
+	173, // 148: holdfast.state.v1.Command.change_sites:type_name -> holdfast.state.v1.ChangeSites
+	44,  // 149: holdfast.state.v1.Command.cancel_operation:type_name -> holdfast.state.v1.CancelOperation
+	108, // 150: holdfast.state.v1.Command.certify:type_name -> holdfast.state.v1.Certify
+	109, // 151: holdfast.state.v1.Command.note_user_certificate:type_name -> holdfast.state.v1.NoteUserCertificate
+	110, // 152: holdfast.state.v1.Command.announce_conditions:type_name -> holdfast.state.v1.AnnounceConditions
+	111, // 153: holdfast.state.v1.Command.acknowledge_conditions:type_name -> holdfast.state.v1.AcknowledgeConditions
+	164, // 154: holdfast.state.v1.Command.record_run:type_name -> holdfast.v1.RunRecord
+	92,  // 155: holdfast.state.v1.Command.audit:type_name -> holdfast.state.v1.Audit
+	166, // 156: holdfast.state.v1.WantPoints.points:type_name -> holdfast.v1.CoordinationPoint
+	149, // 157: holdfast.state.v1.SetPointPaths.paths:type_name -> holdfast.state.v1.SetPointPaths.PathsEntry
+	174, // 158: holdfast.state.v1.Configure.configuration:type_name -> holdfast.v1.Configuration
+	160, // 159: holdfast.state.v1.GuardStarted.watchdog:type_name -> google.protobuf.Duration
+	160, // 160: holdfast.state.v1.Statement.age:type_name -> google.protobuf.Duration
+	54,  // 161: holdfast.state.v1.Evict.evictees:type_name -> holdfast.state.v1.Evictee
+	52,  // 162: holdfast.state.v1.Evict.statements:type_name -> holdfast.state.v1.Statement
+	160, // 163: holdfast.state.v1.Evict.view_age:type_name -> google.protobuf.Duration
+	160, // 164: holdfast.state.v1.Evictee.silence_age:type_name -> google.protobuf.Duration
+	2,   // 165: holdfast.state.v1.Proven.proof:type_name -> holdfast.state.v1.Proof
+	61,  // 166: holdfast.state.v1.Report.groups:type_name -> holdfast.state.v1.GroupReport
+	150, // 167: holdfast.state.v1.GroupReport.resources:type_name -> holdfast.state.v1.GroupReport.ResourcesEntry
+	64,  // 168: holdfast.state.v1.Plan.orders:type_name -> holdfast.state.v1.Order
+	66,  // 169: holdfast.state.v1.Plan.group_changes:type_name -> holdfast.state.v1.GroupChange
+	159, // 170: holdfast.state.v1.Plan.decisions:type_name -> holdfast.v1.Decision
+	69,  // 171: holdfast.state.v1.Plan.operations:type_name -> holdfast.state.v1.OperationChange
+	158, // 172: holdfast.state.v1.Plan.events:type_name -> holdfast.v1.Event
+	21,  // 173: holdfast.state.v1.Plan.triggers:type_name -> holdfast.state.v1.TriggerRun
+	67,  // 174: holdfast.state.v1.Plan.places:type_name -> holdfast.state.v1.PlaceChange
+	68,  // 175: holdfast.state.v1.Plan.flags:type_name -> holdfast.state.v1.GroupFlags
+	151, // 176: holdfast.state.v1.Plan.resets:type_name -> holdfast.state.v1.Plan.ResetsEntry
+	82,  // 177: holdfast.state.v1.Plan.clears:type_name -> holdfast.state.v1.Clear
+	63,  // 178: holdfast.state.v1.Plan.loads:type_name -> holdfast.state.v1.LoadChange
+	170, // 179: holdfast.state.v1.Order.want:type_name -> holdfast.v1.Want
+	152, // 180: holdfast.state.v1.Order.resource_wants:type_name -> holdfast.state.v1.Order.ResourceWantsEntry
+	65,  // 181: holdfast.state.v1.Order.migration:type_name -> holdfast.state.v1.Migration
+	3,   // 182: holdfast.state.v1.Migration.step:type_name -> holdfast.state.v1.MigrationStep
+	39,  // 183: holdfast.state.v1.GroupChange.book:type_name -> holdfast.state.v1.Instance
+	175, // 184: holdfast.state.v1.OperationChange.state:type_name -> holdfast.v1.OperationState
+	157, // 185: holdfast.state.v1.Operate.operation:type_name -> holdfast.v1.Operation
+	22,  // 186: holdfast.state.v1.SetFrozen.temporary:type_name -> holdfast.state.v1.Freeze
+	20,  // 187: holdfast.state.v1.SetSignal.value:type_name -> holdfast.state.v1.SignalValue
+	153, // 188: holdfast.state.v1.WriteDiskGroup.pages:type_name -> holdfast.state.v1.WriteDiskGroup.PagesEntry
+	154, // 189: holdfast.state.v1.SetLoad.load:type_name -> holdfast.state.v1.SetLoad.LoadEntry
+	160, // 190: holdfast.state.v1.AnnounceSilence.length:type_name -> google.protobuf.Duration
+	35,  // 191: holdfast.state.v1.SetPace.pace:type_name -> holdfast.state.v1.Pace
+	160, // 192: holdfast.state.v1.Shorten.peerinact:type_name -> google.protobuf.Duration
+	158, // 193: holdfast.state.v1.Note.events:type_name -> holdfast.v1.Event
+	158, // 194: holdfast.state.v1.Audit.event:type_name -> holdfast.v1.Event
+	26,  // 195: holdfast.state.v1.Invite.invitation:type_name -> holdfast.state.v1.Invitation
+	176, // 196: holdfast.state.v1.SetUser.user:type_name -> holdfast.v1.User
+	29,  // 197: holdfast.state.v1.Stand.standing:type_name -> holdfast.state.v1.Standing
+	6,   // 198: holdfast.state.v1.Rotate.what:type_name -> holdfast.state.v1.Rotate.What
+	27,  // 199: holdfast.state.v1.Rotate.next:type_name -> holdfast.state.v1.Secret
+	177, // 200: holdfast.state.v1.FenceDone.result:type_name -> holdfast.v1.FenceResult
+	107, // 201: holdfast.state.v1.Backup.authority:type_name -> holdfast.state.v1.SealedAuthority
+	155, // 202: holdfast.state.v1.AnnounceConditions.begun:type_name -> holdfast.state.v1.AnnounceConditions.BegunEntry
+	178, // 203: holdfast.state.v1.AcknowledgeConditions.acknowledgement:type_name -> holdfast.v1.Acknowledgement
+	167, // 204: holdfast.state.v1.State.NodesEntry.value:type_name -> holdfast.v1.Node
+	179, // 205: holdfast.state.v1.State.TypesEntry.value:type_name -> holdfast.v1.ResourceType
+	180, // 206: holdfast.state.v1.State.GroupsEntry.value:type_name -> holdfast.v1.Group
+	33,  // 207: holdfast.state.v1.State.LearnersEntry.value:type_name -> holdfast.state.v1.Member
+	34,  // 208: holdfast.state.v1.State.NodeStatusEntry.value:type_name -> holdfast.state.v1.NodeStatus
+	38,  // 209: holdfast.state.v1.State.GroupStatusEntry.value:type_name -> holdfast.state.v1.GroupStatus
+	31,  // 210: holdfast.state.v1.State.RequestsEntry.value:type_name -> holdfast.state.v1.Requests
+	26,  // 211: holdfast.state.v1.State.InvitationsEntry.value:type_name -> holdfast.state.v1.Invitation
+	176, // 212: holdfast.state.v1.State.UsersEntry.value:type_name -> holdfast.v1.User
+	29,  // 213: holdfast.state.v1.State.StandingsEntry.value:type_name -> holdfast.state.v1.Standing
+	19,  // 214: holdfast.state.v1.State.SignalsEntry.value:type_name -> holdfast.state.v1.Signal
+	18,  // 215: holdfast.state.v1.State.DiskGroupsEntry.value:type_name -> holdfast.state.v1.DiskGroupRecord
+	15,  // 216: holdfast.state.v1.State.PasswordsEntry.value:type_name -> holdfast.state.v1.Password
+	8,   // 217: holdfast.state.v1.State.NodeAttributesEntry.value:type_name -> holdfast.state.v1.NodeAttributes
+	11,  // 218: holdfast.state.v1.State.ClonesEntry.value:type_name -> holdfast.state.v1.Clone
+	181, // 219: holdfast.state.v1.State.MountedEntry.value:type_name -> holdfast.v1.MountedFS
+	108, // 220: holdfast.state.v1.State.CertifiedEntry.value:type_name -> holdfast.state.v1.Certify
+	158, // 221: holdfast.state.v1.State.AnnouncedEntry.value:type_name -> holdfast.v1.Event
+	178, // 222: holdfast.state.v1.State.AcknowledgedEntry.value:type_name -> holdfast.v1.Acknowledgement
+	12,  // 223: holdfast.state.v1.Clone.CopiesEntry.value:type_name -> holdfast.state.v1.Copy
+	20,  // 224: holdfast.state.v1.Signal.NodesEntry.value:type_name -> holdfast.state.v1.SignalValue
+	5,   // 225: holdfast.state.v1.Witness.TroublesEntry.value:type_name -> holdfast.state.v1.PointTrouble.Kind
+	42,  // 226: holdfast.state.v1.GroupStatus.NodesEntry.value:type_name -> holdfast.state.v1.GroupOnNode
+	39,  // 227: holdfast.state.v1.GroupStatus.InstancesEntry.value:type_name -> holdfast.state.v1.Instance
+	182, // 228: holdfast.state.v1.GroupOnNode.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	170, // 229: holdfast.state.v1.GroupOnNode.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	182, // 230: holdfast.state.v1.GroupReport.ResourcesEntry.value:type_name -> holdfast.v1.ResourceStatus
+	170, // 231: holdfast.state.v1.Order.ResourceWantsEntry.value:type_name -> holdfast.v1.Want
+	158, // 232: holdfast.state.v1.AnnounceConditions.BegunEntry.value:type_name -> holdfast.v1.Event
+	233, // [233:233] is the sub-list for method output_type
+	233, // [233:233] is the sub-list for method input_type
+	233, // [233:233] is the sub-list for extension type_name
+	233, // [233:233] is the sub-list for extension extendee
+	0,   // [0:233] is the sub-list for field type_name
 }
 
 func init() { file_internal_cluster_state_statepb_state_proto_init() }
@@ -11082,6 +11327,9 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 		(*Command_CancelOperation)(nil),
 		(*Command_Certify)(nil),
 		(*Command_NoteUserCertificate)(nil),
+		(*Command_AnnounceConditions)(nil),
+		(*Command_AcknowledgeConditions)(nil),
+		(*Command_RecordRun)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -11089,7 +11337,7 @@ func file_internal_cluster_state_statepb_state_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_cluster_state_statepb_state_proto_rawDesc), len(file_internal_cluster_state_statepb_state_proto_rawDesc)),
 			NumEnums:      7,
-			NumMessages:   144,
+			NumMessages:   149,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

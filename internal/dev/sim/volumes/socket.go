@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/datapath"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
@@ -51,7 +52,7 @@ func overSocket(err error) error {
 	if err == nil {
 		return nil
 	}
-	e := &manager.Error{Kind: manager.Refused, Message: err.Error(), Plex: datapath.Spoiler(err)}
+	e := &manager.Error{Kind: manager.Refused, Message: err.Error(), Tags: errtag.Of(err), Plex: datapath.Spoiler(err)}
 	if r, ok := errors.AsType[*datapath.Refusal](err); ok {
 		e.Kind = kinds[r.Kind]
 	}

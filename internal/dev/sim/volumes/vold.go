@@ -218,6 +218,7 @@ func (machine) Record(ondisk.ID) (*session.Device, error)  { return nil, errors.
 func (machine) DropRecord(ondisk.ID)                       {}
 func (machine) Save(*recordpb.Group) error                 { return nil }
 func (machine) Resolve(path string) string                 { return path }
+func (machine) KeepExpected(map[string]string) error       { return nil }
 func (machine) KeepShared([]string) error                  { return nil }
 func (machine) CountUsers([]*v1.VolumeInfo)                {}
 func (machine) Shield(string, ondisk.ID, bool) error       { return nil }

@@ -14,6 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
@@ -150,7 +152,7 @@ func (n *companion) changed() {
 // keep has the program run as long as there is something to watch.
 func (n *companion) keep() {
 	h := n.all.h
-	pause := restartPause
+	pauses := backoff.Doubling(restartPause, maxRestartPause)
 	for ctx := n.begin(); ctx != nil; ctx = n.begin() {
 		began := time.Now()
 		how := n.run(ctx)
@@ -158,15 +160,15 @@ func (n *companion) keep() {
 			continue
 		}
 		if time.Since(began) > maxRestartPause {
-			pause = restartPause
+			pauses.Reset()
 		}
+		pause := pauses.Next()
 		h.Log.Warn("a notify program has ended; until it runs again, changes are found by polling only", "type", n.typ,
 			"program", n.program, "reason", how, "again_in", pause)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 		}
-		pause = min(2*pause, maxRestartPause)
 	}
 }
 
@@ -329,7 +331,7 @@ func eachLine(f *os.File, do func(string)) {
 		if err != nil {
 			return
 		}
-		do(host.Printable(line[:min(len(line), maxLine)]))
+		do(printable.Output(line[:min(len(line), maxLine)]))
 		for more && err == nil {
 			_, more, err = r.ReadLine()
 		}

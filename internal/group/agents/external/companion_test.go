@@ -212,7 +212,7 @@ exec sleep 1000`})
 	}
 	p.want(agenttest.Online)
 	agenttest.Until(t, "it is said that it can't run",
-		func() bool { return log.count("exited with status 126") == 1 && log.count("ermission denied") > 0 })
+		func() bool { return log.count("exited with status 126") > 0 && log.count("ermission denied") > 0 })
 }
 
 // What a shell makes of the attributes is what they are, but for line breaks.

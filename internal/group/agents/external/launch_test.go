@@ -101,13 +101,23 @@ func TestCallsLeaveNothing(t *testing.T) {
 func TestEvidence(t *testing.T) {
 	inBothModes(t, func(t *testing.T, r *agenttest.Rig) {
 		p, notes := scripts(t, r, map[string]string{"monitor": "echo looking\nsleep 1000 &\necho $! >$D/pid\nwait"})
-		res := p.ask(agent.Call{Entry: agent.Monitor, Timeout: 300 * time.Millisecond})
-		if !res.TimedOut || !strings.Contains(res.Message, "sleep[") ||
-			!strings.Contains(res.Message, "its last output: looking") {
-			t.Errorf("%+v", res)
-		}
-		if pid := agenttest.ReadPid(filepath.Join(notes, "pid")); pid == 0 || agenttest.Alive(pid) {
-			t.Errorf("process %d is still there", pid)
+		for limit := 300 * time.Millisecond; ; limit *= 2 {
+			if err := os.RemoveAll(filepath.Join(notes, "pid")); err != nil {
+				t.Fatal(err)
+			}
+			res := p.ask(agent.Call{Entry: agent.Monitor, Timeout: limit})
+			pid := agenttest.ReadPid(filepath.Join(notes, "pid"))
+			if pid != 0 && agenttest.Alive(pid) {
+				t.Errorf("process %d is still there", pid)
+			}
+			asleep := pid != 0 && strings.Contains(res.Message, "sleep[")
+			if res.TimedOut && !asleep && limit < 5*time.Second {
+				continue // its time was over before it had a child
+			}
+			if !res.TimedOut || !asleep || !strings.Contains(res.Message, "its last output: looking") {
+				t.Errorf("child %d: %+v", pid, res)
+			}
+			break
 		}
 	})
 }

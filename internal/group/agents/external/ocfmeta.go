@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
@@ -84,7 +85,7 @@ func parseOCF(b []byte) (*ocfMetadata, error) {
 	if b[0] != '<' {
 		line, _, _ := bytes.Cut(b, []byte("\n"))
 		return nil, fmt.Errorf("it printed something other than meta-data: %q",
-			host.Printable(line[:min(len(line), 200)]))
+			printable.Output(line[:min(len(line), 200)]))
 	}
 	d := xml.NewDecoder(bytes.NewReader(b))
 	d.CharsetReader = func(charset string, in io.Reader) (io.Reader, error) {

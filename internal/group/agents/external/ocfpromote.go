@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
@@ -110,7 +111,7 @@ func (o ocfAgent) promotableEnv() ([]string, error) {
 // bid is made of the promotion score that an agent has set. Without a positive one the copy must not lead.
 func (o ocfAgent) bid(ctx context.Context) *v1.Bid {
 	said, err := read(ctx, o.Host, func(s *statepb.State) string {
-		of, name := s.GetNodeAttributes()[o.Host.Node], state.ScoreAttribute(o.Resource)
+		of, name := s.GetNodeAttributes()[o.Host.Node], terms.ScoreAttribute(o.Resource)
 		return cmp.Or(of.GetUntilReboot()[name], of.GetForever()[name])
 	})
 	switch {

@@ -41,8 +41,14 @@ func (c *copies) promoted() bool {
 // M1 and M3.
 func TestPromoteAllNeedsAScore(t *testing.T) {
 	c := newPromotedCopies(t)
-	if r := c.n1.ask(agent.Call{Entry: agent.Online, Timeout: 2 * time.Second}); r.Err == "" || c.promoted() {
-		t.Fatalf("UNSAFE: a start without a score gives %+v", r)
+	for limit := 2 * time.Second; limit < 20*time.Second; limit *= 2 {
+		r := c.n1.ask(agent.Call{Entry: agent.Online, Timeout: limit})
+		if r.Err == "" || c.promoted() {
+			t.Fatalf("UNSAFE: a start without a score gives %+v", r)
+		}
+		if !r.TimedOut { // else it may not have come as far as the wait for a score
+			break
+		}
 	}
 	if r := c.n1.ask(agent.Call{Entry: agent.Monitor}); r.State != v1.ResourceState_RESOURCE_STATE_FAULTED {
 		t.Errorf("a copy that is not promoted is %+v", r)

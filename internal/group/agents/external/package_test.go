@@ -85,8 +85,9 @@ func TestPackageServiceThatForks(t *testing.T) {
 func TestPackageServiceHalt(t *testing.T) {
 	r := newRig(t, "sessions")
 	said := filepath.Join(t.TempDir(), "said")
-	command := agenttest.Script(t, "trap 'echo bye >"+said+"; exit 0' TERM", "touch "+said,
-		"while :; do sleep 1000 & wait; done")
+	// The child makes the file: right after the fork it still has the trap, and would lose the signal.
+	command := agenttest.Script(t, "trap 'echo bye >"+said+"; exit 0' TERM",
+		"while :; do (: >>"+said+"; exec sleep 1000) & wait; done")
 	for timeout, want := range map[string]string{"1m": "bye\n", "0s": ""} {
 		_ = os.Remove(said)
 		a := map[string]string{"Command": command, "HaltTimeout": timeout}
@@ -214,6 +215,9 @@ func TestPackageScriptVerdicts(t *testing.T) {
 			res := r.Call(agent.Call{Type: "PackageScript", Entry: test.entry, Attributes: a, Timeout: limit})
 			if res.Err == "" || res.Verdict != test.verdict || res.TimedOut != test.timedOut {
 				t.Errorf("%+v", res)
+			}
+			if test.after == agenttest.Offline {
+				limit = 20 * time.Second // this clean calls no script that hangs, and needs time to kill
 			}
 			if res := r.Call(agent.Call{Type: "PackageScript", Entry: agent.Clean, CleanReason: reason, Attributes: a,
 				Timeout: limit}); (res.Err == "") != (test.after == agenttest.Offline) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/shellwords"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
@@ -130,8 +131,8 @@ func (g guest) exec(ctx context.Context, attribute string) (vitals.Finding, erro
 	if errors.Is(err, qmp.ErrSilent) || errors.Is(err, qmp.ErrUnfinished) || qmp.Disabled(err) {
 		finding = vitals.Silent
 	}
-	said := host.LastLines(host.Printable([]byte(err.Error())))
-	if output := host.LastLines(host.Printable(append(exit.Stdout, exit.Stderr...))); output != "" {
+	said := host.LastLines(printable.Output([]byte(err.Error())))
+	if output := host.LastLines(printable.Output(append(exit.Stdout, exit.Stderr...))); output != "" {
 		said += ": " + output
 	}
 	return finding, fmt.Errorf("%s in the guest: %s", attribute, said)

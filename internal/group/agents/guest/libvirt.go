@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
+	"github.com/holdfast-ha/holdfast/internal/guest/qmp"
 	"github.com/holdfast-ha/holdfast/internal/guest/virt"
 )
 
@@ -150,7 +151,7 @@ func (d domain) guest() guest {
 
 func (d domain) online(ctx context.Context) error {
 	if d.process().Alive() {
-		if state, _ := d.state(ctx); state == "running" || d.Record().Stage != host.Arriving {
+		if state, _ := d.state(ctx); state == qmp.Running || d.Record().Stage != host.Arriving {
 			return nil
 		}
 		if err := d.destroy(ctx); err != nil {
@@ -203,7 +204,7 @@ func (d domain) letRun(ctx context.Context) error {
 		return fmt.Errorf("guard could not end the domain: %w", err)
 	}
 	err = d.with(ctx, func(c *virt.Domain) error {
-		if state, err := c.State(); err != nil || state == "running" {
+		if state, err := c.State(); err != nil || state == qmp.Running {
 			return err
 		}
 		if c.MarkedPaused() {
@@ -244,7 +245,7 @@ func (d domain) migrate(ctx context.Context, call agent.Call) error {
 		if err != nil {
 			return err
 		}
-		if paused := state == "paused"; paused != c.MarkedPaused() {
+		if paused := state == qmp.Paused; paused != c.MarkedPaused() {
 			if err := c.MarkPaused(paused); err != nil {
 				return err
 			}
@@ -264,7 +265,7 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 		err = d.briefly(ctx, func(c *virt.Domain) (err error) {
 			state, err = c.State()
 			autostarts, transient = c.Autostarts(), c.IsTransient()
-			if state == "running" { // the drill reports failures of these
+			if state == qmp.Running { // the drill reports failures of these
 				live, _ := c.AttachedLive()
 				media, _ := c.Media()
 				written, _ := c.WrittenNow()
@@ -295,7 +296,7 @@ func (d domain) monitor(ctx context.Context, call agent.Call) agent.Result {
 	if leftBehind != "" && d.a["OwnDisks"] != "true" && r.Warning == "" {
 		r.Warning = wouldLose(leftBehind)
 	}
-	if transient && state == "running" {
+	if transient && state == qmp.Running {
 		r.Warning = "the domain is not defined on this node, so it could not start here again: run virsh define"
 	}
 	if autostarts {
@@ -338,12 +339,12 @@ func (d domain) judge(ctx context.Context, call agent.Call, p host.Process, stat
 		return doubtful(20, err.Error())
 	case brokenStates[state] != "":
 		return faulty(brokenStates[state])
-	case state == "paused" && d.Record().Stage == host.HalfStarted:
+	case state == qmp.Paused && d.Record().Stage == host.HalfStarted:
 		return faulty(brokenStates["prelaunch"])
-	case state == "paused" && d.Record().Stage == host.Arriving && !call.Awaited:
+	case state == qmp.Paused && d.Record().Stage == host.Arriving && !call.Awaited:
 		// The source may have gone on, so this copy's memory may be older than the disks.
 		return faulty("it has arrived paused, and its migration was interrupted")
-	case state == "running":
+	case state == qmp.Running:
 		return d.guest().monitor(ctx, call)
 	}
 	return d.guest().paused(state)
@@ -354,9 +355,9 @@ func (d domain) judge(ctx context.Context, call agent.Call, p host.Process, stat
 func (d domain) noteArrival(call agent.Call, state string) error {
 	r := d.Record()
 	switch {
-	case state == "running" && r.Stage == host.Arriving:
+	case state == qmp.Running && r.Stage == host.Arriving:
 		r.Stage = ""
-	case state != "running" && call.Awaited && !r.Main.Alive() && r.Stage != host.Arriving:
+	case state != qmp.Running && call.Awaited && !r.Main.Alive() && r.Stage != host.Arriving:
 		r.Stage = host.Arriving
 	default:
 		return nil
@@ -369,7 +370,7 @@ func (d domain) offline(ctx context.Context) agent.Result {
 	patient, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for p.Alive() && patient.Err() == nil {
-		if state, err := d.state(patient); err == nil && state != "running" {
+		if state, err := d.state(patient); err == nil && state != qmp.Running {
 			wait = 0
 			break
 		}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -74,6 +75,7 @@ func drillLibvirt(ctx context.Context, a map[string]string, f *host.Findings) {
 	}
 	if obstacle != nil {
 		f.Unready = fmt.Sprintf("%s: %v", state.CannotMigrateAsItIs, obstacle)
+		f.Obstacle = &v1.MigrationObstacle{Inherent: true}
 		f.OK("a failover or reboot boots it anew: %s", f.Unready)
 		return
 	}
@@ -117,7 +119,7 @@ func drillTargets(ctx context.Context, a map[string]string, local []string, f *h
 	if neverMigrates(ctx, f) {
 		return
 	}
-	var unreachable []string
+	var unreachable, targets []string
 	for _, node := range f.Nodes {
 		if node == f.Host.Node || !isRunning(ctx, f.Host, node) {
 			continue
@@ -129,10 +131,12 @@ func drillTargets(ctx context.Context, a map[string]string, local []string, f *h
 		}
 		if err != nil {
 			unreachable = append(unreachable, fmt.Sprintf("%s: %v", state.CannotMigrateTo(node), err))
+			targets = append(targets, node)
 		}
 	}
 	if len(unreachable) > 0 {
 		f.Unready = strings.Join(unreachable, "; ")
+		f.Obstacle = &v1.MigrationObstacle{Targets: targets}
 		f.OK("it could start, but %s", f.Unready)
 	}
 }

@@ -289,7 +289,7 @@ func (m machine) monitor(ctx context.Context, call agent.Call) agent.Result {
 		r = m.guest().unanswered(err)
 	case brokenStates[state] != "":
 		return faulty(brokenStates[state])
-	case state == "running":
+	case state == qmp.Running:
 		r = m.guest().monitor(ctx, call)
 		r.Warning = m.tendHardware(ctx, call)
 		r.Attached = r.Warning
@@ -355,7 +355,7 @@ func (m machine) offline(ctx context.Context) agent.Result {
 	defer cancel()
 	for m.Record().Main.Alive() && patient.Err() == nil {
 		// A guest that stands still sees no button, and only a migration knows whether it may be let run.
-		if state, err := m.status(patient); err == nil && state != "running" {
+		if state, err := m.status(patient); err == nil && state != qmp.Running {
 			wait = 0
 			break
 		}

@@ -105,7 +105,7 @@ func (m machine) send(ctx context.Context, call agent.Call) agent.Result {
 // offer the guest to the target, which checks that it can run it.
 func (m machine) offer(ctx context.Context, node string) (*qmp.Client, stream, error) {
 	state, err := m.status(ctx)
-	if err == nil && state != "running" {
+	if err == nil && state != qmp.Running {
 		err = fmt.Errorf("the guest is %s, and only one that runs can be moved", state)
 	}
 	if err != nil {
@@ -227,7 +227,7 @@ func (m machine) receive(ctx context.Context, call agent.Call) agent.Result {
 	if err != nil {
 		return fail(err)
 	}
-	if state != "running" {
+	if state != qmp.Running {
 		if !m.holds(state) {
 			return fail(fmt.Errorf("the guest is %s", state))
 		}
@@ -277,14 +277,14 @@ func (m machine) announce(ctx context.Context) {
 // holds: QEMU has a whole copy that a migration of ours has paused.
 func (m machine) holds(state string) bool {
 	s := m.Record().Stage
-	return state == "paused" && (s == arrived || s == resuming) ||
-		state == "postmigrate" && (s == leaving || s == resuming)
+	return state == qmp.Paused && (s == arrived || s == resuming) ||
+		state == qmp.PostMigrate && (s == leaving || s == resuming)
 }
 
 // isRemnant: QEMU has only what a migration has left.
 func (m machine) isRemnant(ctx context.Context) bool {
 	state, _ := m.status(ctx) // one that does not answer is a monitor's business
-	return m.holds(state) || state == "inmigrate" || state == "postmigrate"
+	return m.holds(state) || state == qmp.InMigrate || state == qmp.PostMigrate
 }
 
 // inTransit is what a monitor says of a guest that moves; false: it does not.
@@ -293,10 +293,10 @@ func (m machine) inTransit(ctx context.Context, state string) (agent.Result, boo
 	switch {
 	case m.holds(state):
 		r.Held = true
-	case state == "postmigrate":
+	case state == qmp.PostMigrate:
 		r.Intentional, r.Message = true, "somebody has migrated the guest"
-	case state == "inmigrate":
-	case state == "finish-migrate":
+	case state == qmp.InMigrate:
+	case state == qmp.FinishMigrate:
 		return agent.Result{Message: "the guest is being migrated"}, true
 	case m.Record().Stage == "":
 		return r, false

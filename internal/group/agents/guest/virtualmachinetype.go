@@ -219,11 +219,14 @@ func drillMachine(ctx context.Context, a map[string]string, d *host.Findings) {
 		m.noteHardware(ctx, d)
 		if now, err := m.status(ctx); err == nil && now != "running" {
 			d.Unready = fmt.Sprintf("%s: the guest is %s", state.CannotMigrateAsItIs, now)
+			d.Obstacle = &v1.MigrationObstacle{Inherent: true}
 		} else if err := m.checkDisks(ctx); err != nil {
 			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrate, err)
+			d.Obstacle = &v1.MigrationObstacle{}
 		} else if err := cmp.Or(m.config.CheckStateMoves(), m.config.CheckNamed(),
 			checkNoOwnDisk(a, m.config.Written())); err != nil {
 			d.Unready = fmt.Sprintf("%s: %v", state.CannotMigrateAsItIs, err)
+			d.Obstacle = &v1.MigrationObstacle{Inherent: true}
 		}
 	}
 	switch {

@@ -166,6 +166,11 @@ func (n *announcer) defend(link netlink.Link, a netip.Addr, stop chan struct{}) 
 				continue
 			}
 			left--
+			select {
+			case <-stop: // it was closed before the claim came
+				return
+			default:
+			}
 			if !hasAddress(link, a) {
 				continue // taken away a moment ago, perhaps because the other one has the right to it
 			}

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -35,8 +37,10 @@ func TestDefend(t *testing.T) {
 	p := agenttest.NewPeer(t)
 	link := agenttest.Must(netlink.LinkByName("eth0"))
 	mac, stranger := link.Attrs().HardwareAddr, net.HardwareAddr{2, 0, 0, 0, 0, 9}
-	n := newAnnouncer(slog.New(slog.DiscardHandler))
-	defer n.close()
+	var log strings.Builder // names whom each answer is for
+	n := newAnnouncer(slog.New(slog.NewTextHandler(&log, nil)))
+	end := sync.OnceFunc(n.close)
+	defer end()
 	four, six := netip.MustParseAddr("192.0.2.9"), netip.MustParseAddr("2001:db8::9")
 	for _, a := range []string{"192.0.2.9/24", "2001:db8::9/64"} {
 		addr := agenttest.Must(netlink.ParseAddr(a))
@@ -89,17 +93,15 @@ func TestDefend(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.end(host.Key{Group: "g", Resource: "six"})
-	for range 3 {
-		send(p, stranger, etherARP, arp(1, stranger, four, nil, four))
-		send(p, stranger, etherIPv6, advertisement(stranger, six))
+	// Answers to the earlier claims may still be on their way, so these come from another card.
+	late := net.HardwareAddr{2, 0, 0, 0, 0, 10}
+	for range 5 {
+		send(p, late, etherARP, arp(1, late, four, nil, four))
+		send(p, late, etherIPv6, advertisement(late, six))
+		<-time.After(defendGap)
 	}
-	quiet := time.Now().Add(100 * time.Millisecond)
-	for time.Now().Before(quiet) {
-		buf := make([]byte, 2048)
-		if k, _, err := unix.Recvfrom(p.Fd, buf, unix.MSG_DONTWAIT); err == nil && (told4(buf[:k]) || told6(buf[:k])) {
-			if time.Until(quiet) < 60*time.Millisecond { // answers to earlier claims may still have been on their way
-				t.Errorf("% x", buf[:k])
-			}
-		}
+	end()
+	if said := log.String(); strings.Contains(said, late.String()) || !strings.Contains(said, stranger.String()) {
+		t.Error(said)
 	}
 }

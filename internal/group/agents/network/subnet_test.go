@@ -1,6 +1,7 @@
 package network
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -60,6 +61,11 @@ func TestSubnet(t *testing.T) {
 			"NetworkHosts": "192.0.2.1"}}); !strings.Contains(res.Err, "addresses of this node") {
 		t.Errorf("%+v", res)
 	}
+	// The kernel tells of the card's link-local address up to 2 s late. That notice would hide one that follows it.
+	agenttest.Until(t, "no address is tentative", func() bool {
+		return !slices.ContainsFunc(agenttest.Must(netlink.AddrList(link, netlink.FAMILY_V6)),
+			func(a netlink.Addr) bool { return a.Flags&unix.IFA_F_TENTATIVE != 0 })
+	})
 	// The loss of the link is told, and so is that of the address.
 	a := map[string]string{"Subnets": "192.0.2.0/24"}
 	watch := agent.Call{Type: "Subnet", Entry: agent.Monitor, Attributes: a, Watch: true}

@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -44,6 +45,10 @@ var (
 )
 
 // psql runs statements, each in a transaction of its own, and returns the rows of all.
+//
+// A driver such as pgconn would connect from clusterd, as root. Peer authentication admits only the database's user.
+// And another node must be asked as the standby asks it: with that user's password file and certificates, and with the
+// libpq of this installation. Root must not read those files, since the user may plant links there.
 func (p postgres) psql(ctx context.Context, connection string, statements ...string) ([][]string, error) {
 	args := []string{"-XAtwq", "--set=ON_ERROR_STOP=1", "--field-separator=" + fieldSeparator, "--dbname=" + connection}
 	for _, s := range statements {
@@ -100,7 +105,14 @@ func (p postgres) queryRow(ctx context.Context, fields int, statement string) ([
 
 // cannotConnect goes by psql's exit status, since the server's words are in the user's language.
 func cannotConnect(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "psql exited with status 2")
+	exit, ok := errors.AsType[*host.ExitError](err)
+	return ok && exit.Status == 2
+}
+
+// serverSays reports whether a client has failed, and has printed this word of the server.
+func serverSays(err error, word string) bool {
+	exit, ok := errors.AsType[*host.ExitError](err)
+	return ok && strings.Contains(exit.Output, word)
 }
 
 func literal(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }

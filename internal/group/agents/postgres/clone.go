@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfast-ha/holdfast/internal/base/human"
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
@@ -295,7 +296,7 @@ func (p postgres) withProgress(ctx context.Context, what, name string, args ...s
 	watcher.Wait()
 	said, _ := root.ReadFile(file)
 	_ = root.Remove(file)
-	o.Output += host.Printable(progressLine.ReplaceAll(said, nil))
+	o.Output += printable.Output(progressLine.ReplaceAll(said, nil))
 	if o.Output != "" {
 		p.Note(name, o.Output)
 	}

@@ -227,8 +227,7 @@ func TestPostgreSQLSwitchWaitsForNobody(t *testing.T) {
 	last := a.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")
 
 	a.must(agent.Demote) // PostgreSQL would wait for ever
-	if x, y := a.must(agent.Role).Bid, b.must(agent.Role).Bid; x.GetPosition() == 0 ||
-		x.GetPosition() != y.GetPosition() {
+	if x, y := a.bid(), b.bid(); x.GetPosition() == 0 || x.GetPosition() != y.GetPosition() {
 		t.Fatalf("the follower that lives lacks the end of the log: %v and %v", x, y)
 	}
 	if log := a.place().LogTail(); !strings.Contains(log, "database system was shut down at") {
@@ -527,18 +526,23 @@ func TestPostgreSQLBusyOrFailing(t *testing.T) {
 		return
 	}
 	a := copies[0]
-	// take opens connections until the server refuses one, and returns what closes them.
-	take := func(parameters string) func() {
+	// take all places of a kind, and return what frees them. A refusal does not show that we have all: a session of the
+	// agent may still be ending.
+	take := func(places int, parameters string) func() {
 		var taken []net.Conn
-		for refused := false; !refused; {
+		agenttest.Until(t, "all places are taken", func() bool {
 			c := agenttest.Must(net.Dial("tcp", "127.0.0.1:5501"))
 			hello := "\x00\x03\x00\x00user\x00postgres\x00" + parameters + "\x00"
 			agenttest.Must(c.Write(append([]byte{0, 0, 0, byte(4 + len(hello))}, hello...)))
 			answer := make([]byte, 1)
 			agenttest.Must(c.Read(answer))
-			refused = answer[0] == 'E'
-			taken = append(taken, c)
-		}
+			if answer[0] == 'E' {
+				c.Close()
+			} else {
+				taken = append(taken, c)
+			}
+			return len(taken) == places
+		})
 		return func() {
 			for _, c := range taken {
 				c.Close()
@@ -558,9 +562,9 @@ func TestPostgreSQLBusyOrFailing(t *testing.T) {
 			return res.Bid.GetGeneration() == generation
 		})
 	}
-	freeClients := take("")
+	freeClients := take(4, "")
 	leads(2)
-	freeSenders := take("replication\x00true\x00")
+	freeSenders := take(2, "replication\x00true\x00")
 	leads(0)
 	freeClients()
 	leads(2)

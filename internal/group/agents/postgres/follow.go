@@ -203,7 +203,7 @@ func (p postgres) monitorIdle(ctx context.Context, c agent.Call, s standing, r a
 	}
 	primary, err := p.findPrimary(ctx)
 	if err != nil {
-		if strings.Contains(err.Error(), "FATAL") {
+		if serverSays(err, "FATAL") {
 			r.Message += ": " + err.Error()
 		}
 		return r

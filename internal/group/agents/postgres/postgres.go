@@ -71,6 +71,11 @@ var roleName = regexp.MustCompile(`^\w[\w.-]*$`)
 func postgresKind() host.Kind {
 	k := postgresServer.Kind()
 	k.Type.Promotable, k.Run = true, runPostgres
+	drillServer := k.Drill
+	k.Drill = func(ctx context.Context, a map[string]string, d *host.Findings) {
+		drillServer(ctx, a, d)
+		drillFormats(ctx, a, d)
+	}
 	k.Type.SupportedActions = append(k.Type.SupportedActions, cloneAction)
 	k.Type.Limits.ActionTimeout = attr.Seconds(24 * 60 * 60) // a clone copies the whole database
 	return k
@@ -85,8 +90,7 @@ func locatePostgres(a map[string]string) (string, error) {
 		attr.Number(strings.TrimSpace(string(b))) > 0 {
 		version = strings.TrimSpace(string(b))
 	}
-	// Those of Debian, of SUSE, and of PostgreSQL's own packages. RHEL has one version, in /usr/bin.
-	for _, dir := range []string{"/usr/lib/postgresql/%s", "/usr/lib/postgresql%s", "/usr/pgsql-%s"} {
+	for _, dir := range versionDirs {
 		if all, _ := filepath.Glob(fmt.Sprintf(dir, version) + "/bin/postgres"); len(all) > 0 {
 			return all[len(all)-1], nil
 		}

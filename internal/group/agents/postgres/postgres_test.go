@@ -140,13 +140,13 @@ func TestPostgreSQLStartsAfterOneThatIsEnding(t *testing.T) {
 	d.init()
 	d.program("pg_ctl", "start", "-D", d.a["DataDir"], "-l", dir+"/pg/log", "-o", "-F -k "+d.a["SocketDir"])
 	psql := filepath.Join(filepath.Dir(agenttest.Must(locatePostgres(d.a))), "psql")
-	session := agenttest.CommandAs(t, "postgres", psql, "-h", d.a["SocketDir"])
+	session := agenttest.CommandAs(t, "postgres", psql, "-h", d.a["SocketDir"], "-d", "application_name=lasting")
 	input := agenttest.Must(session.StdinPipe())
 	if err := session.Start(); err != nil {
 		t.Fatal(err)
 	}
-	agenttest.Until(t, "the session is open", func() bool {
-		return d.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'psql'") == "2"
+	agenttest.Until(t, "the session is open", func() bool { // by its name: that of the last query may still be ending
+		return d.sql("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'lasting'") == "1"
 	})
 	d.program("pg_ctl", "stop", "-D", d.a["DataDir"], "--mode=smart", "--no-wait") // it waits for the session
 	logged := func(words string) func() bool {
@@ -229,17 +229,20 @@ func TestPostgreSQLReplication(t *testing.T) {
 	agenttest.Until(t, "b knows that it has diverged", func() bool {
 		return strings.HasPrefix(b.follower().GetRefusal(), hasDiverged)
 	})
-	if res := b.copy(agent.Monitor); res.State != agenttest.Online || !strings.Contains(res.Message, "set Rewind") {
-		t.Fatalf("%+v", res)
-	}
+	// A monitor that the primary does not answer at once leaves the diagnosis to the next one.
+	agenttest.Until(t, "b names the remedy", func() bool {
+		res := b.copy(agent.Monitor)
+		if res.State != agenttest.Online {
+			t.Fatalf("%+v", res)
+		}
+		return strings.Contains(res.Message, "set Rewind")
+	})
 	b.copy(agent.Clean)
 	b.copy(agent.Online)
 	b.has("1 2 3 lost")
 	b.a["Rewind"] = "true"
 	a.sql("CHECKPOINT")
-	if res := b.copy(agent.Monitor); res.State != agenttest.Faulted {
-		t.Fatalf("%+v", res)
-	}
+	agenttest.Until(t, "b faults", func() bool { return b.copy(agent.Monitor).State == agenttest.Faulted })
 	b.copy(agent.Clean)
 	b.copy(agent.Online)
 	b.has("1 2 3 4")

@@ -86,7 +86,7 @@ func (p postgres) endRecovery(ctx context.Context, timeline uint64) error {
 	began := time.Now()
 	ended := func() error {
 		if procs, _, why, _ := p.Find(); len(procs) == 0 {
-			return p.explained(host.Final{Err: errors.New(why)}, began)
+			return p.explained(ctx, host.Final{Err: errors.New(why)}, began)
 		}
 		return nil
 	}

@@ -122,19 +122,35 @@ func (p postgres) startStandby(ctx context.Context, limits, others []string) err
 func (p postgres) startWith(ctx context.Context, options []string) error {
 	p.Argv = slices.Concat(p.Argv, options)
 	began := time.Now()
-	return p.explained(p.Served.Online(ctx), began)
+	return p.explained(ctx, p.Served.Online(ctx), began)
 }
 
 // explained adds the cause from the server's log to the error of a start.
-func (p postgres) explained(err error, began time.Time) error {
+func (p postgres) explained(ctx context.Context, err error, began time.Time) error {
 	if !errors.As(err, &host.Final{}) {
 		return err
 	}
-	// The clock of files is coarse.
-	if why := whyItEnded(p.serverLog(began.Add(-20 * time.Millisecond))); why != "" {
+	since := began.Add(-20 * time.Millisecond) // the clock of files is coarse
+	why := whyItEnded(p.serverLog(since))
+	if why == "" {
+		p.awaitCollector(ctx)
+		why = whyItEnded(p.serverLog(since))
+	}
+	if why != "" {
 		return fmt.Errorf("%w: %s", err, why)
 	}
 	return err
+}
+
+// awaitCollector waits for what is left of a server that has ended. Its logging collector outlives it, and ends when
+// it has written the last lines.
+func (p postgres) awaitCollector(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	left, _ := p.Processes() // without them the error only lacks its cause
+	for _, process := range left {
+		_ = process.WaitGone(ctx)
+	}
 }
 
 // restartAsStandby stops the server and starts it as a standby, with as little as possible in between.

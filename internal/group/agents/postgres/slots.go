@@ -247,7 +247,7 @@ func (p postgres) claimSlot(ctx context.Context, primary primaryServer) (full bo
 	}
 	_, err := p.askReplication(ctx, primary.endpoint,
 		"CREATE_REPLICATION_SLOT "+slotName(p.Host.Node)+" PHYSICAL RESERVE_WAL")
-	return err != nil && strings.Contains(err.Error(), "max_replication_slots")
+	return serverSays(err, "max_replication_slots")
 }
 
 // abandonedLog is how much a slot of the user may keep without a consumer before that is reported.

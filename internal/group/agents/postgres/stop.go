@@ -64,7 +64,9 @@ func (p postgres) prepareShutdown(ctx context.Context) map[int]walSender {
 	if err != nil {
 		return senders
 	}
-	for end := time.Now().Add(silenceLimit); len(written) > 0 && time.Now().Before(end); {
+	end := time.Now().Add(silenceLimit)
+	for isLast := false; len(written) > 0 && !isLast; {
+		isLast = time.Now().After(end) // only a look after the limit shows silence: this process may have been held up
 		rows, err := p.query(ctx, sendersQuery)
 		if err != nil {
 			return senders

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/base/retry"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
@@ -313,7 +314,8 @@ func (v syncView) senderTo(node string) (best syncSender) {
 // watchFollowers finds out how the copies get on toward the end of the log in the first view.
 func (p postgres) watchFollowers(ctx context.Context, first syncView) (followers []*v1.Follower, err error) {
 	began, v := time.Now(), first
-	for wait := 4 * pollPause; ; wait *= 2 {
+	pauses := backoff.Doubling(4*pollPause, time.Hour)
+	for {
 		followers = nil
 		var patience time.Duration
 		for _, node := range p.nodes {
@@ -334,7 +336,7 @@ func (p postgres) watchFollowers(ctx context.Context, first syncView) (followers
 		if left <= 0 {
 			return followers, nil
 		}
-		_ = retry.Sleep(ctx, min(wait, left))
+		_ = retry.Sleep(ctx, min(pauses.Next(), left))
 		if v, err = p.syncView(ctx); err != nil {
 			return nil, err
 		}

@@ -58,6 +58,12 @@ func (c *pgCopy) bids(what string, wanted func(*v1.Bid) bool) (b *v1.Bid) {
 	return b
 }
 
+// bid returns the first one that the copy makes. A standby makes none until it has replayed its log.
+func (c *pgCopy) bid() *v1.Bid {
+	c.T.Helper()
+	return c.bids("bids", func(*v1.Bid) bool { return true })
+}
+
 func (c *pgCopy) orders(step uint64, acknowledgers ...string) {
 	c.duties.Commits = agent.Commits{Step: step, Replication: v1.Replication_REPLICATION_SYNCHRONOUS,
 		Acknowledgers: acknowledgers}
@@ -72,7 +78,10 @@ func TestPostgreSQLAcknowledgers(t *testing.T) {
 	const counting = "SELECT string_agg(application_name, ' ') FROM pg_stat_replication WHERE sync_priority > 0"
 	a.orders(1, "n2")
 	a.bids("confirms", func(b *v1.Bid) bool { return b.GetConfirmedStep() == 1 })
-	if got := a.sql(counting); got != "n2" {
+	// The sender to n2 may take the new names late. That delays commits, and loses none.
+	var got string
+	agenttest.Until(t, "somebody acknowledges", func() bool { got = a.sql(counting); return got != "" })
+	if got != "n2" {
 		t.Fatalf("%q acknowledge", got)
 	}
 
@@ -229,7 +238,7 @@ func TestPostgreSQLStrayedCopy(t *testing.T) {
 	b.shows("SELECT pg_last_wal_replay_lsn()", a.sql("SELECT pg_last_wal_replay_lsn()"))
 	runByHand(a, false, "INSERT INTO t VALUES ('2')")
 	a.must(agent.Online)
-	if worked, other := a.must(agent.Role).Bid, b.must(agent.Role).Bid; worked.GetPosition() <= other.GetPosition() {
+	if worked, other := a.bid(), b.bid(); worked.GetPosition() <= other.GetPosition() {
 		t.Fatalf("it bids %v, and the other copy %v", worked, other)
 	}
 	a.must(agent.Promote)
@@ -259,7 +268,7 @@ func TestPostgreSQLPromotionByHand(t *testing.T) {
 	}
 	a.refuses(agent.Action, "not the leader that the cluster has chosen")
 	b.must(agent.Demote)
-	good, stray := a.must(agent.Role).Bid, b.must(agent.Role).Bid
+	good, stray := a.bid(), b.bid()
 	if good.GetRefusal() != "" || good.GetPosition() < led.GetPosition() || stray.GetHazard() != hasStrayed {
 		t.Fatalf("UNSAFE: the last leader bids %v, the other one %v", good, stray)
 	}

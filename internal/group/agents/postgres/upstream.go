@@ -217,7 +217,7 @@ func (p postgres) findPrimary(ctx context.Context) (primaryServer, error) {
 		if err == nil {
 			return primary, nil
 		}
-		if !strings.Contains(why.Error(), "FATAL") { // a refused login says more than a standby does
+		if !serverSays(why, "FATAL") { // a refused login says more than a standby does
 			why = err
 		}
 	}

@@ -110,32 +110,40 @@ func TestStartProgramFails(t *testing.T) {
 // A program whose time is over is killed with everything that it has started, wherever it has hidden.
 func TestProgramHangs(t *testing.T) {
 	inBothModes(t, func(t *testing.T, r *agenttest.Rig) {
-		hung := map[agent.EntryPoint]<-chan agent.Result{}
 		attributes := map[agent.EntryPoint]string{
 			agent.Online: "StartProgram", agent.Monitor: "MonitorProgram", agent.Offline: "StopProgram",
 			agent.Clean: "CleanProgram",
 		}
-		pids := filepath.Join(t.TempDir(), "pids")
-		for entry, attribute := range attributes {
-			to := pids + attribute
-			a := map[string]string{"StartProgram": "/bin/true", "MonitorProgram": "/bin/false"}
-			a[attribute] = agenttest.Script(t, "trap '' TERM", "setsid sh -c 'echo $$ >>"+to+"; exec sleep 1000' &",
-				"sleep 1000 &", "echo $! >>"+to, "wait")
-			hung[entry] = r.Begin(agent.Call{Type: "Application", Resource: attribute, Entry: entry, Attributes: a,
-				Timeout: 2 * time.Second})
-		}
-		for entry, attribute := range attributes {
-			// Clean kills after half of its time, and is in time then.
-			if res := <-hung[entry]; res.TimedOut != (entry != agent.Clean) || res.Err == "" {
-				t.Errorf("%s: %+v", attribute, res)
+		// Clean has half of the limit for its program, and half to kill it.
+		for limit := 4 * time.Second; len(attributes) > 0; limit *= 2 {
+			hung := map[agent.EntryPoint]<-chan agent.Result{}
+			pids := filepath.Join(t.TempDir(), "pids")
+			for entry, attribute := range attributes {
+				to := pids + attribute
+				a := map[string]string{"StartProgram": "/bin/true", "MonitorProgram": "/bin/false"}
+				a[attribute] = agenttest.Script(t, "trap '' TERM",
+					"setsid sh -c 'echo $$ >>"+to+"; exec sleep 1000' &", "sleep 1000 &", "echo $! >>"+to, "wait")
+				hung[entry] = r.Begin(agent.Call{Type: "Application", Resource: attribute + limit.String(),
+					Entry: entry, Attributes: a, Timeout: limit})
 			}
-			b, err := os.ReadFile(pids + attribute)
-			if err != nil || strings.Count(string(b), "\n") != 2 {
-				t.Fatalf("%s did not get so far: %q, %v", attribute, b, err)
-			}
-			for _, f := range strings.Fields(string(b)) {
-				if pid, err := strconv.Atoi(f); err != nil || agenttest.Alive(pid) {
-					t.Errorf("%s: process %s is still alive (%v)", attribute, f, err)
+			for entry, attribute := range attributes {
+				res := <-hung[entry]
+				b, err := os.ReadFile(pids + attribute)
+				if err != nil || strings.Count(string(b), "\n") != 2 {
+					if limit < 10*time.Second {
+						continue // its time was over before it had both children
+					}
+					t.Fatalf("%s did not get so far: %q, %v", attribute, b, err)
+				}
+				delete(attributes, entry)
+				// Clean kills after half of its time, and is in time then.
+				if res.TimedOut != (entry != agent.Clean) || res.Err == "" {
+					t.Errorf("%s: %+v", attribute, res)
+				}
+				for _, f := range strings.Fields(string(b)) {
+					if pid, err := strconv.Atoi(f); err != nil || agenttest.Alive(pid) {
+						t.Errorf("%s: process %s is still alive (%v)", attribute, f, err)
+					}
 				}
 			}
 		}

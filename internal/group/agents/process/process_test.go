@@ -150,6 +150,9 @@ func TestForkingDaemon(t *testing.T) {
 			t.Fatal("offline left it alive")
 		}
 		pid = start()
+		agenttest.Until(t, "the daemon has a child", func() bool {
+			return slices.ContainsFunc(r.Members(), func(m host.ProcStat) bool { return m.Parent == pid })
+		})
 		r.Reopen()
 		r.WatchState("Process", a, agenttest.Online)
 		if err := unix.Kill(pid, unix.SIGKILL); err != nil {

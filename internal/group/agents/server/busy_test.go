@@ -228,16 +228,25 @@ func TestBusyMySQL(t *testing.T) {
 	leave()
 	agenttest.Until(t, "they have left", func() bool { return r.Monitor("MySQL", a).Confidence == 0 })
 	busyNotDead(r, "MySQL", a, "Too many connections", func() func() {
-		leave := crowd(t, "unix", a["Socket"], "", 12)
+		leaves := []func(){crowd(t, "unix", a["Socket"], "", 12)}
 		file := map[string]string{"PathName": a["ConfigFile"]}
 		checks := []*v1.Check{{Sql: "mysql:///?socket=" + a["Socket"]}, {Tcp: "127.0.0.1:3307", Expect: "MariaDB"}}
 		for _, k := range checks {
-			if res := glance(r, "FileOnOff", file, k); res.State != agenttest.Online ||
-				res.Confidence != host.BusyConfidence {
+			res := glance(r, "FileOnOff", file, k)
+			// An earlier session that was still ending has kept a place from the crowd, and has freed it since.
+			for res.State == agenttest.Online && res.Confidence != host.BusyConfidence && len(leaves) < 10 {
+				leaves = append(leaves, crowd(t, "unix", a["Socket"], "", 12))
+				res = glance(r, "FileOnOff", file, k)
+			}
+			if res.State != agenttest.Online || res.Confidence != host.BusyConfidence {
 				t.Fatalf("%v: %+v", k, res)
 			}
 		}
-		return leave
+		return func() {
+			for _, leave := range leaves {
+				leave()
+			}
+		}
 	})
 	r.Slowly("MySQL", agent.Clean, a)
 }
@@ -281,7 +290,7 @@ func TestChecksTellBusyFromBroken(t *testing.T) {
 			t.Errorf("%s: %+v", paths, res)
 		}
 	}
-	start := agent.Call{Type: "FileOnOff", Entry: agent.Online, Attributes: a, Timeout: 2 * time.Second,
+	start := agent.Call{Type: "FileOnOff", Entry: agent.Online, Attributes: a, Timeout: 8 * time.Second,
 		Checks: []*v1.Check{{Http: web.URL + "/429"}}}
 	if res := r.Call(start); res.Err != "" {
 		t.Errorf("a service that stays busy has started: %+v", res)

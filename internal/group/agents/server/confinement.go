@@ -22,7 +22,7 @@ type confinement struct {
 	needs func(ctx context.Context, s Served) []apparmor.Grant
 }
 
-const appArmorNote = "The agent adds its directories to an enforced [AppArmor profile](../tasks/guards.md#apparmor)."
+const appArmorNote = "The agent adds its directories to an enforced [AppArmor profile](guards.md#apparmor)."
 
 // appArmor is a variable for tests.
 var appArmor = apparmor.Machine

@@ -51,7 +51,7 @@ var mysqlServer = Server{
 		}
 		return host.OwnDirectory(filepath.Dir(s.Attributes["Socket"]), s.Attributes["User"])
 	},
-	UsualLogs:   "/var/lib/mysql",
+	UsualLogs: "/var/lib/mysql", format: mysqlFormat,
 	confinement: mysqlConfinement, logs: mysqlLogs, complaint: regexp.MustCompile(`\[ERROR\]`),
 	Ask: func(ctx context.Context, s Served) error {
 		admin, err := host.Installed(filepath.Join(filepath.Dir(s.Program), "mysqladmin"), "mariadb-admin",
@@ -70,6 +70,28 @@ var mysqlServer = Server{
 		}
 		return mysqlHasRoom(ctx, s)
 	},
+}
+
+var mysqlVersion = regexp.MustCompile(`Ver (\d+\.\d+)\.\d+(\S*-MariaDB)?`)
+
+// mysqlFormat notes the series of the server. It converts older data when it starts, and no older server opens them
+// afterwards. So data that are here count as its own.
+func mysqlFormat(ctx context.Context, program string, a map[string]string, d *host.Findings) {
+	launch := host.Launch{Argv: []string{program, "--no-defaults", "--version"}, User: a["User"]}
+	out, _ := d.Host.Place(d.Key).Output(ctx, launch)
+	m := mysqlVersion.FindStringSubmatch(out)
+	if m == nil {
+		d.Format("", nil)
+		return
+	}
+	series, found := "MySQL "+m[1], ""
+	if m[2] != "" {
+		series = "MariaDB " + m[1]
+	}
+	if d.Provider(a["DataDir"]) == "" && !host.Missing(filepath.Join(a["DataDir"], "mysql")) {
+		found = series
+	}
+	d.FormatUpTo(found, series)
 }
 
 // mysqlStem begins the name of the pid file. Ubuntu's AppArmor profile allows only mysqld.pid beside mysqld.sock.

@@ -49,6 +49,8 @@ type Server struct {
 	full func(ctx context.Context, s Served, err error, again host.Question) string
 	// complaint matches the lines of its log that explain a failure; nil: its type explains by itself.
 	complaint *regexp.Regexp
+	// format notes that of its data in a drill; nil: any version runs them.
+	format func(ctx context.Context, program string, a map[string]string, d *host.Findings)
 	// logs are the files to which its configuration sends errors; may be nil.
 	logs func(ctx context.Context, s Served) []string
 	// reloading is nil if it refuses nothing that verify accepts.
@@ -102,14 +104,18 @@ func (s Server) program(a map[string]string) (string, error) {
 }
 
 // drill looks at no file: configuration and data may be on a disk that comes with the group.
-func (s Server) drill(_ context.Context, a map[string]string, d *host.Findings) {
+func (s Server) drill(ctx context.Context, a map[string]string, d *host.Findings) {
 	program, err := s.program(a)
 	if err != nil {
 		d.Missing("%v", err)
 	} else {
 		d.Executable("Program", program)
 	}
+	if err == nil && s.format != nil {
+		s.format(ctx, program, a, d)
+	}
 	d.User(a["User"])
+	d.Port(ctx, a["Port"])
 	d.Unchecked("its configuration and data")
 	if !s.AsUser {
 		d.Found = nil // root starts the program

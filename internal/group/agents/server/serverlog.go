@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfast-ha/holdfast/internal/base/printable"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
@@ -90,7 +91,7 @@ func complaints(pattern *regexp.Regexp, log string) string {
 		if !pattern.MatchString(line) || strings.HasPrefix(line, host.StartMark) {
 			continue
 		}
-		line = host.LastLines(host.Printable([]byte(logNoise.ReplaceAllString(line, ""))))
+		line = host.LastLines(printable.Output([]byte(logNoise.ReplaceAllString(line, ""))))
 		if line != "" && !slices.Contains(said, line) {
 			said = append(said, line)
 		}

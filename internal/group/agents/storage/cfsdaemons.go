@@ -45,6 +45,7 @@ func (m cfsMount) submit(ctx context.Context, q *v1.ChangeMountedFSRequest) erro
 func (m cfsMount) reportUnsynced(ctx context.Context) {
 	event := &v1.Event{
 		Severity: v1.Severity_SEVERITY_WARNING, Code: "fs.unsynced", Node: m.Host.Node, Resource: m.Resource,
+		Object: m.volume,
 		Message: fmt.Sprintf("%s unmounts %s without a sync, and drops writes that no program has synced: %s",
 			m.Host.Node, m.volume, mountdir.OnSecondary),
 	}

@@ -254,6 +254,7 @@ func (m cfsMount) monitor(ctx context.Context, watch bool) agent.Result {
 		r.Confidence, r.Message = 50, why
 	}
 	r.Warning = m.warning(record)
+	r.Space = m.space(record)
 	return r
 }
 

@@ -26,7 +26,7 @@ const nfsClientsDir = ".holdfast-nfs"
 var cfsShareSetting = host.Setting{
 	Name: clusterfs.ShareType, Description: "The kernel's NFS server with one directory of a cluster file system. " +
 		"Its clients' locks bind programs on all nodes, also while it moves.",
-	Notes: "See [Share a cluster file system](../tasks/cluster-fs-share.md). Let its group depend locally on that of " +
+	Notes: "See [Share a cluster file system](../tasks/nfs.md). Let its group depend locally on that of " +
 		"the [CFSMount](#cfsmount), and let the address require it. A file system has one such resource, and a node " +
 		"has one NFS server. It serves version 4 only, and sets `fs.leases-enable` to 0 while it runs.",
 	Attributes: slices.Concat(shareSetting.Attributes, []*v1.Attribute{nfsThreadsAttribute, nfsGraceAttribute}),

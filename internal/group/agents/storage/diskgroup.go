@@ -13,6 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -106,7 +108,8 @@ func monitorSoon(h *host.Host, c agent.Call) {
 
 // online imports a group, and waits until it serves something: the only complete copies may be on a node that is off.
 func (v volumes) online(ctx context.Context, name string) agent.Result {
-	for pause := voldAgain; ; pause = min(2*pause, 10*voldAgain) {
+	pauses := backoff.Doubling(voldAgain, 10*voldAgain)
+	for {
 		var refusal error
 		g, err := v.imported(ctx, name)
 		if g == nil {
@@ -123,7 +126,7 @@ func (v volumes) online(ctx context.Context, name string) agent.Result {
 		case err != nil && !connect.IsWireError(refusal):
 			return host.Passing(host.Failed(err)) // nobody restarts vold; the next online does
 		}
-		if host.Rest(ctx, pause) {
+		if host.Rest(ctx, pauses.Next()) {
 			continue
 		}
 		if g != nil { // a monitor would call it online
@@ -141,7 +144,8 @@ const slowOnline = 2 * time.Second
 func tellWait(ctx context.Context, h *host.Host, c agent.Call, group string) (stop func()) {
 	ctx, stop = context.WithCancel(ctx)
 	h.Go(func() {
-		for pause := slowOnline; host.Rest(ctx, pause); pause *= 2 { // each look scans all disks
+		pauses := backoff.Doubling(slowOnline, time.Hour)
+		for host.Rest(ctx, pauses.Next()) { // each look scans all disks
 			r, err := VolumeManager(h).groups.List(ctx, &v1.ListDiskGroupsRequest{})
 			if err == nil && ctx.Err() == nil {
 				h.PlaceOf(c).Progress(waitsFor(group, r.Groups))
@@ -236,14 +240,18 @@ func runDiskGroup(ctx context.Context, h *host.Host, c agent.Call) agent.Result 
 			return host.Found(false, false, "")
 		}
 		problems := g.Conditions
+		var copies *v1.CopyFacts
 		if all, err := v.volumes.List(ctx, &v1.ListVolumesRequest{Group: name}); err == nil {
+			copies = copyFacts(h, name, all.Volumes...)
 			for _, x := range all.Volumes {
-				if how := ailing[x.State]; how != "" && x.Role != "snapshot" {
+				if how := ailing[x.State]; how != "" && x.Role != states.VolumeSnapshot {
 					problems = append(problems, "volume "+x.Name+" "+how)
 				}
 			}
 		}
-		return redundant(h, c, problems)
+		r := redundant(h, c, problems)
+		r.Copies = copies
+		return r
 	}
 	return agent.Result{}
 }
@@ -283,7 +291,9 @@ func runVolume(ctx context.Context, h *host.Host, c agent.Call) agent.Result {
 		if !served || !attached {
 			return host.Found(false, false, strings.Join(x.Conditions, "; "))
 		}
-		return redundant(h, c, x.Conditions)
+		result := redundant(h, c, x.Conditions)
+		result.Copies = copyFacts(h, x.GetGroup(), x)
+		return result
 	}
 	if err != nil {
 		return host.Failed(PlainError(err))

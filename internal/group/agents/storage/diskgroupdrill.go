@@ -4,10 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"golang.org/x/sys/unix"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
@@ -15,6 +20,23 @@ const shareAdvice = "if it is another node's own, run holdfast disk share there"
 
 func drillVolumes(ctx context.Context, a map[string]string, d *host.Findings) {
 	DrillDiskGroup(ctx, cmp.Or(a["DiskGroup"], a["CVMDiskGroup"]), d)
+	if !canMakeDevices() {
+		d.Fails("this node can't make block devices: it needs the module nbd, or /dev/fuse and /dev/loop-control")
+	}
+}
+
+func canMakeDevices() bool {
+	const miscMajor = 10
+	isDriver := func(path string) bool {
+		var st unix.Stat_t
+		return unix.Stat(path, &st) == nil && unix.Major(st.Rdev) == miscMajor
+	}
+	if isDriver("/dev/fuse") && isDriver("/dev/loop-control") || !host.Missing("/sys/module/nbd") {
+		return true
+	}
+	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
+	loadable, _ := filepath.Glob("/lib/modules/" + strings.TrimSpace(string(release)) + "/kernel/drivers/block/nbd.ko*")
+	return len(loadable) > 0
 }
 
 // DrillDiskGroup asks whether the node could import a disk group. One that it can only use through its master would
@@ -69,7 +91,7 @@ func (v volumes) unseenDisk(ctx context.Context, group string) string {
 	}
 	for _, volume := range served.GetVolumes() {
 		for _, plex := range volume.GetPlexes() {
-			if plex.GetState() != "active" || volume.GetState() == v1.VolumeState_VOLUME_STATE_FAILED {
+			if plex.GetState() != states.PlexActive || volume.GetState() == v1.VolumeState_VOLUME_STATE_FAILED {
 				continue
 			}
 			for _, name := range plex.GetDisks() {

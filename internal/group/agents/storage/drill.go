@@ -40,8 +40,8 @@ func drillMount(_ context.Context, a map[string]string, d *host.Findings) {
 		d.Missing("%v", err)
 	case found.own >= 0:
 		d.OK("it is mounted there already")
-	case len(found.stack) > 0:
-		d.Missing("MountPoint: %s is mounted there", found.stack[len(found.stack)-1].Source)
+	case len(found.stack) > 0 && d.Provider(point) == "":
+		d.Fails("MountPoint: %s is mounted there", found.stack[len(found.stack)-1].Source)
 	case len(found.other) > 0:
 		d.Missing("BlockDevice: %s is mounted at %s", m.device, found.other[0].Point)
 	default:

@@ -257,6 +257,8 @@ func (m gfs2Mount) monitor(ctx context.Context, watch bool) agent.Result {
 	}
 	if seen.trouble != "" {
 		r.Confidence, r.Message = 50, "programs wait: "+seen.trouble
+	} else {
+		r.Space = spaceAt(m.Place, m.point)
 	}
 	return r
 }

@@ -385,7 +385,9 @@ func (m fileSystem) monitor(watch, deep bool) agent.Result {
 				Message: fmt.Sprintf("%s can't be read: %v", m.point, err), Watched: watched}
 		}
 	}
-	return host.Found(true, watched, recordedErrors(own))
+	r := host.Found(true, watched, recordedErrors(own))
+	r.Space = spaceAt(m.Place, m.point)
+	return r
 }
 
 // recordedErrors tells of those that ext4 has noted in its superblock. It mounts such a file system all the same, and

@@ -13,12 +13,14 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag/calltag"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
-	core "github.com/holdfast-ha/holdfast/internal/volume/replica"
 )
 
 func replicaAttributes(more ...*v1.Attribute) []*v1.Attribute {
@@ -134,7 +136,7 @@ func runReplica(ctx context.Context, h *host.Host, c agent.Call, primary bool) a
 	if err != nil {
 		return host.Passing(host.Failed(err))
 	}
-	if primary && info.Role != "primary" {
+	if primary && info.Role != states.RolePrimary {
 		if err := refuseWithoutTicket(ctx, h, c.Group); err != nil {
 			return host.Failed(err)
 		}
@@ -169,7 +171,7 @@ func (r replica) monitor(ctx context.Context, h *host.Host, c agent.Call, primar
 			"in each of its Replica and ReplicaPrimary resources, and restart them"})
 	case err != nil:
 		return host.Failed(PlainError(err))
-	case primary && info.Role == "secondary":
+	case primary && info.Role == states.RoleSecondary:
 		return host.Found(false, false, "site "+info.Primary+" has become the Primary")
 	case primary: // a data path that restarts only pauses the volumes
 		return host.Found(true, false, "")
@@ -201,7 +203,7 @@ func monitorSharedRole(ctx context.Context, h *host.Host, a map[string]string) a
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	info, _ := replicaOf(VolumeManager(h).replicasAtMaster, a).show(ctx)
-	if info.GetRole() == "secondary" {
+	if info.GetRole() == states.RoleSecondary {
 		return host.Found(false, false, "site "+info.Primary+" has become the Primary")
 	}
 	return host.Found(true, false, "")
@@ -223,7 +225,7 @@ func importShared(ctx context.Context, h *host.Host, group string) error {
 func (r replica) awaitRole(ctx context.Context, settled bool) (*v1.ReplicaInfo, error) {
 	for {
 		info, err := r.show(ctx)
-		if err == nil && info.Role != "unknown" && !(settled && info.State == "starting") {
+		if err == nil && info.Role != states.RoleUnknown && !(settled && info.State == states.ReplicaStarting) {
 			return info, nil
 		}
 		if r.isUnwanted() {
@@ -250,9 +252,25 @@ func refuseWithoutTicket(ctx context.Context, h *host.Host, group string) (refus
 	return cmp.Or(err, refusal)
 }
 
+// primaryPatience is how long a Primary that does not answer is asked again.
+const primaryPatience = 15 * time.Second
+
+// outwaitSite repeats a migration that has failed because the Primary's site did not answer. That site may be moving
+// the replica to another node, which is no fault of this one.
+func (r replica) outwaitSite(ctx context.Context, err error) error {
+	end := time.Now().Add(primaryPatience)
+	for calltag.Of(err).Has(errtag.SiteAway) && time.Now().Before(end) && !r.isUnwanted() && host.Rest(ctx, voldAgain) {
+		err = r.migrate(ctx)
+	}
+	return err
+}
+
 // bringRole makes this Secondary the Primary.
 func (r replica) bringRole(ctx context.Context, info *v1.ReplicaInfo, takeover bool) error {
 	err := r.migrate(ctx)
+	if !takeover {
+		err = r.outwaitSite(ctx, err)
+	}
 	if errors.Is(err, errUnwanted) {
 		return err
 	}
@@ -260,13 +278,13 @@ func (r replica) bringRole(ctx context.Context, info *v1.ReplicaInfo, takeover b
 		info = now
 	}
 	connected := func(m *v1.ReplicaMember) bool { return m.Site == info.Primary && m.Connected }
-	if err != nil && takeover && info.Role != "primary" && !slices.ContainsFunc(info.Members, connected) {
+	if err != nil && takeover && info.Role != states.RolePrimary && !slices.ContainsFunc(info.Members, connected) {
 		_, err = r.Takeover(ctx, &v1.TakeoverReplicaRequest{Group: r.group, Replica: r.name})
 	}
-	if err != nil && info.Role != "primary" {
+	if err != nil && info.Role != states.RolePrimary {
 		return PlainError(err)
 	}
-	if info, err = r.awaitRole(ctx, true); err == nil && info.Role != "primary" {
+	if info, err = r.awaitRole(ctx, true); err == nil && info.Role != states.RolePrimary {
 		return fmt.Errorf("site %s has become the Primary meanwhile", info.Primary)
 	}
 	return err
@@ -280,7 +298,7 @@ func (r replica) migrate(ctx context.Context) error {
 	for {
 		_, err := r.Migrate(ctx, q)
 		deadline, _ := ctx.Deadline()
-		if !core.IsSlowLink(err) || time.Until(deadline) < timeForOneMore {
+		if !calltag.Of(err).Has(errtag.SlowLink) || time.Until(deadline) < timeForOneMore {
 			return err
 		}
 		if r.isUnwanted() {

@@ -8,14 +8,18 @@ import (
 	"testing"
 	"time"
 
+	"connectrpc.com/connect"
+
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/apiclient"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/base/errtag/calltag"
 	"github.com/holdfast-ha/holdfast/internal/cluster/state/statepb"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
 
-// reluctantPrimary refuses its role some times.
+// reluctantPrimary refuses its role some times, without tags, as an older release does.
 type reluctantPrimary struct {
 	apiclient.ReplicaService
 	refusals int
@@ -26,7 +30,7 @@ func (p *reluctantPrimary) Migrate(
 	context.Context, *v1.MigrateReplicaRequest,
 ) (*v1.MigrateReplicaResponse, error) {
 	if p.refusals--; p.refusals >= 0 {
-		return nil, errors.New("west can't take the role: " + p.why)
+		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("west can't take the role: "+p.why))
 	}
 	return &v1.MigrateReplicaResponse{}, nil
 }
@@ -50,6 +54,16 @@ func TestRoleIsAwaitedWhileTheCopyCatchesUp(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 		cancel()
+	}
+}
+
+func TestRoleIsAwaitedWhileTheOtherSiteFailsOver(t *testing.T) {
+	r := replica{ReplicaService: &reluctantPrimary{}}
+	for tags, getsRole := range map[errtag.Set]bool{errtag.SiteAway: true, errtag.ReplicaDown: false} {
+		refusal := calltag.With(connect.NewError(connect.CodeFailedPrecondition, errors.New("no")), tags)
+		if err := r.outwaitSite(t.Context(), refusal); (err == nil) != getsRole {
+			t.Errorf("%v: %v", tags, err)
+		}
 	}
 }
 

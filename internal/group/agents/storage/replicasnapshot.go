@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/attr"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
@@ -93,7 +94,7 @@ func (s replicaSnapshots) own(ctx context.Context) ([]*v1.SnapshotInfo, error) {
 		marked[volume.GetName()] = volume.GetComment() == s.mark
 	}
 	return slices.DeleteFunc(snapshots.GetSnapshots(), func(x *v1.SnapshotInfo) bool {
-		return !marked[x.GetName()] || x.GetState() == "deleted"
+		return !marked[x.GetName()] || x.GetState() == states.SnapshotDeleted
 	}), nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
+	"github.com/holdfast-ha/holdfast/internal/base/states"
 	"github.com/holdfast-ha/holdfast/internal/group/agent"
 	"github.com/holdfast-ha/holdfast/internal/group/host"
 )
@@ -57,7 +58,8 @@ func (s *soleCopies) note(v *v1.VolumeInfo, node string, now time.Time) {
 	}
 	c := s.volumes[name]
 	c.seen = now
-	c.outdated = slices.ContainsFunc(v.GetPlexes(), func(p *v1.PlexInfo) bool { return p.GetState() != "active" })
+	inactive := func(p *v1.PlexInfo) bool { return p.GetState() != states.PlexActive }
+	c.outdated = slices.ContainsFunc(v.GetPlexes(), inactive)
 	if slices.ContainsFunc(v.GetPlexes(), catchesUp) {
 		c.copying = now
 	}
@@ -83,7 +85,9 @@ func (s *soleCopies) keep(group string, now time.Time) (outdated []string) {
 	return outdated
 }
 
-func catchesUp(p *v1.PlexInfo) bool { return p.GetState() == "returning" || p.GetState() == "temp" }
+func catchesUp(p *v1.PlexInfo) bool {
+	return p.GetState() == states.PlexReturning || p.GetState() == states.PlexTemp
+}
 
 // list returns the names, and whether a copy of one of them is catching up.
 func (s *soleCopies) list(now time.Time) (names []string, copying bool) {
@@ -109,6 +113,7 @@ func monitorSharedVolumes(ctx context.Context, h *host.Host, c agent.Call) agent
 	v := VolumeManager(h)
 	cluster, _ := v.cluster(ctx)
 	var problems []string
+	var ill []string  // the disk group of each ailing volume
 	changing := false // a copy may begin or end at any moment
 	for _, g := range cluster.GetGroups() {
 		if g.GetMaster() == "" {
@@ -127,15 +132,30 @@ func monitorSharedVolumes(ctx context.Context, h *host.Host, c agent.Call) agent
 			// No DiskGroup resource speaks for the volumes that guests and CVMVolDg use, so their master does.
 			if how := ailing[x.State]; how != "" && len(x.GetUsers()) > 0 && g.GetMaster() == h.Node {
 				problems = append(problems, "volume "+x.GetGroup()+"/"+x.GetName()+" "+how)
+				ill = append(ill, x.GetGroup())
 			}
 		}
 	}
 	r := redundant(h, c, problems)
 	names, copying := soleCopyLists.Of(h).list(time.Now())
-	r.SoleCopies = strings.Join(names, ", ")
+	r.Copies = &v1.CopyFacts{SoleVolumes: names}
+	if len(ill) == len(problems) {
+		r.Copies.DiskGroups = slices.Compact(ill)
+	}
 	r.Copying = copying
 	if (changing || copying) && len(problems) == 0 {
 		monitorSoon(h, c)
 	}
 	return r
+}
+
+// copyFacts are those of the volumes of a disk group that a resource speaks for.
+func copyFacts(h *host.Host, group string, volumes ...*v1.VolumeInfo) *v1.CopyFacts {
+	facts := &v1.CopyFacts{DiskGroups: []string{group}}
+	for _, v := range volumes {
+		if slices.Contains(v.GetSoleNodes(), h.Node) {
+			facts.SoleVolumes = append(facts.SoleVolumes, group+"/"+v.GetName())
+		}
+	}
+	return facts
 }

@@ -129,7 +129,7 @@ func adopt(ctx context.Context, h *host.Host) bool {
 		for h.Vold.Keeper() == 0 {
 			select {
 			case <-ctx.Done():
-				return false
+				return h.Vold.Keeper() != 0 // the last look is old if this process was held up
 			case <-time.After(2 * time.Millisecond):
 			}
 		}

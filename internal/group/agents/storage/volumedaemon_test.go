@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -92,10 +93,15 @@ func TestVolumeDaemon(t *testing.T) {
 		t.Error("a node without volumes has the daemon")
 	}
 	r.Options.Vold = host.VolumeDaemon{Process: vold.process, Keeper: vold.keeper, Start: vold.start}
-	r.Reopen()
-	begin := time.Now()
-	r.WantState("VolumeDaemon", nil, agenttest.Offline)
-	if took := time.Since(begin); took >= voldPatience {
+	// A monitor that waits for a keeper is slow each time, unlike one that was held up.
+	took := voldPatience
+	for try := 0; try < 5 && took >= voldPatience; try++ {
+		r.Reopen()
+		begin := time.Now()
+		r.WantState("VolumeDaemon", nil, agenttest.Offline)
+		took = time.Since(begin)
+	}
+	if took >= voldPatience {
 		t.Errorf("a node that has just booted has no vold, and finds out after %v", took)
 	}
 	r.Do("VolumeDaemon", agent.Online, nil)
@@ -103,7 +109,7 @@ func TestVolumeDaemon(t *testing.T) {
 		t.Error("its end would not be noticed")
 	}
 	first := vold.process()
-	begin = time.Now()
+	begin := time.Now()
 	vold.kill(false)
 	r.Notice()
 	r.WatchState("VolumeDaemon", nil, agenttest.Online) // its successor
@@ -195,7 +201,12 @@ func TestVoldIsAway(t *testing.T) {
 		}, Keeper: one, Start: func() error { started = true; return nil }}
 		r.Reopen()
 		call := agent.Call{Type: name, Attributes: a, Entry: agent.Monitor, Timeout: 2 * time.Second}
-		if res := r.Call(call); res.Err == "" {
+		res := r.Call(call)
+		if res.Err == "" && looks < 5 { // it may have been held up for all its time, before vold was back
+			looks = 0
+			res = r.Call(call)
+		}
+		if res.Err == "" {
 			t.Errorf("%s: its vold can't be asked, and it is %v", name, res.State)
 		}
 		looks, started = 0, false
@@ -252,7 +263,15 @@ func TestKeeperIsKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer kill()
-	r.Options.Vold = host.VolumeDaemon{Process: os.Getpid, Keeper: pid, Orphans: func() bool { return pid() == 0 },
+	// The successor is there for whoever looks after its time. A timer could be late.
+	var due atomic.Pointer[time.Time]
+	look := func() int {
+		if at := due.Load(); at != nil && time.Now().After(*at) && due.CompareAndSwap(at, nil) {
+			_ = start()
+		}
+		return pid()
+	}
+	r.Options.Vold = host.VolumeDaemon{Process: os.Getpid, Keeper: look, Orphans: func() bool { return pid() == 0 },
 		Start: start}
 	r.Reopen()
 	r.WatchState("VolumeDaemon", nil, agenttest.Online)
@@ -264,8 +283,12 @@ func TestKeeperIsKilled(t *testing.T) {
 	}
 	kill()
 	r.Notice()
-	time.AfterFunc(voldPatience/10, func() { _ = start() }) // the program is being replaced
+	soon := time.Now().Add(voldPatience / 10) // the program is being replaced
+	due.Store(&soon)
 	r.WatchState("VolumeDaemon", nil, agenttest.Online)
+	if due.Load() != nil {
+		t.Error("its successor was not awaited")
+	}
 	if started != 3 {
 		t.Errorf("the keeper was started %d times, though its successor was on its way", started)
 	}

@@ -157,9 +157,9 @@ func (x *drilled) invocation(c command, env []string) host.Invocation {
 	return host.Invocation{Argv: argv, Env: env, Dir: word(x.state.own, "WorkingDirectory"), MadeBy: madeBy}
 }
 
-var setsPath = regexp.MustCompile(`(?m)^\s*PATH\s*=`)
+var setsPath = regexp.MustCompile(`(?m)^\s*(LD_LIBRARY_)?PATH\s*=`)
 
-// environment of the unit, as far as its PATH goes.
+// environment of the unit, as far as the search for programs and libraries goes.
 func (x *drilled) environment() (env []string) {
 	if dirs := words(x.state.own, "ExecSearchPath"); len(dirs) > 0 {
 		env = append(env, "PATH="+strings.Join(dirs, ":"))
@@ -176,7 +176,7 @@ func (x *drilled) environment() (env []string) {
 			}
 		}
 		if unknown {
-			return append(env, host.DefaultPath+":$PATH")
+			return append(env, host.DefaultPath+":$PATH", "LD_LIBRARY_PATH=$LD_LIBRARY_PATH")
 		}
 	}
 	return env

@@ -503,15 +503,23 @@ func TestSystemdOnline(t *testing.T) {
 		}
 	}
 	// A job that does not end is taken back.
-	f.mu.Lock()
-	*f.units["u.service"] = fakeUnit{start: "hang", stop: "failed"}
-	f.complete(f.units["u.service"])
-	f.mu.Unlock()
-	f.called()
-	res := r.Call(agent.Call{Type: "SystemdUnit", Entry: agent.Online, Attributes: map[string]string{"Unit": "u"},
-		Timeout: 200 * time.Millisecond})
-	if !res.TimedOut || f.called() != "reset u.service; start u.service replace; cancel u.service" {
-		t.Errorf("%+v", res)
+	for limit := 200 * time.Millisecond; ; limit *= 2 {
+		f.mu.Lock()
+		*f.units["u.service"] = fakeUnit{start: "hang", stop: "failed"}
+		f.complete(f.units["u.service"])
+		f.mu.Unlock()
+		f.called()
+		res := r.Call(agent.Call{Type: "SystemdUnit", Entry: agent.Online, Attributes: map[string]string{"Unit": "u"},
+			Timeout: limit})
+		calls := f.called()
+		if res.TimedOut && calls == "reset u.service; start u.service replace; cancel u.service" {
+			break
+		}
+		// The time may be over before systemd has named the job. There is nothing to take back then.
+		if !res.TimedOut || limit > 5*time.Second {
+			t.Errorf("%+v after %q", res, calls)
+			break
+		}
 	}
 	r.WantErr(agent.Call{Type: "SystemdUnit", Entry: agent.Offline, Attributes: map[string]string{"Unit": "u"}},
 		"systemd did not stop u.service: failed")
@@ -546,6 +554,12 @@ func TestSystemdReconnects(t *testing.T) {
 	agenttest.Until(t, "a monitor fails after a notice", func() bool {
 		r.Notice()
 		return r.Call(watch).Err != ""
+	})
+	agenttest.Until(t, "the lost connection is given up", func() bool { // that notice may have been an older one
+		b := buses.Of(r.Host)
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return b.conn == nil
 	})
 	f.begin()
 	if res := r.Call(watch); res.State != agenttest.Online || !res.Watched {

@@ -12,6 +12,7 @@ programs:
 - {name: mariadb-admin, package: mariadb-client}
 users: [mysql]
 ports: ["${port}"]
+listensAtAddress: true
 clientPorts: ["${port}"]
 appArmorProfiles: [mariadbd, usr.sbin.mariadbd, usr.sbin.mysqld]
 appArmorPaths: ["${data}/", "${dir}/unfinished/", /run/mysqld/]
@@ -28,7 +29,7 @@ checks:
 - name: socket
   title: the socket has a name of its own
   script: |
-    [ "$port" = 3306 ] && echo /run/mysqld/mysqld.sock || echo "/run/mysqld/$name.sock"
+    [ "$port$socket_name" = 3306 ] && echo /run/mysqld/mysqld.sock || echo "/run/mysqld/$name.sock"
 - title: a database may be called as the service
   firstNode: true
   script: |
@@ -66,6 +67,19 @@ initialize: |
   SQL
 adopt: |
   chown -R mysql: "$new"
+setPassword: |
+  [ "$port$socket_name" = 3306 ] && socket=mysqld || socket=$name
+  mariadb --no-defaults -S "/run/mysqld/$socket.sock" <<SQL
+  ALTER USER '$name'@'%' IDENTIFIED BY '$password';
+  SQL
+upgrade:
+  majorNumbers: 2
+  running: |
+    [ "$port$socket_name" = 3306 ] && socket=mysqld || socket=$name
+    found=$(mariadb --no-defaults -S "/run/mysqld/$socket.sock" -Ne 'SELECT VERSION()')
+    echo "${found%%-*}"
+  installed: |
+    PATH=$PATH:/usr/libexec mariadbd --no-defaults --version | grep -oE '[0-9]+\.[0-9]+\.[0-9]+' | head -1
 groups:
 - name: ${name}
   resources:

@@ -47,6 +47,8 @@ initialize: &initialize |
   mkdir -p /run/samba
   printf '%s\n' "$password" "$password" | pdbedit -s "$dir/samba/smb.conf" -a -t -u "$user" >/dev/null
 adopt: *initialize
+setPassword: |
+  printf '%s\n' "$password" "$password" | pdbedit -s "$dir/samba/smb.conf" -a -t -u "$user" >/dev/null
 groups:
 - name: ${name}
   resources:

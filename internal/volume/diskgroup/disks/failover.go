@@ -3,11 +3,11 @@ package disks
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
@@ -71,6 +71,7 @@ func (r *Routes) lookAt(name string, x Route) *session.Device {
 func (f *failover) choose(devices []string) error {
 	for ; ; time.Sleep(pathPatience / 4) {
 		var faults []string
+		var tags errtag.Set
 		hangs := false
 		var shrunk error
 		sights := f.routes.look(devices)
@@ -85,6 +86,7 @@ func (f *failover) choose(devices []string) error {
 				return err
 			}
 			faults, hangs = append(faults, err.Error()), hangs || errors.Is(s.err, session.ErrHangs)
+			tags |= errtag.Of(err)
 			if errors.Is(err, ondisk.ErrTruncated) {
 				shrunk = err
 			}
@@ -93,7 +95,7 @@ func (f *failover) choose(devices []string) error {
 			return shrunk
 		}
 		if !hangs {
-			return fmt.Errorf("no path works (%s)", cmp.Or(strings.Join(faults, "; "), "all are disabled"))
+			return tags.Errorf("no path works (%s)", cmp.Or(strings.Join(faults, "; "), "all are disabled"))
 		}
 	}
 }

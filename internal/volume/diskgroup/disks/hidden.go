@@ -3,20 +3,56 @@ package disks
 import (
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 )
+
+// LabName is a link in the run directory of a lab's node, to the directory of the lab. Such a node shares the kernel's
+// block devices with its host and with other labs. So it finds only the loop devices of files in that directory.
+const LabName = "lab"
+
+// LabOf returns the directory of a node's lab; empty: it is a real machine.
+func LabOf(runDir string) (string, error) {
+	dir, err := os.Readlink(filepath.Join(runDir, LabName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return dir, err
+}
+
+// OwnFilesOf a lab's node is a directory. The loop devices of its files stand for that node's local disks, so scans
+// find them only where a command has named them.
+func OwnFilesOf(lab, node string) string { return filepath.Join(lab, ownName, node) }
+
+const ownName = "own"
+
+// LoopDevicesBelow lists the whole loop devices of files below a directory.
+func LoopDevicesBelow(dir string) (devices []string) {
+	all, _ := filepath.Glob("/sys/block/loop*") // the pattern is a good one
+	for _, entry := range all {
+		if device := "/dev/" + filepath.Base(entry); isLoopBelow(device, dir) {
+			devices = append(devices, device)
+		}
+	}
+	return devices
+}
+
+func isLoopBelow(device, dir string) bool {
+	file := loopFile(device)
+	// A deleted file may be that of an earlier lab in the same directory.
+	return strings.HasPrefix(file, dir+"/") && !strings.HasSuffix(file, " (deleted)")
+}
 
 // hides says whether Options.OnlyBelow keeps a block device out of scans.
 func (s *Devices) hides(device string) bool {
 	if s.OnlyBelow == "" {
 		return false
 	}
-	file := loopFile(device)
-	// A deleted file may be that of an earlier lab in the same directory.
-	if strings.HasPrefix(file, s.OnlyBelow+"/") && !strings.HasSuffix(file, " (deleted)") {
+	if isLoopBelow(device, s.OnlyBelow) && !isLoopBelow(device, filepath.Join(s.OnlyBelow, ownName)) {
 		return false
 	}
 	_, err := os.Stat(s.revealed(device))

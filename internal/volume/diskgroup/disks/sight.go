@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfast-ha/holdfast/internal/base/errtag"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
 	"github.com/holdfast-ha/holdfast/internal/volume/multipath"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
@@ -39,7 +40,8 @@ func (s sight) fault(disk ondisk.ID, stamp uint64) error {
 	case errors.Is(s.err, ondisk.ErrTruncated):
 		return fmt.Errorf("%s %w", s.device, s.err)
 	case s.err != nil:
-		return fmt.Errorf("%s: %v", s.device, s.err) // one path's blank pages do not make the disk blank
+		// The error is not wrapped: one path's blank pages do not make the disk blank.
+		return errtag.Of(s.err).Errorf("%s: %v", s.device, s.err)
 	case !s.shows(disk):
 		return fmt.Errorf("%s leads to disk %v", s.device, s.header.Disk)
 	case s.age.Stamp < stamp:

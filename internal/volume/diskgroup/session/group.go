@@ -57,6 +57,9 @@ func (g *Group) Config() *recordpb.Group { return g.machine.Config() }
 // Shared: the cluster has the group, not this host alone.
 func (g *Group) Shared() bool { return g.shared }
 
+// Temporary reports whether the import ends with this boot.
+func (g *Group) Temporary() bool { return g.machine.Lock().GetTemporary() }
+
 // ID of the group.
 func (g *Group) ID() ondisk.ID { return g.id }
 

@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/holdfast-ha/holdfast/internal/base/backoff"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -148,7 +149,8 @@ const recordAgain = 20 * time.Millisecond
 
 // record of the group: S3. It waits for a monitor that restarts, and then reads its log from an older entry on.
 func (g *Group) record(ctx context.Context) (*Record, error) {
-	for pause := recordAgain; ; pause = min(2*pause, 10*recordAgain) {
+	pauses := backoff.Doubling(recordAgain, 10*recordAgain)
+	for {
 		seen := g.version
 		records, err := g.set.o.Cluster.Records(ctx)
 		switch r := records[g.id]; {
@@ -161,7 +163,7 @@ func (g *Group) record(ctx context.Context) (*Record, error) {
 			g.version = max(g.version, r.Version)
 			return r, nil
 		}
-		if !g.set.o.Sleep(ctx, pause) {
+		if !g.set.o.Sleep(ctx, pauses.Next()) {
 			return nil, err
 		}
 	}

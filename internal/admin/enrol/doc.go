@@ -1,0 +1,2 @@
+// Package enrol makes this machine a node. It carries out what package setup has planned.
+package enrol

@@ -1,2 +1,0 @@
-// Package setupcmd is holdfast setup. It carries out the plan that package setup makes.
-package setupcmd

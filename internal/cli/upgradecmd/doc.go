@@ -1,2 +1,0 @@
-// Package upgradecmd is holdfast upgrade. It carries out the steps that package upgrade chooses.
-package upgradecmd

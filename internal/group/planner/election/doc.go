@@ -1,0 +1,2 @@
+// Package election holds the ballots of leader groups, and records who leads.
+package election

@@ -1,0 +1,2 @@
+// Package placement says which nodes may take an instance, and which of them is best. It orders nothing.
+package placement
