@@ -3,13 +3,14 @@ import type { DescService } from "@bufbuild/protobuf";
 import { type CallOptions, Code, ConnectError, createClient } from "@connectrpc/connect";
 import { createConnectTransport } from "@connectrpc/connect-web";
 import { ClusterFSService } from "./gen/clusterfs_pb";
-import { DocumentService, HistoryService, StatusService } from "./gen/console_pb";
+import { DocumentService, HistoryService, SignInService, StatusService } from "./gen/console_pb";
 import { FenceService } from "./gen/fencing_pb";
 import { GlobalService } from "./gen/global_pb";
 import { MachineService } from "./gen/machine_pb";
 import { MapService } from "./gen/map_pb";
 import { RecipeService } from "./gen/recipes_pb";
 import { ReplicaService, SiteService } from "./gen/replicas_pb";
+import { RunService } from "./gen/runs_pb";
 import * as services from "./gen/services_pb";
 import { SnapshotService } from "./gen/snapshots_pb";
 import { DiskGroupService, TaskService, VolumeService } from "./gen/volumes_pb";
@@ -49,6 +50,8 @@ export function connect(baseUrl: string) {
     recipes: client(RecipeService),
     replicas: client(ReplicaService),
     resources: client(services.ResourceService),
+    runs: client(RunService),
+    signIn: client(SignInService),
     simulate: client(services.SimulateService),
     sites: client(SiteService),
     snapshots: client(SnapshotService),

@@ -15,8 +15,11 @@ import { Node } from "./pages/node";
 import { Overview } from "./pages/overview";
 import { Quorum } from "./pages/quorum";
 import { Replicas } from "./pages/replicas";
+import { Service } from "./pages/service";
 import { Sites } from "./pages/sites";
 import { DiskGroup, Storage } from "./pages/storage";
+import { Users } from "./pages/users";
+import { Versions } from "./pages/versions";
 import { Badge, Choice, Heading, Notice, Quiet } from "./parts/basics";
 import { Begin } from "./parts/buttons";
 import { Dialog } from "./parts/dialog";
@@ -27,28 +30,35 @@ import { t } from "./text";
 interface Page {
   /** Pages with a title are in the navigation. */
   title?: string;
-  /** It needs a role in the whole cluster. */
-  cluster?: boolean;
+  /** The role that it needs in the whole cluster. */
+  role?: Role;
   show: (name: string, status: StatusResponse) => ComponentChildren;
 }
 
 const pages = new Map<string, Page>([
   ["", { title: t.overview.title, show: (_, status) => <Overview status={status} /> }],
+  ["service", { show: (name) => <Service key={name} name={name} /> }],
   ["group", { show: (name) => <Group key={name} name={name} /> }],
   ["node", { show: (name) => <Node key={name} name={name} /> }],
-  ["map", { title: t.map.title, cluster: true, show: (name) => <ServiceMap name={name} /> }],
+  ["map", { title: t.map.title, role: Role.GUEST, show: (name) => <ServiceMap name={name} /> }],
   [
     "storage",
-    { title: t.storage.title, cluster: true, show: (name) => (name ? <DiskGroup name={name} /> : <Storage />) },
+    { title: t.storage.title, role: Role.GUEST, show: (name) => (name ? <DiskGroup name={name} /> : <Storage />) },
   ],
-  ["replicas", { title: t.replicas.title, cluster: true, show: () => <Replicas /> }],
+  ["replicas", { title: t.replicas.title, role: Role.GUEST, show: () => <Replicas /> }],
   ["sites", { title: t.sites.title, show: (_, status) => <Sites status={status} /> }],
   ["events", { title: t.events.title, show: (name, status) => <Events name={name} status={status} /> }],
   ["quorum", { title: t.quorum.title, show: (_, status) => <Quorum status={status} /> }],
   [
     "config",
-    { title: t.config.title, cluster: true, show: (name, status) => <Config key={name} name={name} status={status} /> },
+    {
+      title: t.config.title,
+      role: Role.GUEST,
+      show: (name, status) => <Config key={name} name={name} status={status} />,
+    },
   ],
+  ["history", { show: (name, status) => <Versions name={name} status={status} /> }],
+  ["users", { title: t.users.title, role: Role.ADMINISTRATOR, show: () => <Users /> }],
 ]);
 
 function useRoute(): [page: string, name: string] {
@@ -125,7 +135,7 @@ export function App() {
         </a>
         <nav aria-label={t.pages}>
           {[...pages]
-            .filter(([, p]) => p.title && (!p.cluster || may(Role.GUEST)))
+            .filter(([, p]) => p.title && (!p.role || may(p.role)))
             .filter(([key]) => key !== "sites" || !!status?.sites.length)
             .map(([key, p]) => (
               <a key={key} href={`#/${key}`} aria-current={key === page && "page"}>

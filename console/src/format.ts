@@ -20,6 +20,13 @@ export function seconds(s: number): string {
   return s < 7200 ? `${Math.round(s / 60)} min` : `${number(s / 3600)} h`;
 }
 
+/** How long ago a time was, roughly. */
+export function age(ms: number | bigint): string {
+  const minutes = Math.max(1, Math.round((Date.now() - Number(ms)) / 60_000));
+  if (minutes < 120) return `${minutes} min`;
+  return minutes < 48 * 60 ? `${Math.round(minutes / 60)} h` : `${Math.round(minutes / (24 * 60))} days`;
+}
+
 export const duration = (d?: Duration) => (d ? seconds(Number(d.seconds) + d.nanos / 1e9) : "–");
 
 const clock = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h23" });

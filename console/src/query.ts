@@ -12,18 +12,56 @@ export interface Query<T> {
   staleSince?: number;
 }
 
+type Ask<T> = (api: Api, o: CallOptions) => Promise<T>;
+
 /** A question rests for so long after its answer, or for as long as that took. */
 const restMs = 200;
 /** An answer that is so much older than its next question is stale. */
 const patienceMs = 8000;
 
+/** Questions that wait for their next turn. */
+const resting = new Set<() => void>();
+
+/** Ends their rest, since an action may have changed their answers. */
+export const askAgain = () => resting.forEach((wake) => wake());
+
 export const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** Ends after ms unless that is 0, with the news, or after an action. */
+function rest(ms: number, news?: Promise<void>) {
+  return new Promise<void>((resolve) => {
+    const timer = ms > 0 ? setTimeout(wake, ms) : undefined;
+    resting.add(wake);
+    void news?.then(wake);
+    function wake() {
+      clearTimeout(timer);
+      resting.delete(wake);
+      resolve();
+    }
+  });
+}
 
 /**
  * Asks whenever key changes, and again after each change of the cluster. With everyMs it asks at that interval
  * instead, for what changes without the cluster's log. The last answer stays while the next one is on its way.
  */
-export function useQuery<T>(key: string, ask: (api: Api, o: CallOptions) => Promise<T>, everyMs = 0): Query<T> {
+export const useQuery = <T>(key: string, ask: Ask<T>, everyMs = 0) => useAnswers(key, ask, everyMs, everyMs === 0);
+
+/** Asks at an interval, and while follows is set also after each change of the cluster. */
+export const useFollowing = <T>(key: string, ask: Ask<T>, everyMs: number, follows = true) =>
+  useAnswers(key, ask, everyMs, follows);
+
+/** Asks until it has an answer, and never again. */
+export function useOnce<T>(key: string, ask: Ask<T>): Query<T> {
+  const answerRef = useRef<{ key: string; data: T }>(undefined);
+  const remembering: Ask<T> = async (api, o) => {
+    if (answerRef.current?.key !== key) answerRef.current = { key, data: await ask(api, o) };
+    return answerRef.current.data;
+  };
+  return useAnswers(key, remembering, 0, false);
+}
+
+function useAnswers<T>(key: string, ask: Ask<T>, everyMs: number, follows: boolean): Query<T> {
   const { version, line, connected } = useLive();
   const [result, setResult] = useState<Query<T> & { key: string; at?: number }>({ key });
   const latestRef = useRef(ask);
@@ -58,12 +96,15 @@ export function useQuery<T>(key: string, ask: (api: Api, o: CallOptions) => Prom
         }
         clearTimeout(slow);
         await pause(Math.max(restMs, performance.now() - began));
-        await (again ? pause(1000) : everyMs ? pause(everyMs) : stale);
+        await (again ? pause(1000) : rest(everyMs, follows ? stale : undefined));
         while (document.hidden && !signal.aborted) await pause(500);
       }
     })();
-    return () => over.abort();
-  }, [key, everyMs, line, connected]);
+    return () => {
+      over.abort();
+      wakeRef.current();
+    };
+  }, [key, everyMs, follows, line, connected]);
   useEffect(() => wakeRef.current(), [version]);
   return result.key === key ? result : {};
 }

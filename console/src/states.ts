@@ -1,7 +1,17 @@
 // Each state of the API as a word and a tone. A tone has a shape as well as a colour.
 import { MapPart_State } from "./gen/map_pb";
 import { ResourceActivity, ResourceState, type ResourceStatus, Severity } from "./gen/objects_pb";
-import { DrillResult, GroupState, Health, LinkState, type NodeInfo, NodePhase } from "./gen/services_pb";
+import { Run_State } from "./gen/runs_pb";
+import {
+  type Condition,
+  DrillResult,
+  type GroupInfo,
+  GroupState,
+  Health,
+  LinkState,
+  type NodeInfo,
+  NodePhase,
+} from "./gen/services_pb";
 import { DiskState, VolumeState } from "./gen/volumes_pb";
 import { hasQuorum, live } from "./live";
 import { t } from "./text";
@@ -44,6 +54,12 @@ export const groupState = table({
   [GroupState.STOPPING]: ["busy", s.stopping],
   [GroupState.FAULTED]: ["bad", s.faulted],
 });
+
+export const isTroubled = (g: GroupInfo) =>
+  g.brief !== "" || ![GroupState.ONLINE, GroupState.OFFLINE].includes(g.state);
+
+/** It only works for other groups, so people need not see it while it is well. */
+export const isSupporting = (g: GroupInfo) => g.runsVolumes || (g.service !== "" && g.service !== g.name);
 
 export const nodeState = table({
   [NodePhase.DOWN]: ["idle", s.down],
@@ -104,6 +120,15 @@ export const drillResult = table({
   [DrillResult.NONE]: ["idle", s.unchecked],
 });
 
+const stepStates: Record<number, State> = {
+  [Run_State.RUNNING]: ["busy", t.overview.running],
+  [Run_State.DONE]: ["good", t.service.done],
+  [Run_State.FAILED]: ["bad", s.failed],
+  [Run_State.CANCELLED]: ["warn", s.stopped],
+};
+
+export const stepState = (value: Run_State): State => stepStates[value] ?? ["idle", s.waiting];
+
 const activities: Record<number, string> = {
   [ResourceActivity.WAITING_ONLINE]: s.waiting,
   [ResourceActivity.ONLINE]: s.starting,
@@ -158,3 +183,9 @@ const tones: Record<string, Tone> = {
 
 /** Of copies, snapshots, replicas and drills the API has words. */
 export const worded = (word: string): State => [tones[word] ?? "warn", word];
+
+/** The disk group that a condition is about, or "". */
+export function diskGroupOf(c: Condition): string {
+  const name = c.arguments["diskGroup"]?.value;
+  return name?.case === "text" ? name.value : "";
+}

@@ -1,6 +1,7 @@
 // Every text of the console. Sentences about the cluster's state come from the API.
-
-const count = (n: number, what: string) => `${n.toLocaleString("en")} ${what}${n === 1 ? "" : "s"}`;
+import { users, versions } from "./texts/administration";
+import { count } from "./texts/count";
+import { pool, service } from "./texts/services";
 
 export const t = {
   product: "Holdfast",
@@ -138,11 +139,14 @@ export const t = {
     title: "Overview",
     attention: "Needs attention",
     atRisk: "Healthy, but at risk",
+    acknowledged: (by: string) => `Acknowledged by ${by}`,
     warnings: "Warnings",
     placement: "What runs where",
-    filter: "Find a group",
-    noGroups: "The cluster has no groups yet. Add one under Configuration.",
-    noMatch: "No group has that name.",
+    otherGroups: "Other groups",
+    allGroups: "Show all groups",
+    filter: "Find by name",
+    noMatch: "Nothing has that name.",
+    runs: "Runs",
     groups: (n: number) => count(n, "group"),
     running: "Under way",
     more: (n: number) => `and ${n} more`,
@@ -192,6 +196,8 @@ export const t = {
     groups: "Disk groups",
     empty: "No node has a disk group.",
     layout: "What lies where",
+    showInner: "Show logs and caches",
+    inner: "snapshots and logs",
     free: "free",
     kinds: { checksums: "checksums", map: "change map" } as Record<string, string>,
     copy: (n: number) => `copy ${n}`,
@@ -368,6 +374,7 @@ export const t = {
     title: "In use",
     processors: "Processors",
     memory: "Memory",
+    busy: (percent: number, processors: number) => `${percent} % of ${processors}`,
     guest: (busy: string, memory: string, node: string) => `It uses ${busy} processors and ${memory} of ${node}.`,
   },
 
@@ -422,21 +429,10 @@ export const t = {
     hint: "Put the caret into the text to see what may stand there. Ctrl+Space takes the first suggestion.",
   },
 
-  service: {
-    action: {
-      create: ["Create service", () => "Create a service by a recipe"],
-      test: ["Test service", (s: string) => `Try ${s} on each of its nodes`],
-      delete: ["Delete service", (s: string) => `Delete service ${s}`],
-    },
-    recipe: "Recipe",
-    dir: "Directory",
-    from: "Begin with",
-    erase: "Erase what is on these disks",
-    eraseData: "Erase its data, too",
-    byHand: "The same by hand",
-    done: "Done",
-    copied: "Copied",
-  },
+  service,
+  pool,
+  users,
+  versions,
 
   quorum: {
     title: "Quorum",
@@ -476,6 +472,8 @@ export const t = {
     fill: "Fill in the fields to see it.",
     command: "The same in a shell",
     failed: "The command has failed.",
+    noCount: (text: string) => `"${text}" is not a whole number.`,
+    noSize: (text: string) => `"${text}" is not a size. Write 512M, 10G or 1.5T.`,
     goesOn: "The command has ended. Its work goes on, also if you close this.",
     interrupt: "Cancel the work",
     cancelled: "Cancelled.",
@@ -487,6 +485,7 @@ export const t = {
       migrate: "After a cancel the guest goes on where it is. A migration that is just ending may still succeed.",
       evacuate:
         "After a cancel no further group leaves, and migrating guests stay. Groups that have left do not return.",
+      service: "A cancel interrupts the work, and starts the service again if the work has stopped it.",
       command: "A cancel interrupts the command. It takes back nothing that the command has done.",
     },
     afterCancel: (group: string, node: string, tooLate: boolean) =>

@@ -19,6 +19,8 @@ export interface Way {
   node?: string;
   /** By label. */
   fields?: Record<string, string | boolean>;
+  /** They are ticked in the list of unused disks. */
+  disks?: RegExp[];
   preview?: string | RegExp;
   command?: string | RegExp;
   /** The name of a picture of the preview. */
@@ -57,6 +59,7 @@ export function acting(page: Page) {
       else if (await field.evaluate((e) => e.tagName === "SELECT")) await field.selectOption(value);
       else await field.fill(value);
     }
+    for (const disk of o.disks ?? []) await dialog.getByRole("checkbox", { name: disk }).check();
     if (o.preview) await sees(dialog, o.preview);
     if (o.command) await sees(dialog.getByRole("note"), o.command);
     await dialog.getByLabel("Reason").fill(markup);

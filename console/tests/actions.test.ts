@@ -45,11 +45,11 @@ step("a volume has its dry run, and bad names stay text", async () => {
   assert.equal(await page.locator("main img, dialog img").count(), 0);
   await finish("Create volume", {
     fields: { Name: "db", Size: "64M" },
-    preview: "nothing was made",
+    preview: "would be a mirror volume",
     command: "holdfast volume create data/db --size=64M --mirrors=2",
     picture: "create-volume",
   });
-  assert.match(await on("n1", "events"), /StartCommand node n2, arguments volume create data\/db .*reason <img/);
+  assert.match(await on("n1", "events"), /began to create the volume data\/db .*reason <img/);
 });
 
 const mounted = (script: string) =>
@@ -157,7 +157,7 @@ step("a replica is made, paused, migrated and taken over", async () => {
   await finish("Take over", {
     within: near,
     type: "near/logs",
-    preview: "can become the Primary",
+    preview: "becomes the Primary here",
     picture: "takeover",
   });
   await near.getByRole("row", { name: /^east \(on n2\) primary/ }).waitFor();
@@ -189,7 +189,7 @@ step("a service is made by a recipe, tested and deleted", async () => {
   const client = await dialog.locator("pre").first().innerText();
   await close();
   await shell("n3", `${client} -c "CREATE TABLE orders AS SELECT 'gloves' AS item"`);
-  await go(page, "group/shop");
+  await go(page, "service/shop");
   await act("Test service");
   await inspect(page, "service-test");
   await close();
@@ -213,6 +213,7 @@ step("a service is made by a recipe, tested and deleted", async () => {
   await finish("Start resource");
   await finish("Bring online");
   assert.match(await shell("n3", `${client} -c "SELECT * FROM orders"`), /gloves/);
+  await page.getByRole("link", { name: "Part of the service shop" }).click();
   await finish("Delete service", { fields: { "Erase its data": true }, type: "shop" });
   assert.doesNotMatch(await on("n1", "status"), /shop/);
 });

@@ -72,10 +72,21 @@ async function violations(page: Page, only?: string[]) {
 }
 
 async function screenshot(page: Page, name: string) {
-  if (process.env.SCREENSHOTS) await page.screenshot({ path: `${process.env.SCREENSHOTS}/console-${name}.png` });
+  if (process.env.SCREENSHOTS)
+    await page.screenshot({
+      path: `${process.env.SCREENSHOTS}/console-${name}.png`,
+      fullPage: !!process.env.WHOLE_PAGES,
+    });
 }
 
-/** Checks the page with axe, in the light and in the dark, and that it fits a small phone. */
+const tablesTooWide = (page: Page) =>
+  page.evaluate(() =>
+    [...document.querySelectorAll(".scroll:has(> table)")]
+      .filter((e) => e.scrollWidth > e.clientWidth + 1)
+      .map((e) => e.getAttribute("aria-label")),
+  );
+
+/** Checks the page with axe, in the light and in the dark, and that it and its tables fit a small phone. */
 export async function inspect(page: Page, name: string) {
   await page.waitForFunction(() => !document.querySelector("[aria-busy]"));
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axeSource);
@@ -87,6 +98,7 @@ export async function inspect(page: Page, name: string) {
   await page.setViewportSize({ width: 320, height: 680 });
   await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
   await screenshot(page, `${name}-phone`);
+  assert.deepEqual(await tablesTooWide(page), []);
   await page.setViewportSize({ width: 1200, height: 760 });
   await page.emulateMedia({ colorScheme: "light" });
   assert.deepEqual(complaints.splice(0), []);

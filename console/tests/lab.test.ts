@@ -213,7 +213,7 @@ step("the page outlives the node that has served it", async () => {
 
 step("events are searched and played back", async () => {
   await page.getByRole("link", { name: "Events" }).click();
-  await page.getByRole("searchbox").fill("GroupService/Switch");
+  await page.getByRole("searchbox").fill("began to switch");
   await sees(page, `reason ${markup}`);
   await page.getByRole("searchbox").fill("group.online shop");
   await sees(page, /^[4-9] of \d+ events/);

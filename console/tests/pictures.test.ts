@@ -50,7 +50,9 @@ for (const groups of [2, 50]) {
   step(`${groups} groups, no quorum`, async () => {
     await lab("cut", "n2");
     await sees(page.locator(".verdict"), /no quorum/);
+    await page.getByLabel("Show all groups").check(); // only cvm goes on without a quorum
     await sees(page.locator(".matrix"), "Online, no quorum");
+    await page.getByLabel("Show all groups").uncheck();
     await go(page, "replicas");
     await sees(page, "This page lacks what only n2 can tell");
     await sees(page, "Others may have some");

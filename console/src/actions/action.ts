@@ -6,6 +6,15 @@ import type { Api } from "../api";
 /** What a person has entered, by the key of the field. A box that is ticked has "yes". */
 export type Values = (key: string) => string;
 
+/** Without a node, the value is a list of NODE:PATH. With one, it is one path on that node. */
+export interface DiskChoice {
+  node?: string;
+  /** Only disks of these nodes. */
+  nodes?: string[];
+  /** Unset: this one. */
+  site?: string;
+}
+
 export interface Field {
   key: string;
   label: string;
@@ -13,6 +22,10 @@ export interface Field {
   options?: (readonly [value: string, text: string])[];
   /** A box to tick. */
   tick?: boolean;
+  /** It is neither shown nor trimmed. */
+  secret?: boolean;
+  /** A list offers the unused disks. */
+  disks?: DiskChoice;
   initial?: string;
   example?: string;
   /** It stands under the field. */
@@ -30,6 +43,8 @@ export interface Preview {
   questions?: string[];
   /** The node's words for the command, where it has them. */
   command?: string;
+  /** Stands for the plan that the view shows. */
+  consent?: string;
 }
 
 export interface Progress {
@@ -67,16 +82,22 @@ export interface Action {
   /** It may be sent although its preview has failed. */
   urgent?: boolean;
   /** What follows "holdfast" in a shell, and the node of that shell where it matters. */
-  command?: (v: Values) => string[];
+  command?: (v: Values) => string[] | undefined;
   node?: (v: Values) => string;
   /** The value "reason" is what the event records. */
-  run: (api: Api, v: Values, o: CallOptions, agreed: string[]) => Promise<Run>;
+  run: (api: Api, v: Values, o: CallOptions, agreed: string[], consent?: string) => Promise<Run>;
 }
 
 export const choices = (values: string[]) => values.map((value) => [value, value] as const);
 
 /** A flag with its value, or nothing without one. */
 export const flag = (name: string, value: string) => (value ? [`--${name}=${value}`] : []);
+
+/** The same for each of several values. */
+export const flags = (name: string, values: string[]) => values.flatMap((value) => flag(name, value));
+
+/** The words of a field that takes several. */
+export const list = (text: string) => text.split(/[\s,]+/).filter(Boolean);
 
 export const only = (...all: (Action | false | undefined)[]) => all.filter((action) => !!action);
 

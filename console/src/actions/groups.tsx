@@ -46,13 +46,17 @@ const cancelNotes: Partial<Record<OperationKind, string>> = {
   [OperationKind.NODE_EVACUATE]: a.cancels.evacuate,
 };
 
-/** The cluster's words for what a person has cancelled, and for what has come of it. */
-const cancelledWords = /an administrator has cancelled it(?:: (.*)| \((.*)\))?/;
+/** A migration does not record that it was cancelled, so the page goes by what it has asked for. */
+const cancelledHere = new Set<bigint>();
+
+async function cancel(op: Operation, api: Api, o: CallOptions) {
+  await api.operations.cancel({ id: op.id, group: op.group }, o);
+  cancelledHere.add(op.id);
+}
 
 function outcomeOf(op?: Operation): Progress {
   if (op?.state !== OperationState.FAILED) return { state: "done", text: op?.message };
-  const cancelled = cancelledWords.exec(op.message);
-  return cancelled ? { state: "cancelled", text: cancelled[1] ?? cancelled[2] } : { state: "failed", text: op.message };
+  return { state: op.cancelled || cancelledHere.has(op.id) ? "cancelled" : "failed", text: op.message };
 }
 
 /** Follows an operation by its number, so that another node can take over. at sends a call to its site. */
@@ -63,8 +67,8 @@ export const operated = (begun?: Operation, at = (o: CallOptions) => o): Run => 
     const { operation: op, progress } = await api.operations.get({ id: begun.id }, at(o));
     if (op?.state !== OperationState.RUNNING) return outcomeOf(op);
     const cancelNote = op.propagate ? undefined : cancelNotes[op.kind];
-    const cancel = (to: Api, how: CallOptions) => to.operations.cancel({ id: op.id, group: op.group }, how);
-    return { state: "running", text: progress, ...(cancelNote && { cancel, cancelNote }) };
+    if (!cancelNote) return { state: "running", text: progress };
+    return { state: "running", text: progress, cancel: (to, how) => cancel(op, to, how), cancelNote };
   },
 });
 
@@ -78,7 +82,7 @@ function cancelOperation(words: Action["words"], kind: OperationKind, name: stri
     note: cancelNotes[kind],
     command: () => ["operation", "cancel", String(op.id)],
     async run(api, _, o) {
-      await api.operations.cancel({ id: op.id, group: op.group }, o);
+      await cancel(op, api, o);
       return { follow: async (to, how) => ({ ...(await operated(op).follow(to, how)), cancel: undefined }) };
     },
   };

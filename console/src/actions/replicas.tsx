@@ -2,11 +2,19 @@
 import type { CallOptions } from "@connectrpc/connect";
 import { type Api, onNode } from "../api";
 import { bytes } from "../format";
-import type { ReplicaInfo, ReplicaMember } from "../gen/replicas_pb";
+import {
+  CreateReplicaRequestSchema,
+  MigrateReplicaRequestSchema,
+  PauseReplicaRequestSchema,
+  type ReplicaInfo,
+  type ReplicaMember,
+  ResumeReplicaRequestSchema,
+  TakeoverReplicaRequestSchema,
+} from "../gen/replicas_pb";
 import { Gauge } from "../parts/basics";
 import { t } from "../text";
 import { type Action, choices } from "./action";
-import { commanded } from "./command";
+import { pack, planned } from "./planned";
 import { administer, type Place } from "./storage";
 
 const a = t.replicas.action;
@@ -31,7 +39,7 @@ async function firstCopy(at: Place, name: string, api: Api, o: CallOptions) {
 }
 
 export const replicate = (at: Place, volume: string, sites: string[]) =>
-  commanded({
+  planned({
     words: a.create,
     name: `${at.group}/${volume}`,
     fields: () => [
@@ -39,6 +47,12 @@ export const replicate = (at: Place, volume: string, sites: string[]) =>
       { key: "synchronous", label: t.replicas.flushes, options: Object.entries(t.replicas.modes) },
     ],
     node: () => at.node,
+    request: (v) =>
+      pack(CreateReplicaRequestSchema, {
+        group: at.group,
+        volumes: [volume],
+        secondaries: [{ site: v("site"), settings: { synchronous: v("synchronous") } }],
+      }),
     command: (v) => [
       "replica",
       "create",
@@ -46,7 +60,6 @@ export const replicate = (at: Place, volume: string, sites: string[]) =>
       `--to=${v("site")}`,
       `--synchronous=${v("synchronous")}`,
     ],
-    risks: /^warning: beside a second replica/m,
     work: (api, _, o) => firstCopy(at, volume, api, o),
   });
 
@@ -54,16 +67,18 @@ export const replicate = (at: Place, volume: string, sites: string[]) =>
 export function replicaActions(node: string, r: ReplicaInfo): Action[] {
   const name = `${r.group}/${r.name}`;
   const common = { name, node: () => node };
+  const which = { group: r.group, replica: r.name };
   const links = r.members.filter((m) => r.role === "primary" || m.site === r.primary);
   const halted = (m: ReplicaMember) => ["paused", "stopped", "stale"].includes(m.state);
   const targets = r.role === "primary" ? r.members.map((m) => m.site) : [r.site];
   const strict = links.some((m) => m.settings?.synchronous === "fail");
   const link = (verb: "pause" | "resume") =>
-    commanded({
+    planned({
       ...common,
       words: a[verb],
       note: verb === "pause" && strict ? t.replicas.notes.pauseStrict : t.replicas.notes[verb],
       dangerous: verb === "pause" && strict,
+      request: () => pack(verb === "pause" ? PauseReplicaRequestSchema : ResumeReplicaRequestSchema, which),
       command: () => ["replica", verb, name],
     });
   return administer(
@@ -71,19 +86,22 @@ export function replicaActions(node: string, r: ReplicaInfo): Action[] {
     !r.paused && !links.every(halted) && link("pause"),
     r.role !== "bunker" &&
       targets.length > 0 &&
-      commanded({
+      planned({
         ...common,
         words: a.migrate,
         note: t.replicas.notes.migrate,
         fields: () => [{ key: "site", label: t.replicas.newPrimary, options: choices(targets) }],
+        request: (v) => pack(MigrateReplicaRequestSchema, { ...which, site: v("site") }),
         command: (v) => ["replica", "migrate", name, `--to=${v("site")}`],
       }),
     r.role === "secondary" &&
-      commanded({
+      planned({
         ...common,
         words: a.takeover,
         note: t.replicas.notes.takeover,
         dangerous: true,
+        request: () => pack(TakeoverReplicaRequestSchema, which),
+        risky: true,
         command: () => ["replica", "takeover", name],
       }),
   );

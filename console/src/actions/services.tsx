@@ -4,11 +4,13 @@ import type { Api } from "../api";
 import { bytes } from "../format";
 import { Role } from "../gen/objects_pb";
 import * as pb from "../gen/recipes_pb";
+import { Run_State } from "../gen/runs_pb";
 import { may } from "../live";
-import { Badge, Gauge, Notice, Output, Quiet } from "../parts/basics";
-import type { State } from "../states";
+import { Gauge, Notice, Output, Quiet } from "../parts/basics";
+import { Steps } from "../parts/reports";
+import { stepState } from "../states";
 import { t } from "../text";
-import { type Action, choices, type Field, only, type Progress, type Values } from "./action";
+import { type Action, choices, type Field, list, only, type Progress, type Values } from "./action";
 
 const s = t.service;
 const { ServiceRun_State: RunState, ServiceStep_State: StepState, ServiceCheck_Result: Result } = pb;
@@ -50,38 +52,37 @@ function Plan({ of }: { of: pb.ServiceRun }) {
   );
 }
 
-const stepStates: Record<number, State> = {
-  [StepState.RUNNING]: ["busy", t.overview.running],
-  [StepState.DONE]: ["good", s.done],
-  [StepState.FAILED]: ["bad", t.state.failed],
+/** A recipe's steps have states of their own. */
+const stepStates: Record<number, Run_State> = {
+  [StepState.RUNNING]: Run_State.RUNNING,
+  [StepState.DONE]: Run_State.DONE,
+  [StepState.FAILED]: Run_State.FAILED,
 };
 
-const Steps = ({ of }: { of: pb.ServiceRun }) => (
-  <>
-    {of.client && <Output text={of.client} />}
-    <ol class="steps">
-      {of.steps.map((step, i) => (
-        <li key={i} class="line">
-          <Badge state={stepStates[step.state] ?? ["idle", t.state.waiting]} terse />
-          <div>
-            {step.title}
-            {step.state === StepState.RUNNING && step.progress && <Quiet>{step.progress}</Quiet>}
-            {step.state === StepState.RUNNING && step.total > 0 && (
-              <Gauge label={s.copied} value={step.done} of={step.total}>
-                {t.node.of(bytes(step.done), bytes(step.total))}
-              </Gauge>
-            )}
-          </div>
-        </li>
-      ))}
-    </ol>
-  </>
-);
+const stepOf = (step: pb.ServiceStep) => ({
+  title: step.title,
+  state: stepState(stepStates[step.state] ?? Run_State.PLANNED),
+  detail: step.state === StepState.RUNNING && (
+    <>
+      {step.progress && <Quiet>{step.progress}</Quiet>}
+      {step.total > 0 && (
+        <Gauge label={s.copied} value={step.done} of={step.total}>
+          {t.node.of(bytes(step.done), bytes(step.total))}
+        </Gauge>
+      )}
+    </>
+  ),
+});
 
 async function progressOf(id: string, api: Api, o: CallOptions): Promise<Progress> {
   const { run } = await api.recipes.getRun({ id }, o);
   if (!run) return { state: "failed" };
-  const view = <Steps of={run} />;
+  const view = (
+    <>
+      <Output text={run.client} />
+      <Steps of={run.steps.map(stepOf)} />
+    </>
+  );
   if (run.state !== RunState.RUNNING) {
     return { state: run.state === RunState.DONE ? "done" : "failed", text: run.message, view };
   }
@@ -110,7 +111,7 @@ const planned = (call: Call): Pick<Action, "preview" | "previewEveryMs" | "run">
   },
 });
 
-const parameterField = (p: pb.RecipeParameter): Field => ({
+export const parameterField = (p: pb.RecipeParameter): Field => ({
   key: `parameter ${p.name}`,
   label: p.name,
   hint: p.description,
@@ -134,18 +135,16 @@ function recipeFields(r: pb.Recipe): Field[] {
       example: "10.0.1.100/24",
       optional: r.address === pb.RecipeAddress.OPTIONAL,
     },
-    mirrored && { key: "disks", label: t.column.disks, example: "n1:/dev/sdb n2:/dev/sdb", optional: r.disksOptional },
     mirrored && { key: "size", label: t.column.size, example: "100G", optional },
+    mirrored && { key: "disks", label: t.column.disks, hint: s.field.fromPool, disks: {}, optional },
     { key: "nodes", label: t.map.nodes, example: "n1 n2", optional, rare },
     [FILES, LOCAL].includes(r.storage) && { key: "dir", label: s.dir, example: "/srv/NAME", optional, rare },
-    r.from !== "" && { key: "from", label: s.from, hint: r.from, optional },
+    r.from !== "" && { key: "from", label: s.from, hint: r.from, optional, rare },
     ...r.parameters.map(parameterField),
-    mirrored && { key: "erase", label: s.erase, tick: true },
+    mirrored && { key: "erase", label: s.erase, tick: true, rare },
   ];
   return all.filter((field) => !!field);
 }
-
-const list = (text: string) => text.split(/[\s,]+/).filter(Boolean);
 
 export function createService(recipes: pb.Recipe[]): Action {
   const chosen = (v: Values) => recipes.find((r) => r.name === v("recipe"));
@@ -176,6 +175,14 @@ export function createService(recipes: pb.Recipe[]): Action {
     }),
   };
 }
+
+/** Kept data belong to no service any more. */
+export const eraseKept = (name: string): Action => ({
+  words: s.action.eraseKept,
+  name,
+  dangerous: true,
+  ...planned((api, _, o, how) => api.recipes.delete({ name, erase: true, ...how }, o)),
+});
 
 /** The actions on a service that a recipe has made. */
 export const serviceActions = (name: string): Action[] =>

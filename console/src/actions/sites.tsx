@@ -3,13 +3,14 @@ import type { CallOptions } from "@connectrpc/connect";
 import { type Api, atSite } from "../api";
 import type { GlobalGroup, GroupAtSite } from "../gen/global_pb";
 import { Role } from "../gen/objects_pb";
+import { SiteTakeoverSchema } from "../gen/siteruns_pb";
 import { live, may } from "../live";
 import { Notice, Sentences } from "../parts/basics";
 import { DrillReport } from "../parts/reports";
 import { t } from "../text";
 import { type Action, choices, only, type Progress } from "./action";
-import { commanded } from "./command";
 import { operated } from "./groups";
+import { pack, planned } from "./planned";
 
 const a = t.sites.action;
 
@@ -82,12 +83,14 @@ const drillSite = ({ name: group }: GlobalGroup, others: GroupAtSite[]): Action 
 });
 
 const takeOver = (group: string): Action => ({
-  ...commanded({
+  ...planned({
     words: a.takeover,
     name: group,
     note: t.sites.notes.takeover,
     dangerous: true,
     node: () => live.status?.source?.node ?? "",
+    request: () => pack(SiteTakeoverSchema, { group }),
+    risky: true,
     command: () => ["site", "takeover", group, "--force"],
   }),
   local: false,

@@ -88,12 +88,17 @@ export function Config({ name, status }: { name: string; status: StatusResponse 
       <Heading
         title={t.config.title}
         tools={
-          <Choice
-            label={t.config.object}
-            value={name}
-            options={options}
-            set={(g) => location.assign(href("config", g))}
-          />
+          <div class="row">
+            <Choice
+              label={t.config.object}
+              value={name}
+              options={options}
+              set={(g) => location.assign(href("config", g))}
+            />
+            <a class="button" href="#/history">
+              {t.versions.title}
+            </a>
+          </div>
         }
       />
       <div role="status" class="outcome">

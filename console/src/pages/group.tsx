@@ -1,7 +1,6 @@
 // A group: its resources as a graph, and why beside it.
 import { useState } from "preact/hooks";
 import { groupActions, resourceActions } from "../actions/groups";
-import { serviceActions } from "../actions/services";
 import { seconds, time } from "../format";
 import { Role } from "../gen/objects_pb";
 import type { ExplainGroupResponse, ResourceInfo } from "../gen/services_pb";
@@ -108,14 +107,13 @@ export function Group({ name }: { name: string }) {
   );
   const guests = resources.flatMap(({ resource: r }) => (r && guestTypes.includes(r.type) ? [r] : []));
   const labels = { group: name };
-  const service = shown.data?.configuration?.service?.name;
-  const actions = [...groupActions(group, migrates), ...(service ? serviceActions(service) : [])];
   return (
     <>
-      <Heading kind={t.group.kind} title={name} tools={<Actions of={actions} />}>
+      <Heading kind={t.group.kind} title={name} tools={<Actions of={groupActions(group, migrates)} />}>
         <Badge state={hasQuorum() ? groupState(group.state) : unknown} />
         {group.frozen && <Badge state={["held", t.state.frozen]} />}
         {hasQuorum() && group.activeOn.length > 0 && <span class="quiet">{t.holds.on(group.activeOn.join(", "))}</span>}
+        {group.service && <a href={href("service", group.service)}>{t.service.toService(group.service)}</a>}
       </Heading>
       <div class="beside">
         <Card

@@ -7,7 +7,7 @@ import { useLive } from "../live";
 import { Answer, Badge, Card, Heading, href, Notice, Search, Sentences } from "../parts/basics";
 import { type Box, Graph, Shelves } from "../parts/graph";
 import { useQuery } from "../query";
-import { groupState, known, partState, type State, stateOfNode } from "../states";
+import { groupState, isSupporting, isTroubled, known, partState, type State, stateOfNode } from "../states";
 import { t } from "../text";
 
 const everyMs = 3000;
@@ -117,6 +117,7 @@ function Services() {
   const calm = (box: Box) => Number(["good", "idle"].includes(box.state[0]));
   const services = groups
     .filter((g) => g.name.toLowerCase().includes(filter.trim().toLowerCase()))
+    .filter((g) => filter !== "" || !isSupporting(g) || isTroubled(g))
     .map((g) => serviceBox(g, parts))
     .toSorted((a, b) => calm(a) - calm(b) || (a.name < b.name ? -1 : 1));
   const nodes = (status?.nodes ?? []).map((n) => ({

@@ -1,19 +1,29 @@
-// One sentence, what is wrong, and what runs where.
+// One sentence, what is wrong, the services and other groups, and the room that is left.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { createService } from "../actions/services";
 import { Role, Severity } from "../gen/objects_pb";
-import { type GroupInfo, GroupState, NodePhase, type StatusResponse } from "../gen/services_pb";
-import { hasQuorum, may } from "../live";
-import { Answer, Badge, Card, EventList, Icon, Mention, Quiet, Search, Sentences } from "../parts/basics";
+import type { Run } from "../gen/runs_pb";
+import { type Condition, type GroupInfo, GroupState, Health, type StatusResponse } from "../gen/services_pb";
+import { hasQuorum, live, may } from "../live";
+import { Answer, Badge, Card, EventList, Icon, Mention, Quiet, Search, Sentences, Tick } from "../parts/basics";
 import { Actions } from "../parts/buttons";
+import { Capacity } from "../parts/capacity";
 import { Matrix } from "../parts/matrix";
-import { type Trouble, useStorageTrouble } from "../parts/storagetrouble";
+import { describeRun, isService, ServiceList, serviceOfRun, useServiceRuns } from "../parts/services";
 import { useQuery } from "../query";
-import { groupState, health, known, severity, type State, stateOfNode } from "../states";
+import {
+  diskGroupOf,
+  groupState,
+  health,
+  isSupporting,
+  isTroubled,
+  known,
+  severity,
+  type State,
+  stateOfNode,
+} from "../states";
 import { t } from "../text";
-
-const troubled = (g: GroupInfo) => g.brief !== "" || ![GroupState.ONLINE, GroupState.OFFLINE].includes(g.state);
 
 const cells = (g: GroupInfo) => new Map(g.nodes.map((on) => [on.node, known(groupState(on.state), on.node)]));
 
@@ -35,61 +45,50 @@ const Lines = ({ title, of }: { title: string; of: ComponentChildren[] }) =>
     </Card>
   );
 
-/** A group that starts, stops or moves because somebody has asked for that is no problem. */
-const works = (g: GroupInfo, status: StatusResponse) =>
-  status.operations.some((op) => op.group === g.name || op.id === g.operation) &&
-  !status.failed.some((f) => f.group === g.name) &&
-  [GroupState.ONLINE, GroupState.OFFLINE, GroupState.STARTING, GroupState.STOPPING].includes(g.state);
+function pageOf(c: Condition) {
+  if (diskGroupOf(c)) return { page: "storage", name: `${diskGroupOf(c)}@${c.node}` };
+  const service = live.groups.get(c.group)?.service;
+  if (service) return { page: "service", name: service };
+  return c.group ? { page: "group", name: c.group } : { page: "node", name: c.node };
+}
 
-/** What is not as it should be. */
-const attention = (status: StatusResponse) => [
-  ...status.nodes
-    .filter((n) => n.phase !== NodePhase.RUNNING)
-    .map((n) => (
-      <Line
-        key={`node ${n.name}`}
-        state={stateOfNode(n)}
-        page="node"
-        name={n.name}
-        text={n.waitingForProof || stateOfNode(n)[1]}
-      />
-    )),
-  ...status.groups
-    .filter((g) => troubled(g) && !works(g, status))
-    .map((g) => (
-      <Line
-        key={`group ${g.name}`}
-        state={
-          [GroupState.ONLINE, GroupState.OFFLINE].includes(g.state) ? ["warn", t.state.warning] : groupState(g.state)
-        }
-        page="group"
-        name={g.name}
-        text={g.brief || groupState(g.state)[1]}
-      />
-    )),
-];
-
-const storageLine = ({ state, group, text }: Trouble) => (
-  <Line key={group + text} state={state} page="storage" name={group} text={text} />
+const conditionLine = (c: Condition) => (
+  <Line
+    key={c.id + c.message}
+    state={c.acknowledged ? ["held", t.overview.acknowledged(c.acknowledged.by)] : severity(c.severity)}
+    {...pageOf(c)}
+    text={c.message}
+  />
 );
 
-const underWay = (status: StatusResponse) =>
-  status.operations.map((op) => (
-    <Line
-      key={op.id}
-      state={known(["busy", t.overview.running])}
-      page={op.group ? "group" : "node"}
-      name={op.group || op.node}
-      text={op.message || t.overview.running}
-    />
-  ));
+/** A group that starts or stops because somebody has asked for that is listed as work. */
+const isWork = (c: Condition, status: StatusResponse) =>
+  c.code === "group-changing" &&
+  status.operations.some(
+    (op) => op.group === c.group || status.groups.some((g) => g.name === c.group && g.operation === op.id),
+  );
+
+/** The notes below the verdict have told it, as an effect of another one. */
+const isFolded = (c: Condition) => c.cause !== "" && c.inVerdict && c.health !== Health.FAILED;
+
+const attention = (status: StatusResponse) =>
+  status.conditions.filter((c) => c.health > Health.HEALTHY && !isFolded(c) && !isWork(c, status)).map(conditionLine);
+
+const workLine = (id: string, page: string, name: string, text: string) => (
+  <Line key={id} state={known(["busy", t.overview.running])} page={page} name={name} text={text} />
+);
+
+const underWay = (status: StatusResponse, runs: Run[]) => [
+  ...runs.map((run) => workLine(run.id, "service", serviceOfRun(run), describeRun(run))),
+  ...status.operations.map((op) =>
+    workLine(String(op.id), op.group ? "group" : "node", op.group || op.node, op.message || t.overview.running),
+  ),
+];
 
 const warnings = (status: StatusResponse) =>
   status.conditions
-    .filter((c) => c.severity >= Severity.WARNING && !status.nodes.some((n) => n.waitingForProof === c.message))
-    .map((c) => (
-      <Line key={c.node + c.message} state={severity(c.severity)} page="node" name={c.node} text={c.message} />
-    ));
+    .filter((c) => c.severity >= Severity.WARNING && c.health <= Health.HEALTHY && !isFolded(c))
+    .map(conditionLine);
 
 function Note({ group }: { group: GroupInfo }) {
   if (group.frozen) return <Badge state={["held", t.state.frozen]} />;
@@ -103,21 +102,33 @@ function CreateService() {
   return <Actions of={recipes ? [createService(recipes)] : []} />;
 }
 
+const troubledFirst = (a: GroupInfo, b: GroupInfo) =>
+  Number(isTroubled(b)) - Number(isTroubled(a)) || (a.name < b.name ? -1 : 1);
+
+/** No recipe has made it, and it works for no other group. */
+const isPlain = (g: GroupInfo) => g.service === "" && !g.runsVolumes;
+
+/** The groups that are no service. Those that only work for others are hidden while they are well. */
+function Groups({ status, groups, showsAll }: { status: StatusResponse; groups: GroupInfo[]; showsAll: boolean }) {
+  const shown = groups.filter((g) => showsAll || isPlain(g) || (isSupporting(g) && isTroubled(g)));
+  if (shown.length === 0) return null;
+  const nodes = status.nodes.map((n) => ({ name: n.name, state: stateOfNode(n) }));
+  return (
+    <Card title={showsAll || !status.groups.some(isService) ? t.overview.placement : t.overview.otherGroups}>
+      <Matrix nodes={nodes} groups={shown} cells={cells} note={(g) => <Note group={g} />} />
+    </Card>
+  );
+}
+
 export function Overview({ status }: { status: StatusResponse }) {
   const [filter, setFilter] = useState("");
+  const [showsAll, showAll] = useState(false);
   const events = useQuery("", (api, o) => api.events.list({ limit: 6 }, o));
-  const storage = useStorageTrouble();
+  const runs = useServiceRuns();
   const [tone, word] = health(status.health);
   const groups = status.groups
     .filter((g) => g.name.toLowerCase().includes(filter.trim().toLowerCase()))
-    .toSorted((a, b) => Number(troubled(b)) - Number(troubled(a)) || (a.name < b.name ? -1 : 1));
-  const nodes = status.nodes.map((n) => ({
-    name: n.name,
-    state: stateOfNode(n),
-    note: [t.overview.groups(n.groups.length), n.leader && hasQuorum() && t.state.leader.toLowerCase(), n.site]
-      .filter(Boolean)
-      .join(" · "),
-  }));
+    .toSorted(troubledFirst);
   return (
     <>
       <header class={`verdict ${tone}`} aria-live="polite">
@@ -125,23 +136,30 @@ export function Overview({ status }: { status: StatusResponse }) {
         <div>
           <p class="kind">{word === t.state.atRisk ? t.overview.atRisk : word}</p>
           <h1>{status.verdict.replace(/^(healthy|degraded|failed): /, "")}</h1>
+          {status.notes.map((note) => (
+            <p key={note}>{note}</p>
+          ))}
         </div>
       </header>
-      <Lines title={t.overview.attention} of={[...attention(status), ...storage.map(storageLine)]} />
-      <Lines title={t.overview.running} of={underWay(status)} />
+      <Lines title={t.overview.attention} of={attention(status)} />
+      <Lines title={t.overview.running} of={underWay(status, runs)} />
       <Card
-        title={t.overview.placement}
+        title={t.service.title}
         tools={
           <>
+            {!status.groups.every(isPlain) && <Tick label={t.overview.allGroups} value={showsAll} set={showAll} />}
             <Search label={t.overview.filter} value={filter} set={setFilter} />
             {may(Role.ADMINISTRATOR) && <CreateService />}
           </>
         }
       >
-        <Matrix nodes={nodes} groups={groups} cells={cells} note={(g) => <Note group={g} />} />
-        {groups.length === 0 && <Quiet>{filter ? t.overview.noMatch : t.overview.noGroups}</Quiet>}
+        {!status.groups.some(isService) && <Quiet>{t.service.none}</Quiet>}
+        {filter && groups.length === 0 && <Quiet>{t.overview.noMatch}</Quiet>}
+        <ServiceList of={groups.filter(isService)} />
       </Card>
+      <Groups status={status} groups={groups} showsAll={showsAll} />
       <Lines title={t.overview.warnings} of={warnings(status)} />
+      <Capacity status={status} />
       <Card title={t.overview.recent}>
         <Answer of={events}>{(m) => <EventList of={m.events.toReversed()} />}</Answer>
       </Card>

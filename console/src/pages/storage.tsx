@@ -1,20 +1,22 @@
 // Disk groups: what lies where, the copies, snapshots and tasks.
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { CallOptions } from "@connectrpc/connect";
+import { useState } from "preact/hooks";
 import { replicate } from "../actions/replicas";
 import * as act from "../actions/storage";
 import { type Api, onNode } from "../api";
 import { bytes, time } from "../format";
 import type { ClusterFS } from "../gen/clusterfs_pb";
 import type { SnapshotInfo } from "../gen/snapshots_pb";
-import type { DiskGroupInfo, DiskUse, ShowDiskGroupResponse, TaskInfo, VolumeInfo } from "../gen/volumes_pb";
+import { type DiskGroupInfo, type DiskUse, type TaskInfo, type VolumeInfo, VolumeState } from "../gen/volumes_pb";
 import { live } from "../live";
-import { Answer, Badge, Card, Gaps, Heading, href, Paged, Quiet, Table } from "../parts/basics";
+import { Answer, Badge, Card, Gaps, Heading, href, Paged, Quiet, Table, Tick } from "../parts/basics";
 import { Actions } from "../parts/buttons";
+import { pageOf, survey } from "../parts/diskgroups";
 import { History } from "../parts/history";
-import { useStorageTrouble } from "../parts/storagetrouble";
-import { askAll, useQuery } from "../query";
-import { diskState, type State, volumeState, worded } from "../states";
+import { Pool } from "../parts/pool";
+import { useQuery } from "../query";
+import { diskGroupOf, diskState, type State, volumeState, worded } from "../states";
 import { t } from "../text";
 
 /** The volume manager changes without the cluster's log, so its pages ask at this interval. */
@@ -29,40 +31,19 @@ const Tasks = ({ of }: { of: { node: string; task: TaskInfo }[] }) => (
   </Card>
 );
 
-/** The disk groups that any node serves, and those that the answering node sees lying there. */
-async function survey(api: Api, o: CallOptions) {
-  const { answers, gaps } = await askAll(o, (there, node) =>
-    Promise.all([
-      api.diskGroups.list({ imported: node !== live.status?.source?.node }, there),
-      api.tasks.list({}, there),
-    ]),
-  );
-  const all = answers.flatMap(({ node, answer: [{ groups }] }) => groups.map((info) => ({ node, info })));
-  const served = new Set(all.filter(({ info }) => info.imported).map(({ info }) => info.id));
-  return {
-    groups: all
-      .filter(({ info }) => info.imported || !served.has(info.id))
-      .toSorted((a, b) => (a.info.name < b.info.name ? -1 : 1)),
-    tasks: answers.flatMap(({ node, answer: [, { tasks }] }) => tasks.map((task) => ({ node, task }))),
-    gaps,
-  };
-}
-
-const pageOf = (info: DiskGroupInfo, node: string) => (info.shared ? info.name : `${info.name}@${node}`);
-
-function stateOfGroup(info: DiskGroupInfo, troubled: boolean): State {
+function stateOfGroup(info: DiskGroupInfo, node: string): State {
   if (!info.imported) return info.importedBy ? ["unknown", t.state.unknown] : ["idle", t.storage.elsewhere];
-  const wrong = troubled || info.disksMissing > 0 || info.conditions.length > 0 || info.outage !== "";
+  const wrong = live.status?.conditions.some((c) => c.node === node && diskGroupOf(c) === info.name);
   return wrong ? ["warn", t.state.degraded] : ["good", t.state.online];
 }
 
 export function Storage() {
   const known = useQuery("", survey, 2 * volumesEveryMs);
-  const troubled = new Set(useStorageTrouble().map(({ group }) => group));
   const { name, state, disks, volumes, size, free } = t.column;
   return (
     <>
       <Heading title={t.storage.title} tools={<Actions of={act.administer(act.createDiskGroup())} />} />
+      <Pool />
       <Answer of={known}>
         {({ groups, tasks, gaps }) => (
           <>
@@ -78,7 +59,7 @@ export function Storage() {
                     <a key="" href={href("storage", pageOf(info, node))}>
                       {info.name}
                     </a>,
-                    <Badge key="" state={stateOfGroup(info, troubled.has(pageOf(info, node)))} />,
+                    <Badge key="" state={stateOfGroup(info, node)} />,
                     info.imported ? node : info.importedBy,
                     ...(info.imported
                       ? [info.disks, info.volumes, bytes(info.size), bytes(info.free)]
@@ -97,17 +78,28 @@ export function Storage() {
 
 const hues = 6;
 
-function Drawing({ at, of }: { at: act.Place; of: ShowDiskGroupResponse }) {
+/** It only serves the snapshots or the replica of another volume. */
+const isInner = (v: VolumeInfo, all: Details) =>
+  ["cache", "log"].includes(v.role) || all.replicas.some((r) => r.log === v.name);
+
+/** Inner volumes are hidden until somebody asks, or until something is wrong with them. */
+const isHidden = (v: VolumeInfo, all: Details) => isInner(v, all) && v.state === VolumeState.HEALTHY;
+
+function Drawing({ all, showsInner }: { all: Details; showsInner: boolean }) {
+  const { at, shown: of } = all;
   const total = (uses: DiskUse[]) => uses.reduce((sum, use) => sum + Number(use.length), 0);
   const largest = Math.max(1, ...of.maps.map((m) => total(m.uses)));
   const run = (use: DiskUse) => {
     const volume = of.volumes.findIndex((v) => v.name === use.volume || v.plexes.some((p) => p.volume === use.volume));
     const what = t.storage.kinds[use.kind] ?? (use.kind === "data" ? t.storage.copy(use.plex) : use.kind);
-    const name = use.volume ? `${use.volume} · ${what}` : t.storage.free;
+    const owner = of.volumes.find((v) => v.name === use.volume);
+    const hidden = !showsInner && !!owner && isHidden(owner, all);
+    const name = hidden ? t.storage.inner : use.volume ? `${use.volume} · ${what}` : t.storage.free;
+    const shade = hidden ? "inner" : `hue${Math.max(volume, 0) % hues} ${use.kind === "data" ? "" : "minor"}`;
     return (
       <li
         key={String(use.offset)}
-        class={use.volume ? `hue${Math.max(volume, 0) % hues} ${use.kind === "data" ? "" : "minor"}` : "free"}
+        class={use.volume ? shade : "free"}
         style={{ flexGrow: Number(use.length) / 1024 }}
         title={`${name} · ${bytes(use.length)}`}
       >
@@ -165,12 +157,13 @@ function mountsOf(fs: ClusterFS): string {
   );
 }
 
-function Volumes({ of: { at, shown, fileSystems, sites, replicas } }: { of: Details }) {
+function Volumes({ all, showsInner }: { all: Details; showsInner: boolean }) {
+  const { at, shown, fileSystems, sites, replicas } = all;
   const row = (v: VolumeInfo) => {
     const fs = fileSystems.find((one) => one.volume === `${at.group}/${v.name}`);
     const replicated = replicas.some((r) => r.volumes.some((one) => one.name === v.name));
     const replicates = sites.length > 0 && !replicated && replicate(at, v.name, sites);
-    const ordinary = !v.role && !replicas.some((r) => r.log === v.name);
+    const ordinary = !v.role && !isInner(v, all);
     return [
       <>
         <a href={href("map", `volume:${at.group}/${v.name}`)}>{v.name}</a>
@@ -191,7 +184,7 @@ function Volumes({ of: { at, shown, fileSystems, sites, replicas } }: { of: Deta
       <Table
         label={t.column.volumes}
         head={[t.column.name, t.column.state, t.column.size, t.storage.layoutOf, t.storage.copies, t.action.actions]}
-        rows={shown.volumes.filter((v) => v.role !== "snapshot").map(row)}
+        rows={shown.volumes.filter((v) => v.role !== "snapshot" && (showsInner || !isHidden(v, all))).map(row)}
       />
     </Card>
   );
@@ -246,6 +239,7 @@ type Details = Awaited<ReturnType<typeof details>>;
 export function DiskGroup({ name }: { name: string }) {
   const [group = "", node] = name.split("@");
   const all = useQuery(name, (api, o) => details(api, group, node, o), volumesEveryMs);
+  const [showsInner, showInner] = useState(false);
   const { at, shown } = all.data ?? {};
   const g = shown?.group;
   return (
@@ -261,10 +255,17 @@ export function DiskGroup({ name }: { name: string }) {
       <Answer of={all}>
         {(m) => (
           <>
-            <Card title={t.storage.layout}>
-              <Drawing at={m.at} of={m.shown} />
+            <Card
+              title={t.storage.layout}
+              tools={
+                m.shown.volumes.some((v) => isInner(v, m)) && (
+                  <Tick label={t.storage.showInner} value={showsInner} set={showInner} />
+                )
+              }
+            >
+              <Drawing all={m} showsInner={showsInner} />
             </Card>
-            {m.shown.volumes.length > 0 && <Volumes of={m} />}
+            {m.shown.volumes.length > 0 && <Volumes all={m} showsInner={showsInner} />}
             {m.snapshots.length > 0 && <Snapshots at={m.at} of={m.snapshots} />}
             <Tasks of={m.tasks} />
           </>

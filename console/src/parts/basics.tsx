@@ -164,11 +164,12 @@ export const Scroll = ({ label, children }: { label: string; children: Component
   </div>
 );
 
+/** On a phone each row becomes a block, and each cell has its label beside it. */
 export const Table = ({ label, head, rows }: { label: string; head: string[]; rows: ComponentChildren[][] }) => (
   <Paged of={rows}>
     {(some) => (
       <Scroll label={label}>
-        <table>
+        <table class="records">
           <thead>
             <tr>
               {head.map((h) => (
@@ -182,7 +183,9 @@ export const Table = ({ label, head, rows }: { label: string; head: string[]; ro
             {some.map((row, i) => (
               <tr key={i}>
                 {row.map((cell, j) => (
-                  <td key={j}>{cell}</td>
+                  <td key={j} data-label={head[j]}>
+                    {(cell || cell === 0) && <div>{cell}</div>}
+                  </td>
                 ))}
               </tr>
             ))}
@@ -206,6 +209,35 @@ export const Gauge = (p: {
     </span>
     <progress value={Number(p.value)} max={Number(p.of) || 1} aria-label={p.label} />
   </div>
+);
+
+/** A gauge for a cell of a table, whose column says what it measures. */
+export const Bar = (p: { label: string; value: number | bigint; of: number | bigint; tone?: Tone; text: string }) => (
+  <div class={`bar ${p.tone ?? "busy"}`}>
+    <span>{p.text}</span>
+    <progress value={Number(p.value)} max={Number(p.of) || 1} aria-label={p.label} />
+  </div>
+);
+
+/** Names and their values. Those without a value are left out. */
+export const Facts = ({ of }: { of: [name: string, value: ComponentChildren][] }) => (
+  <dl class="facts">
+    {of
+      .filter(([, value]) => value)
+      .map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+  </dl>
+);
+
+export const Tick = (p: { label: string; value: boolean; set: (value: boolean) => void }) => (
+  <label class="field wide">
+    <input type="checkbox" checked={p.value} onChange={(e) => p.set(e.currentTarget.checked)} />
+    {p.label}
+  </label>
 );
 
 export const Choice = (p: {

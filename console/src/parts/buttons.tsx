@@ -8,7 +8,8 @@ import { t } from "../text";
 /** Opens the dialog of an action. */
 export const Begin = createContext<(action?: Action) => void>(() => {});
 
-export function Actions({ of, small }: { of: Action[]; small?: boolean }) {
+/** before is called when one of the dialogs opens. */
+export function Actions({ of, small, before }: { of: Action[]; small?: boolean; before?: () => void }) {
   const begin = useContext(Begin);
   if (of.length === 0) return null;
   return (
@@ -19,7 +20,10 @@ export function Actions({ of, small }: { of: Action[]; small?: boolean }) {
           type="button"
           class={action.dangerous ? "danger" : ""}
           disabled={!live.connected || !(action.local || hasQuorum())}
-          onClick={() => begin(action)}
+          onClick={() => {
+            before?.();
+            begin(action);
+          }}
         >
           {action.words[0]}
         </button>

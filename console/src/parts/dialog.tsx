@@ -4,10 +4,11 @@ import { useContext, useEffect, useRef, useState } from "preact/hooks";
 import { type Action, commandLine, type Field, type Progress, type Run, type Values } from "../actions/action";
 import { type Problem, problemOf, withReason } from "../api";
 import { hasQuorum, live, useLive } from "../live";
-import { pause, useQuery } from "../query";
+import { askAgain, pause, useQuery } from "../query";
 import { t } from "../text";
 import { Answer, Notice, Quiet, Refusal } from "./basics";
 import { Begin } from "./buttons";
+import { Input } from "./input";
 
 /** A preview waits so long for the next key. */
 const typingMs = 300;
@@ -20,46 +21,11 @@ function fill(action: Action, entered: Map<string, string>): [Field[], Map<strin
     if (!field.options) return value ?? "";
     return (field.options.find(([option]) => option === value) ?? field.options[0])?.[0] ?? "";
   };
-  const valuesOf = (fields: Field[]) => new Map(fields.map((field) => [field.key, valueOf(field).trim()]));
+  const cleaned = (field: Field) => (field.secret ? valueOf(field) : valueOf(field).trim());
+  const valuesOf = (fields: Field[]) => new Map(fields.map((field) => [field.key, cleaned(field)]));
   const first = valuesOf(action.fields?.((key) => entered.get(key) ?? "") ?? []);
   const fields = action.fields?.((key) => first.get(key) ?? "") ?? [];
   return [fields, valuesOf(fields)];
-}
-
-function Input({ of: field, value, set }: { of: Field; value: string; set: (value: string) => void }) {
-  if (field.tick) {
-    return (
-      <label class="field wide">
-        <input type="checkbox" checked={value !== ""} onChange={(e) => set(e.currentTarget.checked ? "yes" : "")} />
-        {field.label}
-      </label>
-    );
-  }
-  return (
-    <label class="field tall">
-      <span>{field.optional && !field.options ? t.action.optionally(field.label) : field.label}</span>
-      {field.options ? (
-        <select value={value} onChange={(e) => set(e.currentTarget.value)}>
-          {field.options.map(([option, text]) => (
-            <option key={option} value={option}>
-              {text}
-            </option>
-          ))}
-        </select>
-      ) : (
-        <input
-          value={value}
-          placeholder={field.example}
-          maxLength={field.key === "reason" ? 200 : undefined}
-          autocomplete="off"
-          autocapitalize="off"
-          spellcheck={false}
-          onInput={(e) => set(e.currentTarget.value)}
-        />
-      )}
-      {field.hint && <span class="small">{field.hint}</span>}
-    </label>
-  );
 }
 
 function Following({ run, options }: { run: Run; options: () => CallOptions }) {
@@ -71,7 +37,10 @@ function Following({ run, options }: { run: Run; options: () => CallOptions }) {
     "",
     async (api, o) => {
       const now = endRef.current ?? (await run.follow(api, o));
-      if (now.state !== "running") endRef.current = now;
+      if (now.state !== "running" && !endRef.current) {
+        endRef.current = now;
+        askAgain();
+      }
       return now;
     },
     followEveryMs,
@@ -162,8 +131,9 @@ export function Dialog({ action }: { action: Action }) {
   );
   const questions = preview.data?.questions ?? [];
   const dangerous = action.dangerous || questions.length > 0;
-  const name = action.name || v("name");
-  const command = preview.data?.command ?? (action.command && commandLine(action.command(v), action.node?.(v)));
+  const name = action.name || v("name") || (live.status?.cluster ?? "");
+  const words = action.command?.(v);
+  const command = preview.data?.command ?? (words && commandLine(words, action.node?.(v)));
   const foreseen = preview.problem ? action.urgent : preview.data !== undefined && !preview.data?.refused;
   const ready =
     connected &&
@@ -195,7 +165,7 @@ export function Dialog({ action }: { action: Action }) {
     setSent(true);
     setProblem(undefined);
     try {
-      setRun(await action.run(live.api, v, options(), questions));
+      setRun(await action.run(live.api, v, options(), questions, preview.data?.consent));
     } catch (error) {
       const found = problemOf(error);
       setProblem(found.unanswered ? { ...found, message: t.connection.uncertain } : found);

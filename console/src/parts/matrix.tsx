@@ -8,7 +8,7 @@ import { Badge, href, Paged, Scroll } from "./basics";
 const roomyNodes = 8;
 
 export function Matrix<G extends { name: string }>(p: {
-  nodes: { name: string; state: State; note?: string }[];
+  nodes: { name: string; state: State }[];
   groups: G[];
   /** The states of a group by node. */
   cells: (group: G) => Map<string, State>;
@@ -34,7 +34,6 @@ export function Matrix<G extends { name: string }>(p: {
                       <span>{n.name}</span>
                       <Badge state={n.state} terse={terse || n.state[0] === "good"} />
                     </a>
-                    {!terse && n.note && <small>{n.note}</small>}
                   </th>
                 ))}
               </tr>
@@ -49,7 +48,11 @@ export function Matrix<G extends { name: string }>(p: {
                       {p.note?.(g)}
                     </th>
                     {p.nodes.map((n) => (
-                      <td key={n.name} class={states.get(n.name)?.[0] === "idle" ? "standby" : undefined}>
+                      <td
+                        key={n.name}
+                        data-label={n.name}
+                        class={states.get(n.name)?.[0] === "idle" ? "standby" : undefined}
+                      >
                         {cell(states.get(n.name))}
                       </td>
                     ))}

@@ -1,19 +1,18 @@
 // What previews and drills have found.
+import type { ComponentChildren } from "preact";
 import { seconds, time } from "../format";
 import { ChangeKind, type DiffResponse, type DrillGroupResponse, type SimulateResponse } from "../gen/services_pb";
 import type { SiteDrill } from "../gen/sitedrills_pb";
-import { drillResult, worded } from "../states";
+import { drillResult, type State, worded } from "../states";
 import { t } from "../text";
 import { Badge, Notice, Paged, Sentences, Table } from "./basics";
 
 export function Simulation({ of }: { of: SimulateResponse }) {
   const [step] = of.steps;
   const moves = of.groups.filter((g) => g.before !== g.after);
-  // The verdict counts the moves, which the table shows. Then it says what happens to volumes.
-  const volumes = /^[^;]*; (?:but )?(.*)/.exec(of.verdict)?.[1];
   return (
     <>
-      {volumes && <Notice tone="warn">{volumes}</Notice>}
+      {of.remarks.length > 0 && <Notice tone="warn">{of.remarks.join("; ")}</Notice>}
       {step?.note ? (
         <Notice tone="warn">{step.note}</Notice>
       ) : (
@@ -41,7 +40,22 @@ export function Simulation({ of }: { of: SimulateResponse }) {
   );
 }
 
-export const Diff = ({ of }: { of: DiffResponse }) => (
+/** The steps of long work, each with how far it is. */
+export const Steps = ({ of }: { of: { title: string; state: State; detail?: ComponentChildren }[] }) => (
+  <ol class="steps">
+    {of.map((step, i) => (
+      <li key={i} class="line">
+        <Badge state={step.state} terse />
+        <div>
+          {step.title}
+          {step.detail}
+        </div>
+      </li>
+    ))}
+  </ol>
+);
+
+export const Diff = ({ of }: { of: Pick<DiffResponse, "changes" | "notes"> }) => (
   <>
     <h3>{t.config.changes}</h3>
     <Paged of={of.changes}>
