@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,6 +40,12 @@ func crowd(t *testing.T, network, address, words string, n int) (leave func()) {
 	return leave
 }
 
+// hasUnread says whether connections or bytes wait for the server on a port.
+func hasUnread(r *agenttest.Rig, port uint16) bool {
+	waits := func(s TCPSocket) bool { return s.local.Port() == port && s.unread }
+	return slices.ContainsFunc(tcpTable(r.Members()[0].Pid), waits)
+}
+
 // glance is a monitor with little patience.
 func glance(r *agenttest.Rig, typ string, a map[string]string, checks ...*v1.Check) agent.Result {
 	return r.Call(agent.Call{Type: typ, Entry: agent.Monitor, Attributes: a, Checks: checks, Timeout: 4 * time.Second})
@@ -49,7 +56,7 @@ func busyNotDead(r *agenttest.Rig, typ string, a map[string]string, words string
 	r.T.Helper()
 	var leaves []func()
 	var res agent.Result
-	// nginx drops clients that it has not read yet, and old workers may take some.
+	// After a reload, old workers may take some of the clients.
 	for !strings.Contains(res.Message, words) && res.State != agenttest.Faulted && len(leaves) < 10 {
 		leaves = append(leaves, fill())
 		res = glance(r, typ, a)
@@ -117,7 +124,13 @@ func testFullWebServer(t *testing.T, r *agenttest.Rig, dir, typ, config, listen,
 	if res := glance(r, typ, a, &v1.Check{Http: a["URL"] + "later"}); res.Confidence != host.BusyConfidence {
 		t.Fatalf("503 to a check: %+v", res)
 	}
-	busyNotDead(r, typ, a, limit, func() func() { return crowd(t, "tcp", "127.0.0.1:8080", "GET / HTTP/1.1\r\n", 12) })
+	busyNotDead(r, typ, a, limit, func() func() {
+		leave := crowd(t, "tcp", "127.0.0.1:8080", "GET / HTTP/1.1\r\n", 12)
+		if typ == "Nginx" { // it would drop a client that it has not read yet, and serve the monitor instead
+			agenttest.Until(t, "nginx has read its clients", func() bool { return !hasUnread(r, 8080) })
+		}
+		return leave
+	})
 	r.Slowly(typ, agent.Clean, a)
 }
 
