@@ -17,6 +17,7 @@
 //	N4  What breaks the protocol ends the session. Requests on their way are completed all the same, whole.
 //	N5  Flushes cover the completed writes of all connections of an export, since all share its device.
 //	N6  A session goes on in another process without a byte lost or done twice: a request is begun and answered by one of them.
+//	N7  A request waits for the budget only until earlier requests of its own export have ended.
 //
 // The protocol: https://github.com/NetworkBlockDevice/nbd/blob/master/doc/proto.md.
 package nbd

@@ -2,7 +2,6 @@ package nbd
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
@@ -34,6 +33,8 @@ type Export struct {
 	Ended func()
 	// Disconnected is called before that if the client has said that it leaves; nil: nobody wants to know.
 	Disconnected func()
+
+	account account
 }
 
 // Config of a session.
@@ -55,81 +56,6 @@ type Config struct {
 	Budget *Budget
 	// Most bytes of data before one more request is taken. 0: 32 MiB.
 	Most int64
-}
-
-// A Budget bounds the memory that clients of one loop have for data together. The zero value with a limit is ready.
-type Budget struct {
-	Limit   int64
-	used    int64
-	waiting []*Session
-}
-
-// share is what a client can have whatever the others have: nobody can keep all others from working.
-const share = 1 << 20
-
-// affords n more bytes; false: it is continued when it is its turn, and there are some.
-func (s *Session) affords(n int64) bool {
-	b := s.Budget
-	if b == nil || n == 0 {
-		return true
-	}
-	first := len(b.waiting) == 0 || b.waiting[0] == s
-	if s.bytes+n > share && (!first || b.used+n > b.Limit && b.used > 0) {
-		if !slices.Contains(b.waiting, s) {
-			b.waiting = append(b.waiting, s)
-		}
-		return false
-	}
-	b.leave(s)
-	return true
-}
-
-// leave the queue.
-func (b *Budget) leave(s *Session) {
-	if i := slices.Index(b.waiting, s); i >= 0 {
-		b.waiting = slices.Delete(b.waiting, i, i+1)
-		b.next()
-	}
-}
-
-func (b *Budget) next() {
-	if len(b.waiting) > 0 {
-		b.waiting[0].ready()
-	}
-}
-
-// charge a request for its data.
-func (s *Session) charge(r *request, n int64) {
-	r.charge = n
-	s.bytes += n
-	if s.Budget != nil {
-		s.Budget.used += n
-	}
-}
-
-// leave the others their turns: no more is asked.
-func (s *Session) leave() {
-	if s.Budget != nil {
-		s.Budget.leave(s)
-	}
-}
-
-// refund what requests were charged.
-func (s *Session) refund(n int64) {
-	s.bytes -= n
-	if s.Budget != nil && n > 0 {
-		s.Budget.used -= n
-		s.Budget.next()
-	}
-}
-
-// Continue with what waited for memory. It is called after Ready.
-func (s *Session) Continue() {
-	b := s.Budget
-	if s.starved || b != nil && len(b.waiting) > 0 && b.waiting[0] == s {
-		s.starved = false
-		s.understand()
-	}
 }
 
 // Idle: no request of the client has memory.

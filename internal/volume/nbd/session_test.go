@@ -391,55 +391,6 @@ func TestBounds(t *testing.T) {
 	}
 }
 
-// TestBudget: all clients together have so much memory. One that has it all does not keep others from small requests, and large ones
-// go on when there is some.
-func TestBudget(t *testing.T) {
-	budget := &Budget{Limit: 3 << 20}
-	var clients [2]*bench
-	ready := 0
-	for i := range clients {
-		b := newBench()
-		b.config.Budget, b.config.Ready = budget, func() { ready++ }
-		b.session = New(b.config)
-		b.hello()
-		clients[i] = b
-	}
-	ask := func(b *bench, length uint64) {
-		b.session.Received(copy(b.session.Space(), command(false, 0, cmdRead, 1, 0, length, nil)))
-		for b.loop.Step() {
-		}
-	}
-	greedy, modest := clients[0], clients[1]
-	for range 5 {
-		ask(greedy, 1<<20)
-	}
-	ask(modest, 4096)
-	ask(modest, 1<<20)
-	if greedy.session.requests != 3 || modest.session.requests != 1 {
-		t.Fatalf("%d and %d requests were taken", greedy.session.requests, modest.session.requests)
-	}
-	ready = 0
-	greedy.session.Output()
-	greedy.session.Sent()
-	if ready == 0 {
-		t.Error("nobody is told that there is memory")
-	}
-	modest.session.Continue()
-	if modest.session.requests != 2 {
-		t.Errorf("%d requests of the modest client were taken in the end", modest.session.requests)
-	}
-	for _, b := range clients {
-		b.session.Hangup()
-		for b.loop.Step() {
-		}
-		b.session.Output()
-		b.session.Sent()
-	}
-	if budget.used != 0 {
-		t.Errorf("%d bytes are still charged to clients that have gone", budget.used)
-	}
-}
-
 // TestNoMemory is an error for one request.
 func TestNoMemory(t *testing.T) {
 	b := newBench()
