@@ -97,6 +97,12 @@ func TestVolumeCommands(t *testing.T) {
 		}
 		clitest.Golden(t, name, b.String())
 	}
+
+	elsewhere := filepath.Join(t.TempDir(), "api.sock")
+	printed := holdfast.Run(t, "--api", elsewhere, "iod", "stats", "--run-dir", dir)
+	if !strings.Contains(printed, "data/web") {
+		t.Errorf("--run-dir does not lead to iod: %s", printed)
+	}
 }
 
 // TestDrawing of a group as a picture: well formed, and each use has its place.

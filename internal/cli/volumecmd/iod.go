@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"path/filepath"
 	"strconv"
 	"time"
 
@@ -22,6 +23,10 @@ func DialIod(a *kit.App) (*kit.Client, iodpb.IodServiceClient, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	return dialIodAt(a, address)
+}
+
+func dialIodAt(a *kit.App, address string) (*kit.Client, iodpb.IodServiceClient, error) {
 	h, base, err := a.Transport(address)
 	if err != nil {
 		return nil, nil, err
@@ -31,10 +36,21 @@ func DialIod(a *kit.App) (*kit.Client, iodpb.IodServiceClient, error) {
 
 // IodCommands look into the data path itself, also while vold is down.
 func IodCommands(a *kit.App) []*cobra.Command {
+	var runDir string
+	dial := func() (*kit.Client, iodpb.IodServiceClient, error) {
+		if runDir == "" || a.Remote() { // DialIod refuses another machine
+			return DialIod(a)
+		}
+		socket, err := filepath.Abs(filepath.Join(runDir, "iod.sock"))
+		if err != nil {
+			return nil, nil, err
+		}
+		return dialIodAt(a, socket)
+	}
 	ask := func(f func(ctx context.Context, c *kit.Client, iod iodpb.IodServiceClient,
 		args []string) error) func(*cobra.Command, []string) error {
 		return func(cmd *cobra.Command, args []string) error {
-			c, iod, err := DialIod(a)
+			c, iod, err := dial()
 			if err != nil {
 				return err
 			}
@@ -116,7 +132,11 @@ func IodCommands(a *kit.App) []*cobra.Command {
 		}),
 	})
 	trace.Flags().Uint32Var(&most, "most", 50, "how many")
-	return []*cobra.Command{table, stats, trace}
+	all := []*cobra.Command{table, stats, trace}
+	for _, c := range all {
+		c.Flags().StringVar(&runDir, "run-dir", "", "iod's directory for sockets, if the API's socket is elsewhere")
+	}
+	return all
 }
 
 func tableOf(w io.Writer, rows [][]string) { kit.Table(w, rows...) }
