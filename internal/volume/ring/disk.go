@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -46,8 +47,7 @@ type Disk struct {
 	habit    habit
 	// shared: writes reach the disk through other devices, too.
 	shared bool
-	// lapse is a failed flush that nobody has been told of yet: the disk may have forgotten what it had acknowledged.
-	lapse error
+	lapse  lapse
 	// What the kernel can't do here, learnt from its answers.
 	noZeroRange, noPunch, noDiscard bool
 
@@ -123,11 +123,7 @@ func (d *Disk) Submit(r *block.Request) {
 	r.Next = nil
 	d.loop.watchDisks()
 	d.habit.next(r.Op)
-	if d.lapse != nil {
-		err := d.lapse
-		if r.Op == block.Flush {
-			d.lapse = nil // told
-		}
+	if err := d.lapse.tell(r.Op); err != nil {
 		d.loop.Complete(r, err)
 		return
 	}
@@ -305,15 +301,13 @@ func (t *transfer) release() {
 func (t *transfer) end(err error) {
 	d, r := t.disk, t.r
 	isFlush := d.flushing == t
-	if err == nil {
-		err = d.lapse // what was read may be what the disk has gone back to
-	}
 	switch {
-	case isFlush && r == nil:
-		d.lapse = err
-	case isFlush:
-		d.lapse = nil // told
-	case r == nil || r.Op != block.Read:
+	case r != nil:
+		err = cmp.Or(err, d.lapse.tell(r.Op)) // what was read may be what the disk has gone back to
+	case isFlush && err != nil:
+		d.lapse = lapse{err: err}
+	}
+	if !isFlush && (r == nil || r.Op != block.Read) {
 		d.covers = false
 	}
 	d.habit.wrote = !d.shared && d.flight == 1 && err == nil && r != nil && r.Op == block.Write &&

@@ -17,8 +17,8 @@
 //	R2  A disk's lock and its requests share one open file description, which nobody else has. So the lock lasts
 //	    until the last write has ended, even that of a killed process.
 //	R3  Flushes cover what was completed before they were submitted: one that arrives while another is on its way
-//	    waits for the next system call if a write has been completed since. A flush that nobody had asked for, and that fails,
-//	    fails everything until a flush is asked for, and told.
+//	    waits for the next system call if a write has been completed since. If a flush fails that nobody had asked
+//	    for, the next flush fails. So do all other requests until then, or until a write has got that error.
 //	R4  An idle loop sleeps in the kernel. It looks busily for events only while that finds some, and never longer
 //	    than [Options.Spin] at a time. It lets clients finish before it serves them only while that does more at once.
 //	R5  Requests allocate nothing; the memory of their data is locked.

@@ -117,7 +117,7 @@ func (d *Disk) sought(holes block.Spans, end int64, zeroings int) {
 			s.data = append(s.data[max(0, len(s.data)-keptRuns+1):], last[len(last)-1])
 		}
 		r.Extents = block.Describe(r.Extents, holes, r.Offset, min(end, r.End()))
-		d.loop.Complete(r, d.lapse)
+		d.loop.Complete(r, d.lapse.tell(r.Op))
 	}
 	d.seekNext()
 	if d.flight == 0 && d.closed != nil {
