@@ -21,6 +21,8 @@ type Disk struct {
 	info block.Info
 	// sequence of the block device behind the descriptor: another one of its name has another.
 	sequence string
+	// lookup follows the path of a file.
+	lookup lookup
 	// end is nil for a block device.
 	end *fileEnd
 	// backing is nil for all but loop devices.
@@ -28,6 +30,8 @@ type Disk struct {
 
 	// inMemory is true for a file on a tmpfs.
 	inMemory bool
+	// slots of the goroutines that make its calls; nil: it needs none.
+	slots chan struct{}
 	// handedOver counts the calls on their way that the loop does not make itself.
 	handedOver int
 
@@ -194,6 +198,7 @@ func (d *Disk) transfer(r *block.Request) *transfer {
 	t.next = nil
 	t.disk, t.r, t.done, t.tries = d, r, 0, 0
 	t.fd, t.flags, t.begun = d.fd, 0, d.loop.Now()
+	t.slots = d.slots
 	d.flight++
 	return t
 }

@@ -82,6 +82,8 @@ type op struct {
 	ofDisk bool
 	// inline: the call never waits, so the loop may make it itself.
 	inline bool
+	// slots, unless nil: a goroutine makes the call, and holds one of them meanwhile.
+	slots chan struct{}
 	// pinned: the call does not need the address of its memory any more.
 	pinned bool
 	flags  uint32 // of the kind
@@ -167,7 +169,7 @@ func (l *Loop) run(options Options, started chan<- error) {
 		if err != nil {
 			l.note("io_uring can't be used, volumes are slower: %v", err)
 		} else {
-			l.machine = u
+			l.machine = newHelped(u)
 			if flusher != nil {
 				if err := u.oneWorker(); err != nil {
 					l.note("%v", err)

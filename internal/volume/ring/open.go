@@ -37,38 +37,18 @@ func (l *Loop) Open(ctx context.Context, path string, options DiskOptions) (*Dis
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	d.sequence, _ = sequence(fd, path)
+	if stat, err := cachedStat(fd); err == nil && isBlockDevice(&stat) {
+		d.sequence = property(&stat, "diskseq")
+	}
 	if d.backing = openBacking(fd); d.backing != nil {
 		d.info.Sparse = true
 		d.noZeroRange = isInMemory(d.backing.fd) // tmpfs would refuse, and the device would then lose its discards, too
 	}
 	if stat := new(unix.Stat_t); unix.Fstat(fd, stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFREG {
 		d.end = &fileEnd{}
+		d.slots = helperSlots(fd)
 	}
 	return d, nil
-}
-
-// Gone says whether the device or file has left for good: if its disk is back, it is another device, even by the same
-// name, and has to be opened anew. It asks no disk, and any goroutine may call it while the disk is open.
-func (d *Disk) Gone() bool {
-	now, there := sequence(d.fd, d.path)
-	return !there || now != d.sequence
-}
-
-// sequence of the block device that has the number of an open one now. Of a file it is known whether it is there, and that its path does not
-// lead to another one: on a file system that was mounted anew, perhaps.
-func sequence(fd int, path string) (string, bool) {
-	var stat unix.Statx_t
-	if err := unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_STATX_DONT_SYNC, unix.STATX_BASIC_STATS, &stat); err != nil {
-		return "", false
-	}
-	if stat.Mode&unix.S_IFMT != unix.S_IFBLK {
-		var now unix.Stat_t
-		other := unix.Stat(path, &now) == nil && (now.Ino != stat.Ino || now.Dev != unix.Mkdev(stat.Dev_major, stat.Dev_minor))
-		return "", stat.Nlink > 0 && !other
-	}
-	_, err := os.Stat(sysfsDir(&stat))
-	return property(&stat, "diskseq"), err == nil
 }
 
 // openLocked locks a file with flock, and a block device by opening it exclusively. Both last as long as the open file

@@ -17,6 +17,8 @@ type plain struct {
 	// bells are the eventfds that cancel the receives on their way; spare ones have never rung.
 	bells map[*op]bell
 	spare []int
+	// wakeLoop ends the loop's wait.
+	wakeLoop func()
 
 	sync.Mutex
 	first, last *op // ended
@@ -32,6 +34,7 @@ type bell struct {
 func newPlain(memory *arena) *plain {
 	p := &plain{memory: memory, ops: map[*op]struct{}{}, woken: make(chan struct{}, 1), timer: time.NewTimer(time.Hour)}
 	p.bells = map[*op]bell{}
+	p.wakeLoop = p.wake
 	p.timer.Stop()
 	return p
 }
@@ -116,6 +119,10 @@ func (p *plain) relieve(bool) {} // each call has a thread
 
 // carry out what a call does, and say so.
 func (p *plain) carry(o, does *op, cancelled int) {
+	if does.slots != nil {
+		does.slots <- struct{}{}
+		defer func() { <-does.slots }()
+	}
 	res := -int(unix.ECANCELED)
 	if cancelled < 0 || awaitInput(does.fd, cancelled) {
 		res = call(does)
@@ -128,8 +135,8 @@ func (p *plain) carry(o, does *op, cancelled int) {
 		p.last.next = o
 	}
 	p.last = o
+	p.wakeLoop() // under the lock: once the loop has seen the last call end, it may close what wakes it
 	p.Unlock()
-	p.wake()
 }
 
 func (p *plain) wake() {
@@ -151,6 +158,11 @@ func (p *plain) wait(limit time.Duration) {
 		}
 		p.timer.Stop()
 	}
+	p.reap()
+}
+
+// reap tells the owners of what has ended.
+func (p *plain) reap() {
 	p.Lock()
 	o := p.first
 	p.first, p.last = nil, nil
