@@ -30,8 +30,8 @@ type Disk struct {
 
 	// inMemory is true for a file on a tmpfs.
 	inMemory bool
-	// slots of the goroutines that make its calls; nil: it needs none.
-	slots chan struct{}
+	// helpers make its calls; nil: it needs none.
+	helpers *helpers
 	// handedOver counts the calls on their way that the loop does not make itself.
 	handedOver int
 
@@ -198,7 +198,7 @@ func (d *Disk) transfer(r *block.Request) *transfer {
 	t.next = nil
 	t.disk, t.r, t.done, t.tries = d, r, 0, 0
 	t.fd, t.flags, t.begun = d.fd, 0, d.loop.Now()
-	t.slots = d.slots
+	t.helpers = d.helpers
 	d.flight++
 	return t
 }
@@ -367,7 +367,12 @@ func (d *Disk) flush() {
 func (d *Disk) ShareCache() { d.shared = true }
 
 // Revoke the disk: somebody else writes there now. Every request fails from now on; what the kernel has already can't be called back.
-func (d *Disk) Revoke() { d.revoked = true }
+func (d *Disk) Revoke() {
+	d.revoked = true
+	if d.helpers != nil {
+		d.helpers.revoked.Store(true)
+	}
+}
 
 // Close the disk once nothing is on its way any more, and then call done. The lock
 // ends with the last system call, so that whoever gets it next comes after it.

@@ -24,5 +24,5 @@
 //	R5  Requests allocate nothing; the memory of their data is locked.
 //	R6  The loop does not wait for new memory: another goroutine gets it. Clients wait meanwhile, and who can't wait
 //	    gets a spare region. The loop maps memory itself only if that is used up, too.
-//	R7  A disk or file system that hangs keeps the loop in no system call.
+//	R7  The loop makes no call that waits for the server of a FUSE file system.
 package ring

@@ -1,6 +1,7 @@
 package ring
 
 import (
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,30 +16,47 @@ import (
 // helpersPerDisk bounds the threads that one disk keeps while it hangs.
 const helpersPerDisk = 32
 
-// helperSlots returns nil unless goroutines make the calls for an open file. It may wait for the file system.
-func helperSlots(fd int) chan struct{} {
+// helpers are the goroutines that make the calls of one disk.
+type helpers struct {
+	slots chan struct{}
+	// revoked: calls that wait for a slot must not reach the disk any more.
+	revoked atomic.Bool
+}
+
+// helpersFor an open file are nil if it needs none. It may wait for the file system.
+func helpersFor(fd int) *helpers {
 	var fs unix.Statfs_t
 	if unix.Fstatfs(fd, &fs) != nil || fs.Type != unix.FUSE_SUPER_MAGIC {
 		return nil
 	}
-	return make(chan struct{}, helpersPerDisk)
+	return &helpers{slots: make(chan struct{}, helpersPerDisk)}
 }
 
-// helped is a [machine] of an io_uring, which leaves the calls that have slots to goroutines.
+// call waits for a slot, and makes the call.
+func (h *helpers) call(o *op) int {
+	h.slots <- struct{}{}
+	defer func() { <-h.slots }()
+	if h.revoked.Load() {
+		return -int(unix.EBADF)
+	}
+	return call(o)
+}
+
+// helped is a [machine] of an io_uring, which leaves the calls that have helpers to goroutines.
 type helped struct {
 	*uring
-	helpers *plain
+	plain *plain
 }
 
 func newHelped(u *uring) *helped {
-	helpers := newPlain(u.memory)
-	helpers.wakeLoop = u.wake
-	return &helped{uring: u, helpers: helpers}
+	p := newPlain(u.memory)
+	p.wakeLoop = u.wake
+	return &helped{uring: u, plain: p}
 }
 
 func (h *helped) start(o *op) {
-	if o.slots != nil {
-		h.helpers.start(o)
+	if o.helpers != nil {
+		h.plain.start(o)
 		return
 	}
 	h.uring.start(o)
@@ -46,18 +64,18 @@ func (h *helped) start(o *op) {
 
 func (h *helped) wait(limit time.Duration) {
 	h.uring.wait(limit)
-	if len(h.helpers.ops) > 0 {
-		h.helpers.reap()
+	if len(h.plain.ops) > 0 {
+		h.plain.reap()
 	}
 }
 
 func (h *helped) appendPending(to []*op) []*op {
-	return h.helpers.appendPending(h.uring.appendPending(to))
+	return h.plain.appendPending(h.uring.appendPending(to))
 }
 
 func (h *helped) giveUp(o *op) bool {
-	if o.slots != nil {
-		return h.helpers.giveUp(o)
+	if o.helpers != nil {
+		return h.plain.giveUp(o)
 	}
 	return h.uring.giveUp(o)
 }

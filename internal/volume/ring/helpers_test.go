@@ -21,11 +21,12 @@ import (
 
 // fuseFile is a disk file whose server can hang. The kernel caches neither its name nor its size.
 type fuseFile struct {
-	fs.MemRegularFile
+	fs.Inode
 	path string
-	// gate is locked while the server hangs.
-	gate  sync.RWMutex
+	// gate is locked while the server hangs, and for each access to the data.
+	gate  sync.Mutex
 	hangs bool
+	data  []byte
 }
 
 func (f *fuseFile) hang(now bool) {
@@ -38,29 +39,31 @@ func (f *fuseFile) hang(now bool) {
 	f.hangs = now
 }
 
-func (f *fuseFile) Getattr(ctx context.Context, h fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
-	f.gate.RLock()
-	defer f.gate.RUnlock()
-	return f.MemRegularFile.Getattr(ctx, h, out)
+func (f *fuseFile) Open(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	return nil, 0, 0
 }
 
-func (f *fuseFile) Read(ctx context.Context, h fs.FileHandle, to []byte, at int64) (fuse.ReadResult, syscall.Errno) {
-	f.gate.RLock()
-	defer f.gate.RUnlock()
-	return f.MemRegularFile.Read(ctx, h, to, at)
+func (f *fuseFile) Getattr(_ context.Context, _ fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	f.gate.Lock()
+	defer f.gate.Unlock()
+	out.Mode, out.Nlink, out.Size = 0o600, 1, uint64(len(f.data))
+	return 0
 }
 
-func (f *fuseFile) Write(ctx context.Context, h fs.FileHandle, data []byte, at int64) (uint32, syscall.Errno) {
-	f.gate.RLock()
-	defer f.gate.RUnlock()
-	return f.MemRegularFile.Write(ctx, h, data, at)
+func (f *fuseFile) Read(_ context.Context, _ fs.FileHandle, to []byte, at int64) (fuse.ReadResult, syscall.Errno) {
+	f.gate.Lock()
+	defer f.gate.Unlock()
+	n := copy(to, f.data[at:])
+	return fuse.ReadResultData(to[:n]), 0
+}
+
+func (f *fuseFile) Write(_ context.Context, _ fs.FileHandle, data []byte, at int64) (uint32, syscall.Errno) {
+	f.gate.Lock()
+	defer f.gate.Unlock()
+	return uint32(copy(f.data[at:], data)), 0
 }
 
 func (f *fuseFile) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno { return 0 }
-
-func (f *fuseFile) Allocate(context.Context, fs.FileHandle, uint64, uint64, uint32) syscall.Errno {
-	return syscall.EOPNOTSUPP
-}
 
 // mountFile mounts a new file system with one file.
 func mountFile(t *testing.T, dir string, size int) *fuseFile {
@@ -68,8 +71,7 @@ func mountFile(t *testing.T, dir string, size int) *fuseFile {
 	if os.Geteuid() != 0 {
 		t.Skip("only root mounts without fusermount")
 	}
-	f := &fuseFile{path: filepath.Join(dir, "disk")}
-	f.Data, f.Attr = make([]byte, size), fuse.Attr{Mode: 0o600, Nlink: 1}
+	f := &fuseFile{path: filepath.Join(dir, "disk"), data: make([]byte, size)}
 	root := &fs.Inode{}
 	options := &fs.Options{OnAdd: func(ctx context.Context) {
 		root.AddChild("disk", root.NewPersistentInode(ctx, f, fs.StableAttr{}), false)
@@ -160,6 +162,37 @@ func TestHungFileSystemIsAlone(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestRevokedCallsStayHere: a write that waits for a helper does not reach a disk that is another host's by then.
+func TestRevokedCallsStayHere(t *testing.T) {
+	l := start(t, Options{})
+	const asked = 4 * helpersPerDisk
+	f := mountFile(t, t.TempDir(), asked*block.Align)
+	d := open(t, l, f.path, DiskOptions{})
+	f.hang(true)
+	answers := make(chan error, asked)
+	_ = l.Call(func() {
+		for i := range int64(asked) {
+			r := &asking{done: answers}
+			r.Request = block.Request{Op: block.Write, Offset: i * block.Align, Length: block.Align,
+				Data: l.Alloc(block.Align), Owner: r}
+			d.Submit(&r.Request)
+		}
+		d.Revoke()
+	})
+	f.hang(false)
+	written := 0
+	for range asked {
+		if err := <-answers; err == nil {
+			written++
+		} else if !errors.Is(err, block.ErrGone) {
+			t.Error(err)
+		}
+	}
+	if written > helpersPerDisk {
+		t.Errorf("%d writes have reached the disk, and at most %d were on their way", written, helpersPerDisk)
+	}
 }
 
 // TestReplacedFileIsGone, also where the kernel has to ask a server for its name.

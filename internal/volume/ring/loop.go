@@ -82,8 +82,8 @@ type op struct {
 	ofDisk bool
 	// inline: the call never waits, so the loop may make it itself.
 	inline bool
-	// slots, unless nil: a goroutine makes the call, and holds one of them meanwhile.
-	slots chan struct{}
+	// helpers make the call, unless this is nil.
+	helpers *helpers
 	// pinned: the call does not need the address of its memory any more.
 	pinned bool
 	flags  uint32 // of the kind

@@ -46,7 +46,7 @@ func (l *Loop) Open(ctx context.Context, path string, options DiskOptions) (*Dis
 	}
 	if stat := new(unix.Stat_t); unix.Fstat(fd, stat) == nil && stat.Mode&unix.S_IFMT == unix.S_IFREG {
 		d.end = &fileEnd{}
-		d.slots = helperSlots(fd)
+		d.helpers = helpersFor(fd)
 	}
 	return d, nil
 }

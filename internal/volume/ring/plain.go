@@ -119,12 +119,11 @@ func (p *plain) relieve(bool) {} // each call has a thread
 
 // carry out what a call does, and say so.
 func (p *plain) carry(o, does *op, cancelled int) {
-	if does.slots != nil {
-		does.slots <- struct{}{}
-		defer func() { <-does.slots }()
-	}
 	res := -int(unix.ECANCELED)
-	if cancelled < 0 || awaitInput(does.fd, cancelled) {
+	switch {
+	case does.helpers != nil:
+		res = does.helpers.call(does)
+	case cancelled < 0 || awaitInput(does.fd, cancelled):
 		res = call(does)
 	}
 	p.Lock()
