@@ -120,6 +120,7 @@ var slowWithDetector = []string{
 	"internal/cluster/identity.TestRestoreWithAuthority",
 	"internal/node/clusterd.TestBackupIsRestored",
 	"internal/node/clusterd.TestRollingUpgrade",
+	"internal/node/operation/kinds", // a simulation in one goroutine
 	"internal/node/sitedrill",
 	"internal/volume/diskgroup/disks",
 	voldDir,
