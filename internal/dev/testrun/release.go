@@ -66,6 +66,10 @@ func simulationSuites() []suite {
 			actions: []action{simrun(fresh...)},
 		},
 		{
+			name: "models", area: "cluster", about: "all states of the protocol models",
+			needs: forModels, actions: []action{models},
+		},
+		{
 			name: "sim-points", area: "cluster", about: "a fault at every step of each change of coordination points",
 			tests: &goTests{picks: named("internal/dev/sim", "TestNoWindowWhilePointsChange"),
 				flags: []string{"-sim.everystep"}, limit: endless},
@@ -228,8 +232,12 @@ func machineSuites() []suite {
 			named(installDir, "TestAppArmor")),
 		arm64,
 		{
-			name: "vm-more", area: "kernels", about: "NVMe, a hardware watchdog and a node that can't stop, in QEMU",
-			needs: forSystem, machines: []string{"nvme", "hardware", "no-stop"},
+			name: "vm-storage", area: "kernels", about: "a shared iSCSI disk, the nbd driver and quotas in QEMU",
+			needs: forSystem, machines: []string{"shared-disk", "nbd", "quotas"},
+		},
+		{
+			name: "vm-more", area: "kernels", about: "NVMe, a hardware watchdog and nodes that can't stop, in QEMU",
+			needs: forSystem, machines: []string{"nvme", "hardware", "no-guard", "no-stop"},
 		},
 		{
 			name: "vm-agents", area: "kernels", about: "the agents for NFS, LVM, md and iSCSI in QEMU",

@@ -190,6 +190,12 @@ var longLabs = map[string]string{
 
 	"TestCreationOfAFileSystemOutlivesClusterd": "the simulation of internal/node/operation/kinds",
 
+	"TestServiceAtTwoSites":    "TestManualOnSites, and the simulation of internal/node/operation/kinds",
+	"TestServiceUpgrade":       "the simulation of internal/node/operation/kinds",
+	"TestServicesShareThePool": "TestServiceForItsWholeLife, and the tests of internal/volume/pool",
+
+	"TestFSDemo":             "TestClusterFSKeepsItsParts and TestClusterFSCommands",
+	"TestReplicaDemo":        "TestManualOnSites, and the tests of internal/node/vold",
 	"TestConsole":            "TestBrowser of internal/node/console",
 	"TestDrill":              "TestTwoNodesAndArbiter, TestTwoNodesAndLockDisk and TestSplitWithPreferredSite",
 	"TestGuestDemo":          "TestGuestsAreFollowedAndEvacuated, and the tests of internal/group/agents/guest",
@@ -223,6 +229,8 @@ var longest = []string{
 
 	"internal/lab.TestManual",
 	"internal/lab.TestDemo",
+	"internal/lab.TestServiceForItsWholeLife",
+	"internal/lab.TestClusterFSCommands",
 	"internal/lab.TestReplicaDemo",
 	"internal/lab.TestServiceByRecipe",
 	"internal/lab.TestSitesDemo",

@@ -86,10 +86,6 @@ func systemSuites() []suite {
 			beside: true, needs: forSystem, tests: &goTests{picks: isLaterPlain, limit: 40 * time.Minute},
 		},
 		{
-			name: "models", size: system, area: "cluster", about: "all states of the protocol models",
-			beside: true, needs: forModels, actions: []action{models},
-		},
-		{
 			name: "fixed-seeds", size: system, area: "cluster", about: "the same simulated clusters each time",
 			beside: true, actions: []action{simrun("-first=1", "-seeds=48")},
 		},
@@ -114,9 +110,8 @@ func systemSuites() []suite {
 			tests: &goTests{build: build{tags: "machines"}, picks: isInstall, flags: []string{"-test.parallel=4"}},
 		},
 		{
-			name: "vm", size: system, area: "kernels", about: "reservations, block devices, watchdogs and quotas in QEMU",
-			needs:    forSystem,
-			machines: []string{"reservations", "shared-disk", "nbd", "devices", "quotas", "softdog", "no-guard"},
+			name: "vm", size: system, area: "kernels", about: "block devices, reservations and a watchdog in QEMU",
+			needs: forSystem, machines: []string{"devices", "reservations", "softdog"},
 		},
 	}
 }
