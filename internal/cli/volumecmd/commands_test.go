@@ -68,6 +68,7 @@ func TestVolumeCommands(t *testing.T) {
 			"dg set-disk data left --take-back"},
 		"volume": {"volume list data", "volume create data/web --size 4G --mirrors 2 --apart host --tag app=web", "volume create web --size 4G", "volume create data/web", "volume delete web --force", "volume start web --force",
 			"volume stop web", "volume resize web 8G", "volume set web --name shop --read-only=false --copy-rate 10M --tag app=", "volume set web --iops 500 --bandwidth 20M --burst 2s", "volume attach web --read-only", "volume detach web", "volume scrub web", "volume largest data --mirrors 2",
+			"volume set web --priority high",
 			"volume export web 10.0.0.1:10809 --cert /a.pem --key /a.key --client-ca /c.pem", "volume export web 10.0.0.1:10809", "volume unexport web 10.0.0.1:10809",
 			"volset list", "volset add data/shop web data/db", "volset remove data/shop db", "volset start data/shop", "volset stop data/shop --force"},
 		"plex": {"plex add web --disk !left", "plex remove web 1", "plex attach web 1", "plex detach web 1", "plex detach web first"},

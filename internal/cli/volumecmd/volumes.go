@@ -218,6 +218,7 @@ func writeVolume(w io.Writer, v *v1.VolumeInfo) {
 		[2]string{"Layout", v.GetLayout()}, [2]string{"Checksums", checksums}, [2]string{"Reads", v.GetReadPolicy()},
 		[2]string{"Scrubbed", scrubText(v.GetScrub())},
 		[2]string{"Read-only", kit.Yes(v.GetReadOnly())}, [2]string{"Limits", strings.Join(limits, ", ")},
+		[2]string{"Priority", v.GetPriority()},
 		[2]string{"Used by", usedBy(v.GetUsers())}, [2]string{"Comment", v.GetComment()}, [2]string{"Tags",
 			strings.Join(tags, " ")}, [2]string{"Conditions", strings.Join(v.GetConditions(), "\n\t")})
 	rows := [][]string{{"PLEX", "PART", "STATE", "DISKS", "MISSING", "NOTE"}}
@@ -407,7 +408,7 @@ group: alone (exclusive-write), beside other writers (--shared, for a cluster fi
 }
 
 func volumeSet(a *kit.App) *cobra.Command {
-	var name, comment, policy string
+	var name, comment, policy, priority string
 	var readOnly bool
 	var rate, bandwidth, dirtyLimit kit.SizeValue
 	var iops int64
@@ -425,6 +426,9 @@ func volumeSet(a *kit.App) *cobra.Command {
 	f.Int64Var(&iops, "iops", 0, "requests that its users get in a second; 0: no limit")
 	f.Var((*kit.BandwidthValue)(&bandwidth), "bandwidth",
 		"bytes that its users read and write in a second; 0: no limit")
+	f.StringVar(&priority, "priority", "", "its share of disks that other volumes use, too: low, normal or high")
+	_ = c.RegisterFlagCompletionFunc("priority",
+		cobra.FixedCompletions([]string{"low", "normal", "high"}, cobra.ShellCompDirectiveNoFileComp))
 	f.DurationVar(&burst, "burst", 0, "how long unused allowance accumulates; 0: 100 ms")
 	f.Var(intervalValue{&scrubEvery}, "scrub-every", scrubEveryHelp)
 	f.Var(&dirtyLimit, "dirty-limit", "bytes that fast random writes may leave to recover after a crash; 0: no limit")
@@ -455,6 +459,9 @@ func volumeSet(a *kit.App) *cobra.Command {
 		if f.Changed("dirty-limit") {
 			q.DirtyLimit = (*int64)(&dirtyLimit)
 		}
+		if f.Changed("priority") {
+			q.Priority = &priority
+		}
 		if f.Changed("burst") {
 			q.Burst = durationpb.New(burst)
 		}
@@ -465,6 +472,10 @@ func volumeSet(a *kit.App) *cobra.Command {
 		if scrubEvery.AsDuration() > 0 && m.GetVolume().GetScrub() == nil {
 			return &kit.Failure{Code: errcode.Conflict, Next: "finish the upgrade",
 				Message: "the volume's vold is of an older release, which has no schedule of scrubs"}
+		}
+		if q.Priority != nil && m.GetVolume().GetPriority() == "" {
+			return &kit.Failure{Code: errcode.Conflict, Next: "finish the upgrade",
+				Message: "the volume's vold is of an older release, which has no priorities"}
 		}
 		return volume(a, m.GetVolume())
 	})

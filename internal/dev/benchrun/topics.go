@@ -53,6 +53,7 @@ var topics = []topic{
 		product + "-jobs mirrors " + inMemory,
 		"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/pgbench.sh",
 	}},
+	{"neighbours", []string{product + "-jobs neighbours"}},
 	{"durable", []string{volbench + "-groups '^nodes$'"}},
 	{"copying", []string{volbench + "-groups '^(copies|moves)$'", lab + "resync"}},
 	{"snapshots", []string{volbench + "-groups '^snapshots$'"}},

@@ -34,7 +34,7 @@ func product(ctx context.Context, o options) error {
 		run  func(*arena) error
 	}{
 		{"replicas", (*arena).replicas}, {"bound", (*arena).diskBound},
-		{"mirrors", (*arena).mirrors}, {"sizes", (*arena).sizes},
+		{"mirrors", (*arena).mirrors}, {"sizes", (*arena).sizes}, {"neighbours", (*arena).neighbours},
 	} {
 		if !o.jobs.MatchString(part.name) {
 			continue

@@ -79,6 +79,10 @@ const (
 	// Offered: the Data of a Read comes filled with what the range may have had. A layer whose checksums prove that
 	// writes it back instead of reading. All others just read.
 	Offered
+	// Background: a copy or a scrub asks, not a user. The request gives way to the users of its disk.
+	Background
+	// Probe: the request is to show how fast its disk is, so it waits for no other volume.
+	Probe
 )
 
 // A Request is one operation. Its submitter embeds it in what it must remember,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/fair"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 	"github.com/holdfast-ha/holdfast/internal/volume/replica"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
@@ -55,6 +56,7 @@ type Path struct {
 	volumes  map[target.ID]*Volume
 	watch    block.Timer         // see reportGone
 	noSpace  map[target.ID]int64 // see ReportFull
+	queues   *fair.Disks
 	layers   *snapshot.Set
 	Replicas *replica.Host
 }
@@ -62,6 +64,7 @@ type Path struct {
 // New path of a node, with nothing on it.
 func New(c Config) *Path {
 	p := &Path{Config: c, Disks: map[target.ID]Disk{}, turns: map[target.ID]*turn{}, volumes: map[target.ID]*Volume{}}
+	p.queues = fair.NewDisks(c.Loop)
 	p.layers = snapshot.NewSet(snapshot.Config{Loop: c.Loop, Memory: c.Memory, Changed: p.snapshotsChanged})
 	p.Replicas, p.watch.Fire = p.newReplicas(), p.reportGone
 	return p
@@ -137,6 +140,7 @@ func (p *Path) begin(id target.ID) *Volume {
 	v := &Volume{ID: id}
 	c := p.Target(id)
 	c.Loop, c.Disk = p.Loop, p.device
+	c.Queues = p.queues
 	c.Review = v.review
 	v.Volume = target.New(c)
 	v.layer = p.layers.Add(id, v.Volume)
@@ -178,6 +182,7 @@ func (p *Path) Halt(v *Volume, done func(error)) {
 	if v.batch != nil {
 		v.batch.abort(v)
 	}
+	v.SetAwaited(true)
 	limit := &block.Timer{}
 	told := false
 	tell := func(err error) {

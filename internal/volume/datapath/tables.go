@@ -83,6 +83,7 @@ func (p *Path) Prepare(q *iodpb.PrepareRequest, asker int, done func(error)) err
 			v = p.begin(id)
 		}
 		v.batch, v.next = b, q.Tables[i]
+		v.SetAwaited(true)
 		v.ExpectMaps(q.MappedMirrors)
 		b.volumes = append(b.volumes, v)
 	}
@@ -146,6 +147,7 @@ func (b *batch) abort(v *Volume) {
 // release a volume from the batch.
 func (b *batch) release(v *Volume) {
 	v.batch, v.next = nil, nil
+	v.SetAwaited(false)
 	b.volumes = slices.DeleteFunc(b.volumes, func(x *Volume) bool { return x == v })
 	if len(b.volumes) == 0 {
 		b.p.Loop.Stop(&b.limit)

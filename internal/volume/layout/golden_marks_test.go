@@ -17,6 +17,7 @@ func TestGoldenOptionalFields(t *testing.T) {
 	for golden, want := range map[string]*recordpb.Volume{
 		"e00501": {Incomplete: true},
 		"b80105": {DirtyLimit: 5},
+		"c00101": {Priority: -1},
 		"e80501": {Torn: true},
 		"c20706" + "083c" + "12020801" + "ca07020802": {
 			ScrubSchedule: &recordpb.ScrubSchedule{Every: 60, From: &timestamppb.Timestamp{Seconds: 1}},

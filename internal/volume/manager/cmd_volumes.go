@@ -422,7 +422,8 @@ func (s volumeService) Set(ctx context.Context, q *v1.SetVolumeRequest) (*v1.Set
 			if v.DirtyLimit < 0 {
 				return nil, invalid("the dirty limit must be 0 (none) or more")
 			}
-			if err := cmp.Or(setLimits(v, q), scrub.SetSchedule(v, q.ScrubEvery, s.Date())); err != nil {
+			err := cmp.Or(setLimits(v, q), setPriority(v, q.Priority), scrub.SetSchedule(v, q.ScrubEvery, s.Date()))
+			if err != nil {
 				return nil, err
 			}
 			for k, value := range q.Tags {
@@ -451,6 +452,18 @@ func checkReadPolicy(v *recordpb.Volume, policy string) error {
 		}
 	}
 	return invalid("read policy %s: volume %s has no plex %d", policy, v.Name, number)
+}
+
+// setPriority changes the priority of a volume, if the request names one.
+func setPriority(v *recordpb.Volume, name *string) (err error) {
+	switch {
+	case name == nil:
+		return nil
+	case v.Log || v.Cache != nil || v.Replica != nil:
+		return refused("volume %s has the highest priority of the volumes that it serves: set theirs", v.Name)
+	}
+	v.Priority, err = layout.ParsePriority(*name)
+	return err
 }
 
 // setLimits changes the I/O limits of a volume, as far as the request names them.

@@ -59,6 +59,7 @@ func describe(g *recordpb.Group, v *recordpb.Volume, live *iodpb.VolumeState) *v
 		Layout:     cmp.Or(v.Rules.GetLayout(), records.RoleOf(v)),
 		ReadPolicy: cmp.Or(v.ReadPolicy, "select"), Comment: v.Comment, Tags: v.Tags, ReadOnly: v.ReadOnly,
 		Users: usersOf(v), Relayout: relayoutInfo(v), DirtyLimit: v.DirtyLimit, Scrub: scrub.Info(v),
+		Priority: layout.PriorityName(g, v),
 	}
 	if l := v.Limits; l != nil {
 		burst := durationpb.New(time.Duration(l.Burst) * time.Millisecond)

@@ -1826,6 +1826,8 @@ type Volume struct {
 	Limits *Limits `protobuf:"bytes,22,opt,name=limits,proto3" json:"limits,omitempty"`
 	// Bytes that fast random writes may leave to the recovery after a crash. 0: no limit.
 	DirtyLimit int64 `protobuf:"varint,23,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
+	// Its share of disks that other volumes use, too: -1 low, 0 normal, 1 high.
+	Priority int32 `protobuf:"zigzag32,24,opt,name=priority,proto3" json:"priority,omitempty"`
 	// Level 2.
 	Relayout *Relayout `protobuf:"bytes,60,opt,name=relayout,proto3" json:"relayout,omitempty"`
 	// It takes the place of its volume set's.
@@ -2047,6 +2049,13 @@ func (x *Volume) GetLimits() *Limits {
 func (x *Volume) GetDirtyLimit() int64 {
 	if x != nil {
 		return x.DirtyLimit
+	}
+	return 0
+}
+
+func (x *Volume) GetPriority() int32 {
+	if x != nil {
+		return x.Priority
 	}
 	return 0
 }
@@ -4029,7 +4038,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aleaving\x18\x10 \x01(\bR\aleaving\x12\x12\n" +
 	"\x04tier\x18< \x01(\tR\x04tier\x12\x1f\n" +
 	"\vdevice_tier\x18= \x01(\tR\n" +
-	"deviceTier\"\xa1\v\n" +
+	"deviceTier\"\xbd\v\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -4060,7 +4069,8 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x05users\x18\x15 \x03(\v2\x18.holdfast.record.v1.UserR\x05users\x122\n" +
 	"\x06limits\x18\x16 \x01(\v2\x1a.holdfast.record.v1.LimitsR\x06limits\x12\x1f\n" +
 	"\vdirty_limit\x18\x17 \x01(\x03R\n" +
-	"dirtyLimit\x128\n" +
+	"dirtyLimit\x12\x1a\n" +
+	"\bpriority\x18\x18 \x01(\x11R\bpriority\x128\n" +
 	"\brelayout\x18< \x01(\v2\x1c.holdfast.record.v1.RelayoutR\brelayout\x12?\n" +
 	"\vtier_policy\x18= \x01(\v2\x1e.holdfast.record.v1.TierPolicyR\n" +
 	"tierPolicy\x12\x18\n" +

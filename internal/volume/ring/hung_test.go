@@ -2,28 +2,20 @@ package ring
 
 import (
 	"errors"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/holdfast-ha/holdfast/internal/dev/testkit"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 )
-
-const freeze, thaw = 0xc0045877, 0xc0045878 // FIFREEZE, FITHAW
 
 // frozen are a file and a loop device on a file system that takes no writes until the test thaws it: disks that hang.
 func frozen(t *testing.T) (file, device string, hang func(bool)) {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("a file system is frozen by root only")
-	}
-	dir := t.TempDir()
-	image, mount := filepath.Join(dir, "image"), filepath.Join(dir, "mount")
+	mount, hang := testkit.Freezable(t, "32M")
 	run := func(args ...string) string {
 		t.Helper()
 		out, err := exec.Command(args[0], args[1:]...).CombinedOutput()
@@ -32,37 +24,13 @@ func frozen(t *testing.T) (file, device string, hang func(bool)) {
 		}
 		return strings.TrimSpace(string(out))
 	}
-	run("truncate", "-s", "32M", image)
-	run("mkfs.ext4", "-q", "-O", "^has_journal", "-E", "lazy_itable_init=0", image)
-	run("mkdir", mount)
-	run("mount", "-o", "loop", image, mount)
-	t.Cleanup(func() { run("umount", mount) })
 	file = filepath.Join(mount, "disk")
 	for _, f := range []string{file, file + "2"} {
 		run("dd", "if=/dev/zero", "of="+f, "bs=1M", "count=4", "conv=fsync", "status=none")
 	}
 	device = run("losetup", "--find", "--show", file+"2")
 	t.Cleanup(func() { run("losetup", "--detach", device) })
-	top, err := unix.Open(mount, unix.O_RDONLY|unix.O_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	hangs := false
-	hang = func(now bool) {
-		t.Helper()
-		code := uint(thaw)
-		if now {
-			code = freeze
-		}
-		if hangs == now {
-			return
-		}
-		if err := unix.IoctlSetInt(top, code, 0); err != nil {
-			t.Fatal(err)
-		}
-		hangs = now
-	}
-	t.Cleanup(func() { hang(false); _ = unix.Close(top) })
+	t.Cleanup(func() { hang(false) })
 	return file, device, hang
 }
 

@@ -208,6 +208,8 @@ type Table struct {
 	ReadOnly  bool    `protobuf:"varint,5,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	Root      *Target `protobuf:"bytes,6,opt,name=root,proto3" json:"root,omitempty"`
 	Limits    *Limits `protobuf:"bytes,7,opt,name=limits,proto3" json:"limits,omitempty"`
+	// At its disks, as in the volume's record.
+	Priority int32 `protobuf:"zigzag32,8,opt,name=priority,proto3" json:"priority,omitempty"`
 	// Unset: the volume has no snapshots, and is not being filled.
 	Snapshots *Snapshots `protobuf:"bytes,40,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
 	// Set: the volume stores the blocks of snapshots.
@@ -301,6 +303,13 @@ func (x *Table) GetLimits() *Limits {
 		return x.Limits
 	}
 	return nil
+}
+
+func (x *Table) GetPriority() int32 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
 }
 
 func (x *Table) GetSnapshots() *Snapshots {
@@ -1717,7 +1726,7 @@ var File_internal_volume_tablepb_table_proto protoreflect.FileDescriptor
 
 const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\x9e\x04\n" +
+	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\xba\x04\n" +
 	"\x05Table\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1728,7 +1737,8 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"block_size\x18\x04 \x01(\rR\tblockSize\x12\x1b\n" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12-\n" +
 	"\x04root\x18\x06 \x01(\v2\x19.holdfast.table.v1.TargetR\x04root\x121\n" +
-	"\x06limits\x18\a \x01(\v2\x19.holdfast.table.v1.LimitsR\x06limits\x12:\n" +
+	"\x06limits\x18\a \x01(\v2\x19.holdfast.table.v1.LimitsR\x06limits\x12\x1a\n" +
+	"\bpriority\x18\b \x01(\x11R\bpriority\x12:\n" +
 	"\tsnapshots\x18( \x01(\v2\x1c.holdfast.table.v1.SnapshotsR\tsnapshots\x12.\n" +
 	"\x05cache\x18) \x01(\v2\x18.holdfast.table.v1.CacheR\x05cache\x12\x18\n" +
 	"\achecked\x18* \x01(\bR\achecked\x127\n" +

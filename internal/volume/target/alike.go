@@ -57,6 +57,7 @@ func (m *mirror) compareOthers(source *plex, from int64, data []byte, then func(
 	for i := range c.legs {
 		l := &c.legs[i]
 		l.Request = block.Request{Op: block.Read, Offset: from, Length: int64(len(data)), Until: &c.until, Owner: l}
+		l.Flags = block.Background
 		l.Data = m.core.Loop.Alloc(len(data))
 		l.plex.data.Submit(&l.Request)
 	}

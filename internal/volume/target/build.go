@@ -163,7 +163,7 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 	info.Ordered = have.Ordered
 	info.FastZero = have.FastZero
 	info.Sparse = have.Sparse
-	return &extent{id: id, disk: disk, offset: e.Offset, info: info}, nil
+	return &extent{id: id, disk: b.volume.share.Of(disk), offset: e.Offset, info: info}, nil
 }
 
 // parts are built alike for all targets that have several.

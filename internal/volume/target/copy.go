@@ -314,6 +314,7 @@ func (j *copyJob) locked() {
 	}
 	s := &j.source
 	s.Op = block.Read
+	s.Flags = block.Background
 	s.Offset = j.from
 	s.Length = j.to - j.from
 	s.Data = j.buffer[:j.to-j.from]
@@ -403,7 +404,7 @@ func (j *copyJob) send() {
 			l.Offset = j.from
 			l.Length = j.to - j.from
 			l.Until = &j.until
-			fill(&l.Request, 0, j.source.Data, p.data)
+			fill(&l.Request, block.Background, j.source.Data, p.data)
 		}
 	}
 	j.left = len(j.backs)

@@ -60,3 +60,12 @@ func (v *Volume) Unlimit() {
 	v.limits.set(nil)
 	v.admit()
 }
+
+// SetAwaited says whether somebody waits for the requests of the volume's layers to end.
+func (v *Volume) SetAwaited(awaited bool) {
+	v.awaited = awaited
+	v.updateHurry()
+}
+
+// updateHurry keeps a volume from giving way to others while somebody waits for it to come to rest.
+func (v *Volume) updateHurry() { v.share.Hurry(v.held || v.awaited || v.refusal != nil) }

@@ -98,6 +98,7 @@ func (m *mirror) probe() {
 		}
 		r := &paceRead{m: m, plex: p, until: m.deadline()}
 		r.Op = block.Read
+		r.Flags = block.Probe
 		r.Offset = at
 		r.Length = min(page, m.size-at)
 		r.Owner = r

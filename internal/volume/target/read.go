@@ -168,6 +168,7 @@ func (r *read) resume() {
 	}
 	l := &r.leg
 	l.Op = block.Read
+	l.Flags = r.user.Flags & block.Background
 	l.Offset = r.user.Offset
 	l.Length = r.user.Length
 	l.Data = r.destination()

@@ -148,6 +148,7 @@ func (c *windowCopier) launch(op block.Op, from, to int64) {
 	*j = windowJob{c: c, busy: true, window: c.window, rewinds: c.rewinds, from: from, to: to}
 	j.source = r.treeAt(first)
 	j.Op = op
+	j.Flags = block.Background
 	j.Owner = j
 	j.began = r.volume.Loop.Now()
 	c.busy++
@@ -188,7 +189,7 @@ func (j *windowJob) resume() {
 		j.Offset = j.from
 		j.Length = j.to - j.from
 		j.Choice = nil
-		fill(&j.Request, 0, j.buffer[:j.to-j.from], r.trees[1-j.source])
+		fill(&j.Request, block.Background, j.buffer[:j.to-j.from], r.trees[1-j.source])
 		r.send(1-j.source, &j.Request)
 	}
 }

@@ -190,7 +190,7 @@ func (s *scrub) resume() {
 	for i := range s.legs[:n] {
 		l := &s.legs[i]
 		l.Op = block.Read
-		l.Flags = 0
+		l.Flags = block.Background
 		l.Offset = s.from
 		l.Length = s.to - s.from
 		l.Data = l.buffer[:s.to-s.from]

@@ -121,7 +121,8 @@ func (j *shiftJob) send(op block.Op) {
 	data := j.buffer[:s.taken-s.copied]
 	j.until = v.Loop.Now() + v.Patience
 	j.Request = block.Request{
-		Op: op, Offset: s.copied - j.x.start, Length: int64(len(data)), Data: data, Until: &j.until, Owner: j,
+		Op: op, Flags: block.Background, Offset: s.copied - j.x.start, Length: int64(len(data)), Data: data,
+		Until: &j.until, Owner: j,
 	}
 	switch {
 	case v.refusal != nil:
@@ -129,7 +130,7 @@ func (j *shiftJob) send(op block.Op) {
 	case op == block.Read:
 		j.x.from.Submit(&j.Request)
 	default:
-		fill(&j.Request, block.FUA, data, j.x.to) // S2
+		fill(&j.Request, block.FUA|block.Background, data, j.x.to) // S2
 		j.x.to.Submit(&j.Request)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/fair"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
@@ -40,6 +41,8 @@ type Config struct {
 	Patience time.Duration
 	// Sums is shared by the volumes of a loop. If it is nil, this volume gets 24 MiB of its own.
 	Sums *SumCache
+	// Queues is shared by the volumes of a loop, too. If it is nil, this volume has its disks for itself.
+	Queues *fair.Disks
 	// Epoch is the time of day, since 1970, when the loop's clock was 0. Maps that can't be read are older than it
 	// says.
 	Epoch time.Duration
@@ -53,6 +56,8 @@ type core struct {
 	Config
 	// table is the one in force.
 	table *tablepb.Table
+	// share is the way to the disks.
+	share *fair.Share
 	// busy counts requests that are on their way below: each has one token, which passes up with its completion.
 	// A request that waits for vold has none. Zero means that no disk has anything of this volume.
 	busy int
@@ -123,6 +128,8 @@ type Volume struct {
 	held      bool
 	heldSince time.Duration
 	limits    limits
+	// awaited is true while somebody waits for the volume's layers to come to rest.
+	awaited bool
 	// waiting has the requests that are subject to the limits and have not begun.
 	waiting opQueue
 	// flushes has the requests that no limit applies to. They wait only while the volume is held.
@@ -203,7 +210,10 @@ func New(config Config) *Volume {
 	if config.Patience == 0 {
 		config.Patience = 23 * time.Second
 	}
-	v := &Volume{core: core{Config: config, sweep: usualSweep}, told: map[ID]bool{}}
+	if config.Queues == nil {
+		config.Queues = fair.NewDisks(config.Loop)
+	}
+	v := &Volume{core: core{Config: config, share: config.Queues.NewShare(), sweep: usualSweep}, told: map[ID]bool{}}
 	v.hold()
 	v.limits.timer.Fire = v.admit
 	return v
@@ -413,6 +423,7 @@ func (v *Volume) hold() {
 	if !v.held {
 		v.held, v.heldSince = true, v.Loop.Now()
 	}
+	v.updateHurry()
 }
 
 // quiesce calls then when no disk has anything of this volume.
@@ -453,6 +464,7 @@ func (v *Volume) Resume(abort bool) {
 		v.root = next.root
 		v.disks = next.disks
 		v.limits.set(next.table.GetLimits())
+		v.share.SetPriority(fair.Priority(next.table.GetPriority()))
 		clear(v.told)
 		v.mirrors = next.adopt(v.mirrors)
 		if next.diskReopened {
@@ -462,6 +474,7 @@ func (v *Volume) Resume(abort bool) {
 		v.shifting = next.shifting.adopt()
 		v.heat.cover(v.info.Size, v.Loop.Now())
 	}
+	v.share.Keep(v.Uses)
 	v.resume()
 }
 
@@ -470,6 +483,7 @@ func (v *Volume) resume() {
 		return // nothing to go on with
 	}
 	v.held = false
+	v.updateHurry()
 	for _, m := range v.mirrors {
 		m.resume()
 	}
@@ -484,6 +498,7 @@ var errDiskReopened = errors.New("a disk was disconnected, and may have lost unf
 // wait for vold: the end of a lease, or of iod. With nil the volume serves again.
 func (v *Volume) Refuse(err error) {
 	v.refusal = err
+	v.updateHurry()
 	if err == nil {
 		v.shifting.resume()
 		return
@@ -497,6 +512,7 @@ func (v *Volume) Refuse(err error) {
 
 // Forget a volume that is over although its disks have not answered: what it shares with others is theirs.
 func (v *Volume) Forget() {
+	v.share.Keep(func(block.Device) bool { return false })
 	for _, m := range v.mirrors {
 		if m.sums != nil {
 			m.sums.close()

@@ -242,7 +242,7 @@ func (l *writeLeg) Completed(*block.Request) {
 	w.m.startDeadline(&w.until, l.plex, l.Err)
 	if l.Err == nil {
 		w.reached |= 1 << l.plex.number
-		if len(w.legs) > 1 {
+		if len(w.legs) > 1 && !w.m.core.share.WaitedSince(w.sent) {
 			took := w.m.core.Loop.Now() - w.sent
 			smooth(&l.plex.pace.write, took)
 			w.m.updateSlow(l.plex, took)

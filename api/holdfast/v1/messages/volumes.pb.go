@@ -3798,6 +3798,8 @@ type VolumeInfo struct {
 	SoleNodes []string `protobuf:"bytes,20,rep,name=sole_nodes,json=soleNodes,proto3" json:"sole_nodes,omitempty"`
 	// Bytes that fast random writes may leave to the recovery after a crash. 0: no limit.
 	DirtyLimit int64 `protobuf:"varint,21,opt,name=dirty_limit,json=dirtyLimit,proto3" json:"dirty_limit,omitempty"`
+	// Its share of disks that other volumes use, too: "low", "normal" or "high".
+	Priority string `protobuf:"bytes,22,opt,name=priority,proto3" json:"priority,omitempty"`
 	// Why it does not get off a disk that it is leaving piece by piece; empty: nothing of the kind.
 	VacateObstacle string `protobuf:"bytes,65,opt,name=vacate_obstacle,json=vacateObstacle,proto3" json:"vacate_obstacle,omitempty"`
 	// Bytes that are no holes, if that was asked for. Each copy takes so much. Unset: its disks can't tell, it has none,
@@ -3998,6 +4000,13 @@ func (x *VolumeInfo) GetDirtyLimit() int64 {
 		return x.DirtyLimit
 	}
 	return 0
+}
+
+func (x *VolumeInfo) GetPriority() string {
+	if x != nil {
+		return x.Priority
+	}
+	return ""
 }
 
 func (x *VolumeInfo) GetVacateObstacle() string {
@@ -5613,7 +5622,8 @@ type SetVolumeRequest struct {
 	Bandwidth *int64               `protobuf:"varint,9,opt,name=bandwidth,proto3,oneof" json:"bandwidth,omitempty"`
 	Burst     *durationpb.Duration `protobuf:"bytes,10,opt,name=burst,proto3" json:"burst,omitempty"`
 	// As in VolumeInfo.
-	DirtyLimit *int64 `protobuf:"varint,11,opt,name=dirty_limit,json=dirtyLimit,proto3,oneof" json:"dirty_limit,omitempty"`
+	DirtyLimit *int64  `protobuf:"varint,11,opt,name=dirty_limit,json=dirtyLimit,proto3,oneof" json:"dirty_limit,omitempty"`
+	Priority   *string `protobuf:"bytes,12,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
 	// Time between scrubs. 0: no schedule.
 	ScrubEvery    *durationpb.Duration `protobuf:"bytes,120,opt,name=scrub_every,json=scrubEvery,proto3" json:"scrub_every,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5725,6 +5735,13 @@ func (x *SetVolumeRequest) GetDirtyLimit() int64 {
 		return *x.DirtyLimit
 	}
 	return 0
+}
+
+func (x *SetVolumeRequest) GetPriority() string {
+	if x != nil && x.Priority != nil {
+		return *x.Priority
+	}
+	return ""
 }
 
 func (x *SetVolumeRequest) GetScrubEvery() *durationpb.Duration {
@@ -7864,7 +7881,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x03 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x04 \x01(\tR\x06action\x12\x14\n" +
-	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xc3\a\n" +
+	"\x05saved\x18\x05 \x01(\bR\x05saved\"\xdf\a\n" +
 	"\n" +
 	"VolumeInfo\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
@@ -7895,7 +7912,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\n" +
 	"sole_nodes\x18\x14 \x03(\tR\tsoleNodes\x12\x1f\n" +
 	"\vdirty_limit\x18\x15 \x01(\x03R\n" +
-	"dirtyLimit\x12'\n" +
+	"dirtyLimit\x12\x1a\n" +
+	"\bpriority\x18\x16 \x01(\tR\bpriority\x12'\n" +
 	"\x0fvacate_obstacle\x18A \x01(\tR\x0evacateObstacle\x12\x17\n" +
 	"\x04used\x18P \x01(\x03H\x00R\x04used\x88\x01\x01\x12,\n" +
 	"\x05scrub\x18x \x01(\v2\x16.holdfast.v1.ScrubInfoR\x05scrub\x1a7\n" +
@@ -8008,7 +8026,7 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x17\n" +
 	"\ano_zero\x18\x04 \x01(\bR\x06noZero\"G\n" +
 	"\x14ResizeVolumeResponse\x12/\n" +
-	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\x84\x05\n" +
+	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"\xb2\x05\n" +
 	"\x10SetVolumeRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1e\n" +
 	"\bnew_name\x18\x02 \x01(\tH\x00R\anewName\x88\x01\x01\x12\x1d\n" +
@@ -8023,7 +8041,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05burst\x18\n" +
 	" \x01(\v2\x19.google.protobuf.DurationR\x05burst\x12$\n" +
 	"\vdirty_limit\x18\v \x01(\x03H\aR\n" +
-	"dirtyLimit\x88\x01\x01\x12:\n" +
+	"dirtyLimit\x88\x01\x01\x12\x1f\n" +
+	"\bpriority\x18\f \x01(\tH\bR\bpriority\x88\x01\x01\x12:\n" +
 	"\vscrub_every\x18x \x01(\v2\x19.google.protobuf.DurationR\n" +
 	"scrubEvery\x1a7\n" +
 	"\tTagsEntry\x12\x10\n" +
@@ -8040,7 +8059,8 @@ const file_api_holdfast_v1_volumes_proto_rawDesc = "" +
 	"\x05_iopsB\f\n" +
 	"\n" +
 	"_bandwidthB\x0e\n" +
-	"\f_dirty_limit\"D\n" +
+	"\f_dirty_limitB\v\n" +
+	"\t_priority\"D\n" +
 	"\x11SetVolumeResponse\x12/\n" +
 	"\x06volume\x18\x01 \x01(\v2\x17.holdfast.v1.VolumeInfoR\x06volume\"V\n" +
 	"\x10AddMirrorRequest\x12\x16\n" +
