@@ -426,7 +426,8 @@ func (l *copyLeg) Completed(*block.Request) {
 		j.err = l.Err
 	} else {
 		j.reached |= 1 << l.plex.number
-		if j.rotten&(1<<l.plex.number) != 0 && !j.wants(l.plex) {
+		// A plex that has failed meanwhile wants nothing, but it may only have been behind.
+		if j.rotten&(1<<l.plex.number) != 0 && l.plex.inService() && !j.wants(l.plex) {
 			j.c.m.mended(l.plex, j.wrong, j.from, j.to-j.from)
 		}
 	}

@@ -246,7 +246,7 @@ func (w *relayoutWorld) readAll() {
 	u := w.users[0]
 	u.Op, u.Flags, u.Data, u.begun = block.Read, 0, make([]byte, relaidSize), w.model.ask()
 	w.all(u)
-	repaired := w.seen["target.Healed"] > 0 && w.seen["fault.write"] == 0
+	repaired := w.seen["target.Healed"] > 0
 	if w.seen["error.read"]+w.seen["error.write"]+w.seen["error.flush"] > 0 || repaired {
 		w.fail("users got errors, or sound blocks were repaired: %v", w.seen)
 	}

@@ -168,6 +168,7 @@ func (w *world) fault(i int, r *block.Request) error {
 	}
 	if p > 0 && w.rand.Float64() < p {
 		w.seen["fault."+r.Op.String()]++
+		w.say("disk %d fails %v of %d bytes at %d", i, r.Op, r.Length, r.Offset)
 		if r.Op == block.Flush && w.only(i) {
 			w.seen["forgotten"]++
 			w.say("disk %c forgets what was not flushed, and nobody else has it", 'a'+i)
