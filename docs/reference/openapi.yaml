@@ -9965,6 +9965,8 @@ components:
           type: string
         newName:
           type: string
+        priority:
+          type: string
         readOnly:
           type: boolean
         readPolicy:
@@ -12139,6 +12141,9 @@ components:
           items:
             $ref: '#/components/schemas/PlexInfo'
           type: array
+        priority:
+          description: 'Its share of disks that other volumes use, too: "low", "normal" or "high".'
+          type: string
         readOnly:
           type: boolean
         readPolicy:

@@ -14,7 +14,10 @@ import (
 const SiteHeader = "Holdfast-Site"
 
 // MaxDiskGroupLevel is the highest that this release knows. docs/formats/volume-disk.md lists the levels.
-const MaxDiskGroupLevel = 2
+const MaxDiskGroupLevel = 3
+
+// UsualDiskGroupLevel is what a group gets unless somebody names a level. Level 3 makes first writes slower.
+const UsualDiskGroupLevel = 2
 
 // FirstBootID is above all raft ids. A coordination point lists a node that has just started under an id from here on.
 const FirstBootID = 1 << 63

@@ -225,7 +225,7 @@ func dgCreate(a *kit.App) *cobra.Command {
 	})
 	c.Flags().BoolVar(&init, "init", false, "initialize new disks first; refuses a disk that holds data")
 	c.Flags().Uint32Var(&level, "level", 0,
-		"1 lets older releases import it (default: the highest that all nodes know)")
+		"1 lets older releases import it; 3 makes volumes ready at once on any disk (default 2)")
 	c.Flags().BoolVar(&shared, "shared", false,
 		"let any node import it; NODE:PATH names another node's disk (holdfast disk share)")
 	return a.WithRehearsal(c)

@@ -1,6 +1,7 @@
 package volumecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -13,15 +14,25 @@ import (
 )
 
 func dgUpgrade(a *kit.App) *cobra.Command {
-	return a.WithOutput(&cobra.Command{
-		Use: "upgrade GROUP", Short: "Raise a disk group's level, for snapshots and relayout", Args: kit.Args(1, 1),
-		ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
-		Long: `Raise a disk group to the highest level of this release. Its volumes stay in use.
+	var level uint32
+	c := a.WithOutput(&cobra.Command{
+		Use: "upgrade GROUP", Short: "Raise a disk group's level, for snapshots or for holes on raw disks",
+		Args: kit.Args(1, 1), ValidArgsFunction: a.CompleteVolumes(kit.DiskGroupNames),
+		Long: `Raise the level of a disk group. Its volumes stay in use.
+
+Level 2 has snapshots, relayout and replicas. At level 3 each disk records what was
+never written or was discarded. New volumes are then ready at once on any disk, but the
+first write to each place is slower.
 
 Older releases can't import the group afterwards, and nothing lowers a level. In a
 cluster, upgrade all nodes first.`,
 		RunE: a.WithVolumes(func(ctx context.Context, v *kit.VolumeClient, args []string) error {
-			q := &v1.SetDiskGroupRequest{Name: args[0], Level: terms.MaxDiskGroupLevel}
+			shown, err := kit.Call(ctx, v.Client, v.Groups.Show, &v1.ShowDiskGroupRequest{Name: args[0]})
+			if err != nil {
+				return err
+			}
+			usual := max(shown.GetGroup().GetLevel(), terms.UsualDiskGroupLevel)
+			q := &v1.SetDiskGroupRequest{Name: args[0], Level: cmp.Or(level, usual)}
 			m, err := kit.Call(ctx, v.Client, v.Groups.Set, q)
 			if err != nil {
 				return err
@@ -33,4 +44,6 @@ cluster, upgrade all nodes first.`,
 			return a.Did(args[0], fmt.Sprintf("disk group %s has level %d", args[0], q.Level))
 		}),
 	})
+	c.Flags().Uint32Var(&level, "level", 0, "2 or 3 (default: 2, unless the group has more)")
+	return c
 }

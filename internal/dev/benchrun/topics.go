@@ -54,6 +54,7 @@ var topics = []topic{
 		"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/pgbench.sh",
 	}},
 	{"neighbours", []string{product + "-jobs neighbours"}},
+	{"space", []string{product + "-jobs space"}},
 	{"durable", []string{volbench + "-groups '^nodes$'"}},
 	{"copying", []string{volbench + "-groups '^(copies|moves)$'", lab + "resync"}},
 	{"snapshots", []string{volbench + "-groups '^snapshots$'"}},

@@ -93,9 +93,15 @@ func (a *arena) order(s station, args ...string) (out string) {
 	return out
 }
 
-func (a *arena) station(name string, disks, mib int) station {
+// volumed returns a station that has no disk group yet.
+func (a *arena) volumed(name string) station {
 	s := station{a.ctx, a.o.holdfast, filepath.Join(a.dir, name)}
 	a.serve(s.run+"/vold.sock", s.holdfast, "volumed", "--state-dir", s.run+".state", "--run-dir", s.run)
+	return s
+}
+
+func (a *arena) station(name string, disks, mib int) station {
+	s := a.volumed(name)
 	create := []string{"dg", "create", "data", "--init"}
 	for range disks {
 		create = append(create, a.sparseFile(mib))

@@ -180,6 +180,7 @@ func (p *Path) Tidy() {
 				return false
 			}
 		}
+		p.holeMaps.Drop(disk)
 		disk.Close(func() {})
 		return true
 	})

@@ -84,6 +84,7 @@ func (p *Path) open(id target.ID, asked *iodpb.Disk, done func(Disk, error)) {
 		if own := OwnOf(old); own != nil && own.Info().Size < asked.Size { // it has grown while another node had it
 			own.measure()
 		}
+		p.holeMaps.Reread(old)
 		done(old, Enter(old, asked))
 		return
 	}
@@ -198,6 +199,7 @@ func (p *Path) shut(ids []target.ID, done func(waits map[target.ID]string)) {
 	for _, id := range ids {
 		disk := p.Disks[id]
 		delete(p.Disks, id)
+		p.holeMaps.Drop(disk)
 		disk.Close(func() {
 			if delete(waits, id); len(waits) == 0 {
 				tell()

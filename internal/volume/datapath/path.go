@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/fair"
+	"github.com/holdfast-ha/holdfast/internal/volume/holemap"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 	"github.com/holdfast-ha/holdfast/internal/volume/replica"
 	"github.com/holdfast-ha/holdfast/internal/volume/replicapb"
@@ -57,6 +58,7 @@ type Path struct {
 	watch    block.Timer         // see reportGone
 	noSpace  map[target.ID]int64 // see ReportFull
 	queues   *fair.Disks
+	holeMaps *holemap.Set
 	layers   *snapshot.Set
 	Replicas *replica.Host
 }
@@ -64,7 +66,7 @@ type Path struct {
 // New path of a node, with nothing on it.
 func New(c Config) *Path {
 	p := &Path{Config: c, Disks: map[target.ID]Disk{}, turns: map[target.ID]*turn{}, volumes: map[target.ID]*Volume{}}
-	p.queues = fair.NewDisks(c.Loop)
+	p.queues, p.holeMaps = fair.NewDisks(c.Loop), holemap.NewSet(c.Loop)
 	p.layers = snapshot.NewSet(snapshot.Config{Loop: c.Loop, Memory: c.Memory, Changed: p.snapshotsChanged})
 	p.Replicas, p.watch.Fire = p.newReplicas(), p.reportGone
 	return p
@@ -140,7 +142,7 @@ func (p *Path) begin(id target.ID) *Volume {
 	v := &Volume{ID: id}
 	c := p.Target(id)
 	c.Loop, c.Disk = p.Loop, p.device
-	c.Queues = p.queues
+	c.Queues, c.HoleMaps = p.queues, p.holeMaps
 	c.Review = v.review
 	v.Volume = target.New(c)
 	v.layer = p.layers.Add(id, v.Volume)

@@ -16,7 +16,7 @@ import (
 
 // State of disks and volumes, in the order of their identities. exports says how a volume is presented.
 func (p *Path) State(exports func(*Volume) []*iodpb.ExportState) *iodpb.StateResponse {
-	state := &iodpb.StateResponse{}
+	state := &iodpb.StateResponse{KnowsHoleMaps: true}
 	for _, id := range slices.SortedFunc(maps.Keys(p.Disks), compare) {
 		state.Disks = append(state.Disks, diskState(id, p.Disks[id]))
 	}

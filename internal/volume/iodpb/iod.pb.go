@@ -1584,7 +1584,9 @@ type StateResponse struct {
 	Disks   []*DiskState           `protobuf:"bytes,1,rep,name=disks,proto3" json:"disks,omitempty"`
 	Volumes []*VolumeState         `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	// Volumes that have no table, but a block device of a former iod: its users wait. Remove with force ends that.
-	Left          [][]byte `protobuf:"bytes,3,rep,name=left,proto3" json:"left,omitempty"`
+	Left [][]byte `protobuf:"bytes,3,rep,name=left,proto3" json:"left,omitempty"`
+	// iod follows the hole maps in tables. No other one may get a table that has any.
+	KnowsHoleMaps bool `protobuf:"varint,4,opt,name=knows_hole_maps,json=knowsHoleMaps,proto3" json:"knows_hole_maps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1638,6 +1640,13 @@ func (x *StateResponse) GetLeft() [][]byte {
 		return x.Left
 	}
 	return nil
+}
+
+func (x *StateResponse) GetKnowsHoleMaps() bool {
+	if x != nil {
+		return x.KnowsHoleMaps
+	}
+	return false
 }
 
 type VolumeState struct {
@@ -5243,11 +5252,12 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1c\n" +
 	"\tuntouched\x18\x03 \x01(\bR\tuntouched\"\x10\n" +
 	"\x0eRemoveResponse\"\x0e\n" +
-	"\fStateRequest\"\x8d\x01\n" +
+	"\fStateRequest\"\xb5\x01\n" +
 	"\rStateResponse\x120\n" +
 	"\x05disks\x18\x01 \x03(\v2\x1a.holdfast.iod.v1.DiskStateR\x05disks\x126\n" +
 	"\avolumes\x18\x02 \x03(\v2\x1c.holdfast.iod.v1.VolumeStateR\avolumes\x12\x12\n" +
-	"\x04left\x18\x03 \x03(\fR\x04left\"\xe5\x04\n" +
+	"\x04left\x18\x03 \x03(\fR\x04left\x12&\n" +
+	"\x0fknows_hole_maps\x18\x04 \x01(\bR\rknowsHoleMaps\"\xe5\x04\n" +
 	"\vVolumeState\x12.\n" +
 	"\x05table\x18\x01 \x01(\v2\x18.holdfast.table.v1.TableR\x05table\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\x125\n" +

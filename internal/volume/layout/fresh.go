@@ -116,8 +116,9 @@ func Places(g *recordpb.Group, id []byte, name string, places []*recordpb.Subdis
 			size = max(size, d.BlockSize)
 		}
 	}
-	return &tablepb.Table{Volume: id, Name: g.Name + "/" + name, Generation: g.Generation, BlockSize: size,
-		Root: areaTarget(places)}
+	return withHoleMaps(g, &tablepb.Table{
+		Volume: id, Name: g.Name + "/" + name, Generation: g.Generation, BlockSize: size, Root: areaTarget(places),
+	})
 }
 
 // shareOf a column in the first n bytes of a plex's data.

@@ -39,6 +39,15 @@ func TestGoldenOptionalFields(t *testing.T) {
 	}
 }
 
+func TestGoldenHoleMapRecord(t *testing.T) {
+	stored, _ := hex.DecodeString("920811" + "090700000000000000" + "1001" + "1802" + "2003" + "2801")
+	want := &recordpb.Disk{HoleMap: &recordpb.HoleMap{Id: 7, Offset: 1, Length: 2, Chunk: 3, Empty: true}}
+	got := &recordpb.Disk{}
+	if err := proto.Unmarshal(stored, got); err != nil || !proto.Equal(got, want) {
+		t.Errorf("%v, %v", got, err)
+	}
+}
+
 func TestGoldenOptionalFieldsOfGroups(t *testing.T) {
 	stored, _ := hex.DecodeString("6a03c00701" + "c2070d" + "0a030a0176" + "1203120161" + "1a0169")
 	want := &recordpb.Group{Tasks: []*recordpb.Task{{Scheduled: true}}, Deleted: []*recordpb.DeletedVolume{

@@ -22,8 +22,10 @@ func Table(g *recordpb.Group, v *recordpb.Volume) (*tablepb.Table, error) {
 	t.Replica, t.Binding = replicaTable(g, v), bindingTable(g, v)
 	if borrows(v) {
 		var err error
-		t.Root, err = borrowedTarget(g, v)
-		return t, err
+		if t.Root, err = borrowedTarget(g, v); err != nil {
+			return t, err
+		}
+		return withHoleMaps(g, t), nil
 	}
 	root, err := treeTarget(v)
 	if err != nil {
@@ -31,7 +33,7 @@ func Table(g *recordpb.Group, v *recordpb.Volume) (*tablepb.Table, error) {
 	}
 	t.Root = root
 	addShifts(g, t)
-	return t, nil
+	return withHoleMaps(g, t), nil
 }
 
 // blockSize that a volume promises to its users: for as long as it lives.

@@ -57,7 +57,13 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 	defer g.m.Lock(&g.change)()
 	unaligned := g.align(rehearsal.ForUpkeep(ctx)) // V2
 	g.m.Within(ctx, calls.IodTimeout, func() bool { return !slices.ContainsFunc(g.Config().Disks, g.unconfirmed) })
-	c, err := g.Draft(f)
+	c, err := g.Draft(func(next *recordpb.Group) error {
+		// Afterwards: what the edit zeroes must not depend on a map that is not decided yet.
+		if err := f(next); err != nil {
+			return err
+		}
+		return layout.GiveHoleMaps(g.Config(), next, g.m.NewID)
+	})
 	if c == nil && err == nil && rehearsal.Active(ctx) {
 		return rehearsal.ErrEnded
 	}

@@ -156,6 +156,9 @@ func (s groupService) Create(ctx context.Context, q *v1.CreateDiskGroupRequest) 
 		}
 	}
 	config.Disks = members
+	if err := layout.GiveHoleMaps(nil, config, s.NewID); err != nil {
+		return nil, err
+	}
 	if r := rehearsal.Of(ctx); r != nil {
 		config.Id, config.Lineage = s.newID(), s.newID()
 		return nil, r.Create(config, q.Shared)

@@ -30,6 +30,8 @@ type dataPath struct {
 	up bool
 	// incarnation counts how often iod has begun to answer. Each time it may have forgotten everything.
 	incarnation uint64
+	// knowsHoleMaps is the last incarnation that has said so.
+	knowsHoleMaps uint64
 }
 
 var errNoIod error = calls.IodError{Err: Unavailable.Errorf("it does not run")}
@@ -93,10 +95,33 @@ func (d *dataPath) prepare(
 	if len(tables) == 0 {
 		return nil
 	}
+	if slices.ContainsFunc(tables, func(t *tablepb.Table) bool { return len(t.HoleMaps) > 0 }) {
+		if err := d.needHoleMaps(ctx); err != nil {
+			return err
+		}
+	}
 	return calls.Tell(ctx, d, &iodpb.PrepareRequest{
 		Tables: tables, HoldLimit: uint32(calls.HoldLimit / time.Millisecond), Moments: moments,
 		MappedMirrors: mappedMirrors(decided, tables),
 	})
+}
+
+// needHoleMaps refuses an iod of an older release. That would serve disks as if they had no hole maps.
+func (d *dataPath) needHoleMaps(ctx context.Context) error {
+	life := d.incarnation
+	if d.up && d.knowsHoleMaps == life {
+		return nil
+	}
+	state, err := d.State(ctx)
+	if err != nil {
+		return err
+	}
+	if !state.KnowsHoleMaps {
+		return refused("iod is of an older release, which does not know level %d: run holdfast upgrade",
+			layout.HoleMapLevel)
+	}
+	d.knowsHoleMaps = life
+	return nil
 }
 
 func (d *dataPath) resume(ctx context.Context, tables []*tablepb.Table, abort bool) error {

@@ -54,6 +54,8 @@ type country struct {
 	slow int64
 	// thin disks lose what is discarded.
 	thin bool
+	// level of the sites' groups. 0: the usual one.
+	level uint32
 	// skew is how far the time of day has jumped.
 	skew time.Duration
 }
@@ -67,6 +69,8 @@ type rigSite struct {
 	listening []LocalSite
 	events    []string
 	discards  int
+	// oldIod knows no hole maps.
+	oldIod bool
 	// resumeLag is how much later than the records the data path has a table.
 	resumeLag time.Duration
 
@@ -96,6 +100,7 @@ func (c *country) site(name string, shared bool, disks int) *rigSite {
 		s.disks[path] = volsim.NewDisk(volsim.NewLoop(0), c.rand, path, c.diskSize, 512)
 		if c.used {
 			s.disks[path].Garbage()
+			s.disks[path].Put(make([]byte, plan.Public.Offset), 0) // as disk init leaves it
 		}
 	}
 	s.reboot()
@@ -103,7 +108,7 @@ func (c *country) site(name string, shared bool, disks int) *rigSite {
 		s.Kill()
 		s.path.Kill()
 	})
-	s.do(&v1.CreateDiskGroupRequest{Name: "data", Disks: s.Paths(), Shared: shared})
+	s.do(&v1.CreateDiskGroupRequest{Name: "data", Disks: s.Paths(), Shared: shared, Level: c.level})
 	return s
 }
 
@@ -347,7 +352,7 @@ func (d rigIod) Discard(ctx context.Context, socket string) error {
 func (d rigIod) Zero(ctx context.Context, socket string) error {
 	for v, exports := range d.s.exports {
 		if len(exports) > 0 && exports[0].Address == socket {
-			if rate := d.s.c.slow; rate > 0 {
+			if rate := d.s.c.slow; rate > 0 && !v.Info().FastZero {
 				if v.Info().Size > zeroing.AtOnce { // less than real disks take, to keep these small
 					return block.ErrNotFast
 				}
@@ -396,7 +401,9 @@ func (d rigIod) handle(q proto.Message, reply func(proto.Message, error)) error 
 	withdraw := func(v *datapath.Volume, done func(error)) { delete(s.exports, v); done(nil) }
 	switch q := q.(type) {
 	case *iodpb.StateRequest:
-		reply(s.iodState(), nil)
+		state := s.iodState()
+		state.KnowsHoleMaps = !s.oldIod
+		reply(state, nil)
 	case *iodpb.OpenDisksRequest:
 		p.OpenAll(q.Disks, func(all []*iodpb.DiskState) { reply(&iodpb.OpenDisksResponse{Disks: all}, nil) })
 	case *iodpb.CloseDisksRequest:

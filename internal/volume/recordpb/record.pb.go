@@ -1621,8 +1621,10 @@ type Disk struct {
 	// Goes as soon as nothing lies there: what does is being copied to other disks.
 	Leaving bool `protobuf:"varint,16,opt,name=leaving,proto3" json:"leaving,omitempty"`
 	// "fast" or "slow": as set by hand, which counts, and as the device has said. With neither it is slow.
-	Tier          string `protobuf:"bytes,60,opt,name=tier,proto3" json:"tier,omitempty"`
-	DeviceTier    string `protobuf:"bytes,61,opt,name=device_tier,json=deviceTier,proto3" json:"device_tier,omitempty"`
+	Tier       string `protobuf:"bytes,60,opt,name=tier,proto3" json:"tier,omitempty"`
+	DeviceTier string `protobuf:"bytes,61,opt,name=device_tier,json=deviceTier,proto3" json:"device_tier,omitempty"`
+	// Level 3. It never changes. Without it, volumes would show what former ones have left.
+	HoleMap       *HoleMap `protobuf:"bytes,130,opt,name=hole_map,json=holeMap,proto3" json:"hole_map,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1783,6 +1785,94 @@ func (x *Disk) GetDeviceTier() string {
 	return ""
 }
 
+func (x *Disk) GetHoleMap() *HoleMap {
+	if x != nil {
+		return x.HoleMap
+	}
+	return nil
+}
+
+// HoleMap says which chunks of a disk read as zeroes. See docs/formats/volume-holemap.md.
+type HoleMap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Random.
+	Id uint64 `protobuf:"fixed64,1,opt,name=id,proto3" json:"id,omitempty"`
+	// Where both copies lie, in bytes from the beginning of the device.
+	Offset int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length int64 `protobuf:"varint,3,opt,name=length,proto3" json:"length,omitempty"`
+	// Bytes that one bit stands for.
+	Chunk int64 `protobuf:"varint,4,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	// All chunks were holes when the map began. Otherwise none was.
+	Empty         bool `protobuf:"varint,5,opt,name=empty,proto3" json:"empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoleMap) Reset() {
+	*x = HoleMap{}
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoleMap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoleMap) ProtoMessage() {}
+
+func (x *HoleMap) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoleMap.ProtoReflect.Descriptor instead.
+func (*HoleMap) Descriptor() ([]byte, []int) {
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *HoleMap) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *HoleMap) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *HoleMap) GetLength() int64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
+func (x *HoleMap) GetChunk() int64 {
+	if x != nil {
+		return x.Chunk
+	}
+	return 0
+}
+
+func (x *HoleMap) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
 // Volume is what users see, or (below a piece) a part of a layered one.
 type Volume struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -1850,7 +1940,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1862,7 +1952,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[14]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1875,7 +1965,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Volume) GetName() string {
@@ -2136,7 +2226,7 @@ type ScrubSchedule struct {
 
 func (x *ScrubSchedule) Reset() {
 	*x = ScrubSchedule{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2148,7 +2238,7 @@ func (x *ScrubSchedule) String() string {
 func (*ScrubSchedule) ProtoMessage() {}
 
 func (x *ScrubSchedule) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[15]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2161,7 +2251,7 @@ func (x *ScrubSchedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubSchedule.ProtoReflect.Descriptor instead.
 func (*ScrubSchedule) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ScrubSchedule) GetEvery() int64 {
@@ -2196,7 +2286,7 @@ type Relayout struct {
 
 func (x *Relayout) Reset() {
 	*x = Relayout{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2208,7 +2298,7 @@ func (x *Relayout) String() string {
 func (*Relayout) ProtoMessage() {}
 
 func (x *Relayout) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[16]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2221,7 +2311,7 @@ func (x *Relayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayout.ProtoReflect.Descriptor instead.
 func (*Relayout) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Relayout) GetTo() *Volume {
@@ -2278,7 +2368,7 @@ type TierPolicy struct {
 
 func (x *TierPolicy) Reset() {
 	*x = TierPolicy{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2290,7 +2380,7 @@ func (x *TierPolicy) String() string {
 func (*TierPolicy) ProtoMessage() {}
 
 func (x *TierPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[17]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2303,7 +2393,7 @@ func (x *TierPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TierPolicy.ProtoReflect.Descriptor instead.
 func (*TierPolicy) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *TierPolicy) GetFastLimit() int64 {
@@ -2367,7 +2457,7 @@ type Shifting struct {
 
 func (x *Shifting) Reset() {
 	*x = Shifting{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2379,7 +2469,7 @@ func (x *Shifting) String() string {
 func (*Shifting) ProtoMessage() {}
 
 func (x *Shifting) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[18]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2392,7 +2482,7 @@ func (x *Shifting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shifting.ProtoReflect.Descriptor instead.
 func (*Shifting) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Shifting) GetVolume() []byte {
@@ -2455,7 +2545,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2557,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[19]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2570,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{19}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Shift) GetFrom() *Subdisk {
@@ -2511,7 +2601,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2613,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[20]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2626,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{20}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Limits) GetIops() int64 {
@@ -2589,7 +2679,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2691,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[21]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2704,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{21}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Snapshot) GetSource() []byte {
@@ -2718,7 +2808,7 @@ type Tracking struct {
 
 func (x *Tracking) Reset() {
 	*x = Tracking{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2730,7 +2820,7 @@ func (x *Tracking) String() string {
 func (*Tracking) ProtoMessage() {}
 
 func (x *Tracking) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[22]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2743,7 +2833,7 @@ func (x *Tracking) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tracking.ProtoReflect.Descriptor instead.
 func (*Tracking) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{22}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Tracking) GetLog() []byte {
@@ -2798,7 +2888,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +2900,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[23]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +2913,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{23}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -2872,7 +2962,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2884,7 +2974,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[24]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2897,7 +2987,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{24}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Point) GetVolume() []byte {
@@ -2933,7 +3023,7 @@ type Cache struct {
 
 func (x *Cache) Reset() {
 	*x = Cache{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2945,7 +3035,7 @@ func (x *Cache) String() string {
 func (*Cache) ProtoMessage() {}
 
 func (x *Cache) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[25]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2958,7 +3048,7 @@ func (x *Cache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cache.ProtoReflect.Descriptor instead.
 func (*Cache) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{25}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Cache) GetLimit() int64 {
@@ -3018,7 +3108,7 @@ type Schedule struct {
 
 func (x *Schedule) Reset() {
 	*x = Schedule{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3030,7 +3120,7 @@ func (x *Schedule) String() string {
 func (*Schedule) ProtoMessage() {}
 
 func (x *Schedule) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[26]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3043,7 +3133,7 @@ func (x *Schedule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Schedule.ProtoReflect.Descriptor instead.
 func (*Schedule) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{26}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Schedule) GetName() string {
@@ -3124,7 +3214,7 @@ type User struct {
 
 func (x *User) Reset() {
 	*x = User{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3136,7 +3226,7 @@ func (x *User) String() string {
 func (*User) ProtoMessage() {}
 
 func (x *User) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[27]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3149,7 +3239,7 @@ func (x *User) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use User.ProtoReflect.Descriptor instead.
 func (*User) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{27}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *User) GetNode() string {
@@ -3196,7 +3286,7 @@ type Listener struct {
 
 func (x *Listener) Reset() {
 	*x = Listener{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3208,7 +3298,7 @@ func (x *Listener) String() string {
 func (*Listener) ProtoMessage() {}
 
 func (x *Listener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[28]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3221,7 +3311,7 @@ func (x *Listener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listener.ProtoReflect.Descriptor instead.
 func (*Listener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{28}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Listener) GetAddress() string {
@@ -3277,7 +3367,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3289,7 +3379,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[29]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3302,7 +3392,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Rules) GetLayout() string {
@@ -3379,7 +3469,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3391,7 +3481,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[30]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3404,7 +3494,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -3508,7 +3598,7 @@ type Area struct {
 
 func (x *Area) Reset() {
 	*x = Area{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3520,7 +3610,7 @@ func (x *Area) String() string {
 func (*Area) ProtoMessage() {}
 
 func (x *Area) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[31]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3533,7 +3623,7 @@ func (x *Area) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Area.ProtoReflect.Descriptor instead.
 func (*Area) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Area) GetSubdisks() []*Subdisk {
@@ -3552,7 +3642,7 @@ type Column struct {
 
 func (x *Column) Reset() {
 	*x = Column{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3564,7 +3654,7 @@ func (x *Column) String() string {
 func (*Column) ProtoMessage() {}
 
 func (x *Column) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[32]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3577,7 +3667,7 @@ func (x *Column) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Column.ProtoReflect.Descriptor instead.
 func (*Column) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Column) GetPieces() []*Piece {
@@ -3601,7 +3691,7 @@ type Piece struct {
 
 func (x *Piece) Reset() {
 	*x = Piece{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3613,7 +3703,7 @@ func (x *Piece) String() string {
 func (*Piece) ProtoMessage() {}
 
 func (x *Piece) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[33]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3626,7 +3716,7 @@ func (x *Piece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Piece.ProtoReflect.Descriptor instead.
 func (*Piece) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Piece) GetKind() isPiece_Kind {
@@ -3683,7 +3773,7 @@ type Subdisk struct {
 
 func (x *Subdisk) Reset() {
 	*x = Subdisk{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3695,7 +3785,7 @@ func (x *Subdisk) String() string {
 func (*Subdisk) ProtoMessage() {}
 
 func (x *Subdisk) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[34]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3708,7 +3798,7 @@ func (x *Subdisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subdisk.ProtoReflect.Descriptor instead.
 func (*Subdisk) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Subdisk) GetDisk() []byte {
@@ -3747,7 +3837,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3759,7 +3849,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[35]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3772,7 +3862,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -3821,7 +3911,7 @@ type Task struct {
 
 func (x *Task) Reset() {
 	*x = Task{}
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3833,7 +3923,7 @@ func (x *Task) String() string {
 func (*Task) ProtoMessage() {}
 
 func (x *Task) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_recordpb_record_proto_msgTypes[36]
+	mi := &file_internal_volume_recordpb_record_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3846,7 +3936,7 @@ func (x *Task) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Task.ProtoReflect.Descriptor instead.
 func (*Task) Descriptor() ([]byte, []int) {
-	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_recordpb_record_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Task) GetKind() string {
@@ -4016,7 +4106,7 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06action\x18\x03 \x01(\tR\x06action\x12\x1a\n" +
-	"\bprogress\x18\x04 \x01(\bR\bprogress\"\xe2\x03\n" +
+	"\bprogress\x18\x04 \x01(\bR\bprogress\"\x9b\x04\n" +
 	"\x04Disk\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x12\n" +
@@ -4038,7 +4128,14 @@ const file_internal_volume_recordpb_record_proto_rawDesc = "" +
 	"\aleaving\x18\x10 \x01(\bR\aleaving\x12\x12\n" +
 	"\x04tier\x18< \x01(\tR\x04tier\x12\x1f\n" +
 	"\vdevice_tier\x18= \x01(\tR\n" +
-	"deviceTier\"\xbd\v\n" +
+	"deviceTier\x127\n" +
+	"\bhole_map\x18\x82\x01 \x01(\v2\x1b.holdfast.record.v1.HoleMapR\aholeMap\"u\n" +
+	"\aHoleMap\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x06R\x02id\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
+	"\x06length\x18\x03 \x01(\x03R\x06length\x12\x14\n" +
+	"\x05chunk\x18\x04 \x01(\x03R\x05chunk\x12\x14\n" +
+	"\x05empty\x18\x05 \x01(\bR\x05empty\"\xbd\v\n" +
 	"\x06Volume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12\x16\n" +
@@ -4278,7 +4375,7 @@ func file_internal_volume_recordpb_record_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_recordpb_record_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 38)
+var file_internal_volume_recordpb_record_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
 var file_internal_volume_recordpb_record_proto_goTypes = []any{
 	(ShiftPhase)(0),               // 0: holdfast.record.v1.ShiftPhase
 	(SnapshotUse)(0),              // 1: holdfast.record.v1.SnapshotUse
@@ -4299,113 +4396,115 @@ var file_internal_volume_recordpb_record_proto_goTypes = []any{
 	(*Copy)(nil),                  // 16: holdfast.record.v1.Copy
 	(*Cause)(nil),                 // 17: holdfast.record.v1.Cause
 	(*Disk)(nil),                  // 18: holdfast.record.v1.Disk
-	(*Volume)(nil),                // 19: holdfast.record.v1.Volume
-	(*ScrubSchedule)(nil),         // 20: holdfast.record.v1.ScrubSchedule
-	(*Relayout)(nil),              // 21: holdfast.record.v1.Relayout
-	(*TierPolicy)(nil),            // 22: holdfast.record.v1.TierPolicy
-	(*Shifting)(nil),              // 23: holdfast.record.v1.Shifting
-	(*Shift)(nil),                 // 24: holdfast.record.v1.Shift
-	(*Limits)(nil),                // 25: holdfast.record.v1.Limits
-	(*Snapshot)(nil),              // 26: holdfast.record.v1.Snapshot
-	(*Tracking)(nil),              // 27: holdfast.record.v1.Tracking
-	(*Fill)(nil),                  // 28: holdfast.record.v1.Fill
-	(*Point)(nil),                 // 29: holdfast.record.v1.Point
-	(*Cache)(nil),                 // 30: holdfast.record.v1.Cache
-	(*Schedule)(nil),              // 31: holdfast.record.v1.Schedule
-	(*User)(nil),                  // 32: holdfast.record.v1.User
-	(*Listener)(nil),              // 33: holdfast.record.v1.Listener
-	(*Rules)(nil),                 // 34: holdfast.record.v1.Rules
-	(*Plex)(nil),                  // 35: holdfast.record.v1.Plex
-	(*Area)(nil),                  // 36: holdfast.record.v1.Area
-	(*Column)(nil),                // 37: holdfast.record.v1.Column
-	(*Piece)(nil),                 // 38: holdfast.record.v1.Piece
-	(*Subdisk)(nil),               // 39: holdfast.record.v1.Subdisk
-	(*VolumeSet)(nil),             // 40: holdfast.record.v1.VolumeSet
-	(*Task)(nil),                  // 41: holdfast.record.v1.Task
-	nil,                           // 42: holdfast.record.v1.Volume.TagsEntry
-	(*replicapb.ReplacedKey)(nil), // 43: holdfast.replica.v1.ReplacedKey
-	(*timestamppb.Timestamp)(nil), // 44: google.protobuf.Timestamp
-	(*replicapb.Config)(nil),      // 45: holdfast.replica.v1.Config
-	(*replicapb.Renewal)(nil),     // 46: holdfast.replica.v1.Renewal
-	(*replicapb.Binding)(nil),     // 47: holdfast.replica.v1.Binding
+	(*HoleMap)(nil),               // 19: holdfast.record.v1.HoleMap
+	(*Volume)(nil),                // 20: holdfast.record.v1.Volume
+	(*ScrubSchedule)(nil),         // 21: holdfast.record.v1.ScrubSchedule
+	(*Relayout)(nil),              // 22: holdfast.record.v1.Relayout
+	(*TierPolicy)(nil),            // 23: holdfast.record.v1.TierPolicy
+	(*Shifting)(nil),              // 24: holdfast.record.v1.Shifting
+	(*Shift)(nil),                 // 25: holdfast.record.v1.Shift
+	(*Limits)(nil),                // 26: holdfast.record.v1.Limits
+	(*Snapshot)(nil),              // 27: holdfast.record.v1.Snapshot
+	(*Tracking)(nil),              // 28: holdfast.record.v1.Tracking
+	(*Fill)(nil),                  // 29: holdfast.record.v1.Fill
+	(*Point)(nil),                 // 30: holdfast.record.v1.Point
+	(*Cache)(nil),                 // 31: holdfast.record.v1.Cache
+	(*Schedule)(nil),              // 32: holdfast.record.v1.Schedule
+	(*User)(nil),                  // 33: holdfast.record.v1.User
+	(*Listener)(nil),              // 34: holdfast.record.v1.Listener
+	(*Rules)(nil),                 // 35: holdfast.record.v1.Rules
+	(*Plex)(nil),                  // 36: holdfast.record.v1.Plex
+	(*Area)(nil),                  // 37: holdfast.record.v1.Area
+	(*Column)(nil),                // 38: holdfast.record.v1.Column
+	(*Piece)(nil),                 // 39: holdfast.record.v1.Piece
+	(*Subdisk)(nil),               // 40: holdfast.record.v1.Subdisk
+	(*VolumeSet)(nil),             // 41: holdfast.record.v1.VolumeSet
+	(*Task)(nil),                  // 42: holdfast.record.v1.Task
+	nil,                           // 43: holdfast.record.v1.Volume.TagsEntry
+	(*replicapb.ReplacedKey)(nil), // 44: holdfast.replica.v1.ReplacedKey
+	(*timestamppb.Timestamp)(nil), // 45: google.protobuf.Timestamp
+	(*replicapb.Config)(nil),      // 46: holdfast.replica.v1.Config
+	(*replicapb.Renewal)(nil),     // 47: holdfast.replica.v1.Renewal
+	(*replicapb.Binding)(nil),     // 48: holdfast.replica.v1.Binding
 }
 var file_internal_volume_recordpb_record_proto_depIdxs = []int32{
 	15, // 0: holdfast.record.v1.Group.ancestors:type_name -> holdfast.record.v1.Ancestor
 	18, // 1: holdfast.record.v1.Group.disks:type_name -> holdfast.record.v1.Disk
-	19, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
-	40, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
-	41, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
-	31, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
+	20, // 2: holdfast.record.v1.Group.volumes:type_name -> holdfast.record.v1.Volume
+	41, // 3: holdfast.record.v1.Group.volume_sets:type_name -> holdfast.record.v1.VolumeSet
+	42, // 4: holdfast.record.v1.Group.tasks:type_name -> holdfast.record.v1.Task
+	32, // 5: holdfast.record.v1.Group.schedules:type_name -> holdfast.record.v1.Schedule
 	17, // 6: holdfast.record.v1.Group.cause:type_name -> holdfast.record.v1.Cause
 	16, // 7: holdfast.record.v1.Group.copies:type_name -> holdfast.record.v1.Copy
 	16, // 8: holdfast.record.v1.Group.before:type_name -> holdfast.record.v1.Copy
 	14, // 9: holdfast.record.v1.Group.history:type_name -> holdfast.record.v1.Past
 	13, // 10: holdfast.record.v1.Group.transfer:type_name -> holdfast.record.v1.Transfer
-	23, // 11: holdfast.record.v1.Group.shiftings:type_name -> holdfast.record.v1.Shifting
+	24, // 11: holdfast.record.v1.Group.shiftings:type_name -> holdfast.record.v1.Shifting
 	7,  // 12: holdfast.record.v1.Group.site:type_name -> holdfast.record.v1.Site
 	6,  // 13: holdfast.record.v1.Group.deleted:type_name -> holdfast.record.v1.DeletedVolume
-	19, // 14: holdfast.record.v1.DeletedVolume.volume:type_name -> holdfast.record.v1.Volume
+	20, // 14: holdfast.record.v1.DeletedVolume.volume:type_name -> holdfast.record.v1.Volume
 	17, // 15: holdfast.record.v1.DeletedVolume.cause:type_name -> holdfast.record.v1.Cause
 	8,  // 16: holdfast.record.v1.Site.peers:type_name -> holdfast.record.v1.Peer
 	9,  // 17: holdfast.record.v1.Site.invitations:type_name -> holdfast.record.v1.Invitation
-	43, // 18: holdfast.record.v1.Site.replaced:type_name -> holdfast.replica.v1.ReplacedKey
-	44, // 19: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
-	44, // 20: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
-	45, // 21: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
+	44, // 18: holdfast.record.v1.Site.replaced:type_name -> holdfast.replica.v1.ReplacedKey
+	45, // 19: holdfast.record.v1.Peer.paired:type_name -> google.protobuf.Timestamp
+	45, // 20: holdfast.record.v1.Invitation.expires:type_name -> google.protobuf.Timestamp
+	46, // 21: holdfast.record.v1.Replica.config:type_name -> holdfast.replica.v1.Config
 	11, // 22: holdfast.record.v1.Replica.verifications:type_name -> holdfast.record.v1.Verification
-	46, // 23: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
-	44, // 24: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
-	44, // 25: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
+	47, // 23: holdfast.record.v1.Replica.renewal:type_name -> holdfast.replica.v1.Renewal
+	45, // 24: holdfast.record.v1.Verification.started:type_name -> google.protobuf.Timestamp
+	45, // 25: holdfast.record.v1.Verification.ended:type_name -> google.protobuf.Timestamp
 	12, // 26: holdfast.record.v1.Verification.differences:type_name -> holdfast.record.v1.Difference
 	5,  // 27: holdfast.record.v1.Transfer.cargo:type_name -> holdfast.record.v1.Group
 	17, // 28: holdfast.record.v1.Past.cause:type_name -> holdfast.record.v1.Cause
-	44, // 29: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
-	35, // 30: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
-	42, // 31: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
-	34, // 32: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
-	26, // 33: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
-	30, // 34: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
-	27, // 35: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
-	33, // 36: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
-	32, // 37: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
-	25, // 38: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
-	21, // 39: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
-	22, // 40: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	10, // 41: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
-	47, // 42: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
-	20, // 43: holdfast.record.v1.Volume.scrub_schedule:type_name -> holdfast.record.v1.ScrubSchedule
-	44, // 44: holdfast.record.v1.Volume.scrubbed:type_name -> google.protobuf.Timestamp
-	44, // 45: holdfast.record.v1.ScrubSchedule.from:type_name -> google.protobuf.Timestamp
-	19, // 46: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
-	44, // 47: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
-	0,  // 48: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
-	24, // 49: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
-	44, // 50: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
-	39, // 51: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
-	39, // 52: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
-	2,  // 53: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
-	44, // 54: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
-	3,  // 55: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
-	1,  // 56: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
-	28, // 57: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
-	29, // 58: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
-	29, // 59: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
-	44, // 60: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
-	4,  // 61: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
-	37, // 62: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
-	36, // 63: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
-	36, // 64: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
-	39, // 65: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
-	38, // 66: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
-	39, // 67: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
-	19, // 68: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
-	22, // 69: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
-	44, // 70: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
-	71, // [71:71] is the sub-list for method output_type
-	71, // [71:71] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	45, // 29: holdfast.record.v1.Cause.time:type_name -> google.protobuf.Timestamp
+	19, // 30: holdfast.record.v1.Disk.hole_map:type_name -> holdfast.record.v1.HoleMap
+	36, // 31: holdfast.record.v1.Volume.plexes:type_name -> holdfast.record.v1.Plex
+	43, // 32: holdfast.record.v1.Volume.tags:type_name -> holdfast.record.v1.Volume.TagsEntry
+	35, // 33: holdfast.record.v1.Volume.rules:type_name -> holdfast.record.v1.Rules
+	27, // 34: holdfast.record.v1.Volume.snapshot:type_name -> holdfast.record.v1.Snapshot
+	31, // 35: holdfast.record.v1.Volume.cache:type_name -> holdfast.record.v1.Cache
+	28, // 36: holdfast.record.v1.Volume.tracking:type_name -> holdfast.record.v1.Tracking
+	34, // 37: holdfast.record.v1.Volume.listeners:type_name -> holdfast.record.v1.Listener
+	33, // 38: holdfast.record.v1.Volume.users:type_name -> holdfast.record.v1.User
+	26, // 39: holdfast.record.v1.Volume.limits:type_name -> holdfast.record.v1.Limits
+	22, // 40: holdfast.record.v1.Volume.relayout:type_name -> holdfast.record.v1.Relayout
+	23, // 41: holdfast.record.v1.Volume.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	10, // 42: holdfast.record.v1.Volume.replica:type_name -> holdfast.record.v1.Replica
+	48, // 43: holdfast.record.v1.Volume.binding:type_name -> holdfast.replica.v1.Binding
+	21, // 44: holdfast.record.v1.Volume.scrub_schedule:type_name -> holdfast.record.v1.ScrubSchedule
+	45, // 45: holdfast.record.v1.Volume.scrubbed:type_name -> google.protobuf.Timestamp
+	45, // 46: holdfast.record.v1.ScrubSchedule.from:type_name -> google.protobuf.Timestamp
+	20, // 47: holdfast.record.v1.Relayout.to:type_name -> holdfast.record.v1.Volume
+	45, // 48: holdfast.record.v1.Relayout.started:type_name -> google.protobuf.Timestamp
+	0,  // 49: holdfast.record.v1.Shifting.phase:type_name -> holdfast.record.v1.ShiftPhase
+	25, // 50: holdfast.record.v1.Shifting.shifts:type_name -> holdfast.record.v1.Shift
+	45, // 51: holdfast.record.v1.Shifting.started:type_name -> google.protobuf.Timestamp
+	40, // 52: holdfast.record.v1.Shift.from:type_name -> holdfast.record.v1.Subdisk
+	40, // 53: holdfast.record.v1.Shift.to:type_name -> holdfast.record.v1.Subdisk
+	2,  // 54: holdfast.record.v1.Snapshot.kind:type_name -> holdfast.record.v1.SnapshotKind
+	45, // 55: holdfast.record.v1.Snapshot.taken:type_name -> google.protobuf.Timestamp
+	3,  // 56: holdfast.record.v1.Snapshot.phase:type_name -> holdfast.record.v1.SnapshotPhase
+	1,  // 57: holdfast.record.v1.Snapshot.use:type_name -> holdfast.record.v1.SnapshotUse
+	29, // 58: holdfast.record.v1.Tracking.fill:type_name -> holdfast.record.v1.Fill
+	30, // 59: holdfast.record.v1.Fill.from:type_name -> holdfast.record.v1.Point
+	30, // 60: holdfast.record.v1.Fill.since:type_name -> holdfast.record.v1.Point
+	45, // 61: holdfast.record.v1.Schedule.last:type_name -> google.protobuf.Timestamp
+	4,  // 62: holdfast.record.v1.Plex.state:type_name -> holdfast.record.v1.PlexState
+	38, // 63: holdfast.record.v1.Plex.columns:type_name -> holdfast.record.v1.Column
+	37, // 64: holdfast.record.v1.Plex.sums:type_name -> holdfast.record.v1.Area
+	37, // 65: holdfast.record.v1.Plex.map:type_name -> holdfast.record.v1.Area
+	40, // 66: holdfast.record.v1.Area.subdisks:type_name -> holdfast.record.v1.Subdisk
+	39, // 67: holdfast.record.v1.Column.pieces:type_name -> holdfast.record.v1.Piece
+	40, // 68: holdfast.record.v1.Piece.subdisk:type_name -> holdfast.record.v1.Subdisk
+	20, // 69: holdfast.record.v1.Piece.volume:type_name -> holdfast.record.v1.Volume
+	23, // 70: holdfast.record.v1.VolumeSet.tier_policy:type_name -> holdfast.record.v1.TierPolicy
+	45, // 71: holdfast.record.v1.Task.started:type_name -> google.protobuf.Timestamp
+	72, // [72:72] is the sub-list for method output_type
+	72, // [72:72] is the sub-list for method input_type
+	72, // [72:72] is the sub-list for extension type_name
+	72, // [72:72] is the sub-list for extension extendee
+	0,  // [0:72] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_recordpb_record_proto_init() }
@@ -4413,7 +4512,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 	if File_internal_volume_recordpb_record_proto != nil {
 		return
 	}
-	file_internal_volume_recordpb_record_proto_msgTypes[33].OneofWrappers = []any{
+	file_internal_volume_recordpb_record_proto_msgTypes[34].OneofWrappers = []any{
 		(*Piece_Subdisk)(nil),
 		(*Piece_Volume)(nil),
 	}
@@ -4423,7 +4522,7 @@ func file_internal_volume_recordpb_record_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_recordpb_record_proto_rawDesc), len(file_internal_volume_recordpb_record_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   38,
+			NumMessages:   39,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -210,6 +210,8 @@ type Table struct {
 	Limits    *Limits `protobuf:"bytes,7,opt,name=limits,proto3" json:"limits,omitempty"`
 	// At its disks, as in the volume's record.
 	Priority int32 `protobuf:"zigzag32,8,opt,name=priority,proto3" json:"priority,omitempty"`
+	// Of the disks in the tree that have one. An iod of an older release would ignore them: see StateResponse.
+	HoleMaps []*HoleMap `protobuf:"bytes,9,rep,name=hole_maps,json=holeMaps,proto3" json:"hole_maps,omitempty"`
 	// Unset: the volume has no snapshots, and is not being filled.
 	Snapshots *Snapshots `protobuf:"bytes,40,opt,name=snapshots,proto3" json:"snapshots,omitempty"`
 	// Set: the volume stores the blocks of snapshots.
@@ -312,6 +314,13 @@ func (x *Table) GetPriority() int32 {
 	return 0
 }
 
+func (x *Table) GetHoleMaps() []*HoleMap {
+	if x != nil {
+		return x.HoleMaps
+	}
+	return nil
+}
+
 func (x *Table) GetSnapshots() *Snapshots {
 	if x != nil {
 		return x.Snapshots
@@ -354,6 +363,91 @@ func (x *Table) GetBinding() *replicapb.Binding {
 	return nil
 }
 
+// HoleMap of a disk, as in the disk's record.
+type HoleMap struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Disk          []byte                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
+	Id            uint64                 `protobuf:"fixed64,2,opt,name=id,proto3" json:"id,omitempty"`
+	Offset        int64                  `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
+	Length        int64                  `protobuf:"varint,4,opt,name=length,proto3" json:"length,omitempty"`
+	Chunk         int64                  `protobuf:"varint,5,opt,name=chunk,proto3" json:"chunk,omitempty"`
+	Empty         bool                   `protobuf:"varint,6,opt,name=empty,proto3" json:"empty,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoleMap) Reset() {
+	*x = HoleMap{}
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoleMap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoleMap) ProtoMessage() {}
+
+func (x *HoleMap) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoleMap.ProtoReflect.Descriptor instead.
+func (*HoleMap) Descriptor() ([]byte, []int) {
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *HoleMap) GetDisk() []byte {
+	if x != nil {
+		return x.Disk
+	}
+	return nil
+}
+
+func (x *HoleMap) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *HoleMap) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *HoleMap) GetLength() int64 {
+	if x != nil {
+		return x.Length
+	}
+	return 0
+}
+
+func (x *HoleMap) GetChunk() int64 {
+	if x != nil {
+		return x.Chunk
+	}
+	return 0
+}
+
+func (x *HoleMap) GetEmpty() bool {
+	if x != nil {
+		return x.Empty
+	}
+	return false
+}
+
 // Snapshots is the layer above a volume's root. See docs/design/snapshots.md.
 type Snapshots struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -371,7 +465,7 @@ type Snapshots struct {
 
 func (x *Snapshots) Reset() {
 	*x = Snapshots{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[1]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -383,7 +477,7 @@ func (x *Snapshots) String() string {
 func (*Snapshots) ProtoMessage() {}
 
 func (x *Snapshots) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[1]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -396,7 +490,7 @@ func (x *Snapshots) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshots.ProtoReflect.Descriptor instead.
 func (*Snapshots) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{1}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Snapshots) GetLog() []byte {
@@ -455,7 +549,7 @@ type Moment struct {
 
 func (x *Moment) Reset() {
 	*x = Moment{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[2]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -467,7 +561,7 @@ func (x *Moment) String() string {
 func (*Moment) ProtoMessage() {}
 
 func (x *Moment) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[2]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -480,7 +574,7 @@ func (x *Moment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Moment.ProtoReflect.Descriptor instead.
 func (*Moment) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{2}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Moment) GetId() uint64 {
@@ -543,7 +637,7 @@ type Point struct {
 
 func (x *Point) Reset() {
 	*x = Point{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[3]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -555,7 +649,7 @@ func (x *Point) String() string {
 func (*Point) ProtoMessage() {}
 
 func (x *Point) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[3]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -568,7 +662,7 @@ func (x *Point) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Point.ProtoReflect.Descriptor instead.
 func (*Point) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{3}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Point) GetVolume() []byte {
@@ -603,7 +697,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[4]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -615,7 +709,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[4]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -628,7 +722,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{4}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -681,7 +775,7 @@ type Cache struct {
 
 func (x *Cache) Reset() {
 	*x = Cache{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[5]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -693,7 +787,7 @@ func (x *Cache) String() string {
 func (*Cache) ProtoMessage() {}
 
 func (x *Cache) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[5]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -706,7 +800,7 @@ func (x *Cache) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cache.ProtoReflect.Descriptor instead.
 func (*Cache) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{5}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Cache) GetKept() []*Kept {
@@ -742,7 +836,7 @@ type Kept struct {
 
 func (x *Kept) Reset() {
 	*x = Kept{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[6]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -754,7 +848,7 @@ func (x *Kept) String() string {
 func (*Kept) ProtoMessage() {}
 
 func (x *Kept) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[6]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -767,7 +861,7 @@ func (x *Kept) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kept.ProtoReflect.Descriptor instead.
 func (*Kept) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{6}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Kept) GetMoment() uint64 {
@@ -799,7 +893,7 @@ type Limits struct {
 
 func (x *Limits) Reset() {
 	*x = Limits{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[7]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -811,7 +905,7 @@ func (x *Limits) String() string {
 func (*Limits) ProtoMessage() {}
 
 func (x *Limits) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[7]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -824,7 +918,7 @@ func (x *Limits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limits.ProtoReflect.Descriptor instead.
 func (*Limits) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{7}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Limits) GetIops() int64 {
@@ -871,7 +965,7 @@ type Target struct {
 
 func (x *Target) Reset() {
 	*x = Target{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[8]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -883,7 +977,7 @@ func (x *Target) String() string {
 func (*Target) ProtoMessage() {}
 
 func (x *Target) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[8]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -896,7 +990,7 @@ func (x *Target) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Target.ProtoReflect.Descriptor instead.
 func (*Target) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{8}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Target) GetLength() int64 {
@@ -1068,7 +1162,7 @@ type Extent struct {
 
 func (x *Extent) Reset() {
 	*x = Extent{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[9]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1174,7 @@ func (x *Extent) String() string {
 func (*Extent) ProtoMessage() {}
 
 func (x *Extent) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[9]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1187,7 @@ func (x *Extent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Extent.ProtoReflect.Descriptor instead.
 func (*Extent) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{9}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Extent) GetDisk() []byte {
@@ -1120,7 +1214,7 @@ type Concat struct {
 
 func (x *Concat) Reset() {
 	*x = Concat{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[10]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1132,7 +1226,7 @@ func (x *Concat) String() string {
 func (*Concat) ProtoMessage() {}
 
 func (x *Concat) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[10]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1145,7 +1239,7 @@ func (x *Concat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Concat.ProtoReflect.Descriptor instead.
 func (*Concat) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{10}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Concat) GetParts() []*Target {
@@ -1169,7 +1263,7 @@ type Stripe struct {
 
 func (x *Stripe) Reset() {
 	*x = Stripe{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[11]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1181,7 +1275,7 @@ func (x *Stripe) String() string {
 func (*Stripe) ProtoMessage() {}
 
 func (x *Stripe) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[11]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1194,7 +1288,7 @@ func (x *Stripe) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Stripe.ProtoReflect.Descriptor instead.
 func (*Stripe) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{11}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Stripe) GetColumns() []*Target {
@@ -1237,7 +1331,7 @@ type Relayout struct {
 
 func (x *Relayout) Reset() {
 	*x = Relayout{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1343,7 @@ func (x *Relayout) String() string {
 func (*Relayout) ProtoMessage() {}
 
 func (x *Relayout) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[12]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1356,7 @@ func (x *Relayout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayout.ProtoReflect.Descriptor instead.
 func (*Relayout) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{12}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Relayout) GetFrom() *Target {
@@ -1318,7 +1412,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1424,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[13]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1437,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{13}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Shift) GetFrom() *Extent {
@@ -1374,7 +1468,7 @@ type Shifting struct {
 
 func (x *Shifting) Reset() {
 	*x = Shifting{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1480,7 @@ func (x *Shifting) String() string {
 func (*Shifting) ProtoMessage() {}
 
 func (x *Shifting) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[14]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1493,7 @@ func (x *Shifting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shifting.ProtoReflect.Descriptor instead.
 func (*Shifting) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{14}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Shifting) GetId() uint64 {
@@ -1431,7 +1525,7 @@ type Zero struct {
 
 func (x *Zero) Reset() {
 	*x = Zero{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1443,7 +1537,7 @@ func (x *Zero) String() string {
 func (*Zero) ProtoMessage() {}
 
 func (x *Zero) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[15]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1456,7 +1550,7 @@ func (x *Zero) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Zero.ProtoReflect.Descriptor instead.
 func (*Zero) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{15}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{16}
 }
 
 // Missing stands for what is on no disk that is here.
@@ -1469,7 +1563,7 @@ type Missing struct {
 
 func (x *Missing) Reset() {
 	*x = Missing{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1575,7 @@ func (x *Missing) String() string {
 func (*Missing) ProtoMessage() {}
 
 func (x *Missing) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[16]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1588,7 @@ func (x *Missing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Missing.ProtoReflect.Descriptor instead.
 func (*Missing) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{16}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Missing) GetReason() string {
@@ -1532,7 +1626,7 @@ type Mirror struct {
 
 func (x *Mirror) Reset() {
 	*x = Mirror{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[17]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1544,7 +1638,7 @@ func (x *Mirror) String() string {
 func (*Mirror) ProtoMessage() {}
 
 func (x *Mirror) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[17]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1557,7 +1651,7 @@ func (x *Mirror) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
 func (*Mirror) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{17}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Mirror) GetId() []byte {
@@ -1652,7 +1746,7 @@ type Plex struct {
 
 func (x *Plex) Reset() {
 	*x = Plex{}
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[18]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1664,7 +1758,7 @@ func (x *Plex) String() string {
 func (*Plex) ProtoMessage() {}
 
 func (x *Plex) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_tablepb_table_proto_msgTypes[18]
+	mi := &file_internal_volume_tablepb_table_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1677,7 +1771,7 @@ func (x *Plex) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plex.ProtoReflect.Descriptor instead.
 func (*Plex) Descriptor() ([]byte, []int) {
-	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{18}
+	return file_internal_volume_tablepb_table_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Plex) GetNumber() uint32 {
@@ -1726,7 +1820,7 @@ var File_internal_volume_tablepb_table_proto protoreflect.FileDescriptor
 
 const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\xba\x04\n" +
+	"#internal/volume/tablepb/table.proto\x12\x11holdfast.table.v1\x1a&internal/volume/replicapb/config.proto\"\xf3\x04\n" +
 	"\x05Table\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\fR\x06volume\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1e\n" +
@@ -1738,13 +1832,21 @@ const file_internal_volume_tablepb_table_proto_rawDesc = "" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12-\n" +
 	"\x04root\x18\x06 \x01(\v2\x19.holdfast.table.v1.TargetR\x04root\x121\n" +
 	"\x06limits\x18\a \x01(\v2\x19.holdfast.table.v1.LimitsR\x06limits\x12\x1a\n" +
-	"\bpriority\x18\b \x01(\x11R\bpriority\x12:\n" +
+	"\bpriority\x18\b \x01(\x11R\bpriority\x127\n" +
+	"\thole_maps\x18\t \x03(\v2\x1a.holdfast.table.v1.HoleMapR\bholeMaps\x12:\n" +
 	"\tsnapshots\x18( \x01(\v2\x1c.holdfast.table.v1.SnapshotsR\tsnapshots\x12.\n" +
 	"\x05cache\x18) \x01(\v2\x18.holdfast.table.v1.CacheR\x05cache\x12\x18\n" +
 	"\achecked\x18* \x01(\bR\achecked\x127\n" +
 	"\bshifting\x18< \x01(\v2\x1b.holdfast.table.v1.ShiftingR\bshifting\x124\n" +
 	"\areplica\x18Z \x01(\v2\x1a.holdfast.replica.v1.TableR\areplica\x126\n" +
-	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\"\xc8\x01\n" +
+	"\abinding\x18[ \x01(\v2\x1c.holdfast.replica.v1.BindingR\abinding\"\x89\x01\n" +
+	"\aHoleMap\x12\x12\n" +
+	"\x04disk\x18\x01 \x01(\fR\x04disk\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x06R\x02id\x12\x16\n" +
+	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x16\n" +
+	"\x06length\x18\x04 \x01(\x03R\x06length\x12\x14\n" +
+	"\x05chunk\x18\x05 \x01(\x03R\x05chunk\x12\x14\n" +
+	"\x05empty\x18\x06 \x01(\bR\x05empty\"\xc8\x01\n" +
 	"\tSnapshots\x12\x10\n" +
 	"\x03log\x18\x01 \x01(\fR\x03log\x12\x14\n" +
 	"\x05cache\x18\x02 \x01(\fR\x05cache\x123\n" +
@@ -1873,74 +1975,76 @@ func file_internal_volume_tablepb_table_proto_rawDescGZIP() []byte {
 }
 
 var file_internal_volume_tablepb_table_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_internal_volume_tablepb_table_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_internal_volume_tablepb_table_proto_goTypes = []any{
 	(ShiftPhase)(0),           // 0: holdfast.table.v1.ShiftPhase
 	(ReadPolicy)(0),           // 1: holdfast.table.v1.ReadPolicy
 	(PlexState)(0),            // 2: holdfast.table.v1.PlexState
 	(*Table)(nil),             // 3: holdfast.table.v1.Table
-	(*Snapshots)(nil),         // 4: holdfast.table.v1.Snapshots
-	(*Moment)(nil),            // 5: holdfast.table.v1.Moment
-	(*Point)(nil),             // 6: holdfast.table.v1.Point
-	(*Fill)(nil),              // 7: holdfast.table.v1.Fill
-	(*Cache)(nil),             // 8: holdfast.table.v1.Cache
-	(*Kept)(nil),              // 9: holdfast.table.v1.Kept
-	(*Limits)(nil),            // 10: holdfast.table.v1.Limits
-	(*Target)(nil),            // 11: holdfast.table.v1.Target
-	(*Extent)(nil),            // 12: holdfast.table.v1.Extent
-	(*Concat)(nil),            // 13: holdfast.table.v1.Concat
-	(*Stripe)(nil),            // 14: holdfast.table.v1.Stripe
-	(*Relayout)(nil),          // 15: holdfast.table.v1.Relayout
-	(*Shift)(nil),             // 16: holdfast.table.v1.Shift
-	(*Shifting)(nil),          // 17: holdfast.table.v1.Shifting
-	(*Zero)(nil),              // 18: holdfast.table.v1.Zero
-	(*Missing)(nil),           // 19: holdfast.table.v1.Missing
-	(*Mirror)(nil),            // 20: holdfast.table.v1.Mirror
-	(*Plex)(nil),              // 21: holdfast.table.v1.Plex
-	(*replicapb.Table)(nil),   // 22: holdfast.replica.v1.Table
-	(*replicapb.Binding)(nil), // 23: holdfast.replica.v1.Binding
+	(*HoleMap)(nil),           // 4: holdfast.table.v1.HoleMap
+	(*Snapshots)(nil),         // 5: holdfast.table.v1.Snapshots
+	(*Moment)(nil),            // 6: holdfast.table.v1.Moment
+	(*Point)(nil),             // 7: holdfast.table.v1.Point
+	(*Fill)(nil),              // 8: holdfast.table.v1.Fill
+	(*Cache)(nil),             // 9: holdfast.table.v1.Cache
+	(*Kept)(nil),              // 10: holdfast.table.v1.Kept
+	(*Limits)(nil),            // 11: holdfast.table.v1.Limits
+	(*Target)(nil),            // 12: holdfast.table.v1.Target
+	(*Extent)(nil),            // 13: holdfast.table.v1.Extent
+	(*Concat)(nil),            // 14: holdfast.table.v1.Concat
+	(*Stripe)(nil),            // 15: holdfast.table.v1.Stripe
+	(*Relayout)(nil),          // 16: holdfast.table.v1.Relayout
+	(*Shift)(nil),             // 17: holdfast.table.v1.Shift
+	(*Shifting)(nil),          // 18: holdfast.table.v1.Shifting
+	(*Zero)(nil),              // 19: holdfast.table.v1.Zero
+	(*Missing)(nil),           // 20: holdfast.table.v1.Missing
+	(*Mirror)(nil),            // 21: holdfast.table.v1.Mirror
+	(*Plex)(nil),              // 22: holdfast.table.v1.Plex
+	(*replicapb.Table)(nil),   // 23: holdfast.replica.v1.Table
+	(*replicapb.Binding)(nil), // 24: holdfast.replica.v1.Binding
 }
 var file_internal_volume_tablepb_table_proto_depIdxs = []int32{
-	11, // 0: holdfast.table.v1.Table.root:type_name -> holdfast.table.v1.Target
-	10, // 1: holdfast.table.v1.Table.limits:type_name -> holdfast.table.v1.Limits
-	4,  // 2: holdfast.table.v1.Table.snapshots:type_name -> holdfast.table.v1.Snapshots
-	8,  // 3: holdfast.table.v1.Table.cache:type_name -> holdfast.table.v1.Cache
-	17, // 4: holdfast.table.v1.Table.shifting:type_name -> holdfast.table.v1.Shifting
-	22, // 5: holdfast.table.v1.Table.replica:type_name -> holdfast.replica.v1.Table
-	23, // 6: holdfast.table.v1.Table.binding:type_name -> holdfast.replica.v1.Binding
-	5,  // 7: holdfast.table.v1.Snapshots.moments:type_name -> holdfast.table.v1.Moment
-	7,  // 8: holdfast.table.v1.Snapshots.fill:type_name -> holdfast.table.v1.Fill
-	7,  // 9: holdfast.table.v1.Snapshots.rewrite:type_name -> holdfast.table.v1.Fill
-	6,  // 10: holdfast.table.v1.Fill.from:type_name -> holdfast.table.v1.Point
-	6,  // 11: holdfast.table.v1.Fill.since:type_name -> holdfast.table.v1.Point
-	9,  // 12: holdfast.table.v1.Cache.kept:type_name -> holdfast.table.v1.Kept
-	12, // 13: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
-	13, // 14: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
-	14, // 15: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
-	20, // 16: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
-	18, // 17: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
-	19, // 18: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
-	6,  // 19: holdfast.table.v1.Target.view:type_name -> holdfast.table.v1.Point
-	15, // 20: holdfast.table.v1.Target.relayout:type_name -> holdfast.table.v1.Relayout
-	16, // 21: holdfast.table.v1.Target.shift:type_name -> holdfast.table.v1.Shift
-	11, // 22: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
-	11, // 23: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
-	11, // 24: holdfast.table.v1.Relayout.from:type_name -> holdfast.table.v1.Target
-	11, // 25: holdfast.table.v1.Relayout.to:type_name -> holdfast.table.v1.Target
-	12, // 26: holdfast.table.v1.Shift.from:type_name -> holdfast.table.v1.Extent
-	12, // 27: holdfast.table.v1.Shift.to:type_name -> holdfast.table.v1.Extent
-	0,  // 28: holdfast.table.v1.Shifting.phase:type_name -> holdfast.table.v1.ShiftPhase
-	21, // 29: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
-	1,  // 30: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
-	2,  // 31: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
-	11, // 32: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
-	11, // 33: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
-	11, // 34: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
-	35, // [35:35] is the sub-list for method output_type
-	35, // [35:35] is the sub-list for method input_type
-	35, // [35:35] is the sub-list for extension type_name
-	35, // [35:35] is the sub-list for extension extendee
-	0,  // [0:35] is the sub-list for field type_name
+	12, // 0: holdfast.table.v1.Table.root:type_name -> holdfast.table.v1.Target
+	11, // 1: holdfast.table.v1.Table.limits:type_name -> holdfast.table.v1.Limits
+	4,  // 2: holdfast.table.v1.Table.hole_maps:type_name -> holdfast.table.v1.HoleMap
+	5,  // 3: holdfast.table.v1.Table.snapshots:type_name -> holdfast.table.v1.Snapshots
+	9,  // 4: holdfast.table.v1.Table.cache:type_name -> holdfast.table.v1.Cache
+	18, // 5: holdfast.table.v1.Table.shifting:type_name -> holdfast.table.v1.Shifting
+	23, // 6: holdfast.table.v1.Table.replica:type_name -> holdfast.replica.v1.Table
+	24, // 7: holdfast.table.v1.Table.binding:type_name -> holdfast.replica.v1.Binding
+	6,  // 8: holdfast.table.v1.Snapshots.moments:type_name -> holdfast.table.v1.Moment
+	8,  // 9: holdfast.table.v1.Snapshots.fill:type_name -> holdfast.table.v1.Fill
+	8,  // 10: holdfast.table.v1.Snapshots.rewrite:type_name -> holdfast.table.v1.Fill
+	7,  // 11: holdfast.table.v1.Fill.from:type_name -> holdfast.table.v1.Point
+	7,  // 12: holdfast.table.v1.Fill.since:type_name -> holdfast.table.v1.Point
+	10, // 13: holdfast.table.v1.Cache.kept:type_name -> holdfast.table.v1.Kept
+	13, // 14: holdfast.table.v1.Target.extent:type_name -> holdfast.table.v1.Extent
+	14, // 15: holdfast.table.v1.Target.concat:type_name -> holdfast.table.v1.Concat
+	15, // 16: holdfast.table.v1.Target.stripe:type_name -> holdfast.table.v1.Stripe
+	21, // 17: holdfast.table.v1.Target.mirror:type_name -> holdfast.table.v1.Mirror
+	19, // 18: holdfast.table.v1.Target.zero:type_name -> holdfast.table.v1.Zero
+	20, // 19: holdfast.table.v1.Target.missing:type_name -> holdfast.table.v1.Missing
+	7,  // 20: holdfast.table.v1.Target.view:type_name -> holdfast.table.v1.Point
+	16, // 21: holdfast.table.v1.Target.relayout:type_name -> holdfast.table.v1.Relayout
+	17, // 22: holdfast.table.v1.Target.shift:type_name -> holdfast.table.v1.Shift
+	12, // 23: holdfast.table.v1.Concat.parts:type_name -> holdfast.table.v1.Target
+	12, // 24: holdfast.table.v1.Stripe.columns:type_name -> holdfast.table.v1.Target
+	12, // 25: holdfast.table.v1.Relayout.from:type_name -> holdfast.table.v1.Target
+	12, // 26: holdfast.table.v1.Relayout.to:type_name -> holdfast.table.v1.Target
+	13, // 27: holdfast.table.v1.Shift.from:type_name -> holdfast.table.v1.Extent
+	13, // 28: holdfast.table.v1.Shift.to:type_name -> holdfast.table.v1.Extent
+	0,  // 29: holdfast.table.v1.Shifting.phase:type_name -> holdfast.table.v1.ShiftPhase
+	22, // 30: holdfast.table.v1.Mirror.plexes:type_name -> holdfast.table.v1.Plex
+	1,  // 31: holdfast.table.v1.Mirror.read_policy:type_name -> holdfast.table.v1.ReadPolicy
+	2,  // 32: holdfast.table.v1.Plex.state:type_name -> holdfast.table.v1.PlexState
+	12, // 33: holdfast.table.v1.Plex.data:type_name -> holdfast.table.v1.Target
+	12, // 34: holdfast.table.v1.Plex.sums:type_name -> holdfast.table.v1.Target
+	12, // 35: holdfast.table.v1.Plex.map:type_name -> holdfast.table.v1.Target
+	36, // [36:36] is the sub-list for method output_type
+	36, // [36:36] is the sub-list for method input_type
+	36, // [36:36] is the sub-list for extension type_name
+	36, // [36:36] is the sub-list for extension extendee
+	0,  // [0:36] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_tablepb_table_proto_init() }
@@ -1948,7 +2052,7 @@ func file_internal_volume_tablepb_table_proto_init() {
 	if File_internal_volume_tablepb_table_proto != nil {
 		return
 	}
-	file_internal_volume_tablepb_table_proto_msgTypes[8].OneofWrappers = []any{
+	file_internal_volume_tablepb_table_proto_msgTypes[9].OneofWrappers = []any{
 		(*Target_Extent)(nil),
 		(*Target_Concat)(nil),
 		(*Target_Stripe)(nil),
@@ -1965,7 +2069,7 @@ func file_internal_volume_tablepb_table_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_tablepb_table_proto_rawDesc), len(file_internal_volume_tablepb_table_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

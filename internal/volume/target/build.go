@@ -1,12 +1,14 @@
 package target
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/bits"
 	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
+	"github.com/holdfast-ha/holdfast/internal/volume/holemap"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
@@ -149,6 +151,9 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 		return nil, fmt.Errorf("disk %s is not open", id)
 	}
 	b.uses[id] = disk
+	if disk, err = b.withHoles(disk, e); err != nil {
+		return nil, fmt.Errorf("disk %s: %w", id, err)
+	}
 	have := disk.Info()
 	switch {
 	case int64(have.BlockSize) > b.blockSize:
@@ -164,6 +169,21 @@ func (b *builder) extent(e *tablepb.Extent, info block.Info) (block.Device, erro
 	info.FastZero = have.FastZero
 	info.Sparse = have.Sparse
 	return &extent{id: id, disk: b.volume.share.Of(disk), offset: e.Offset, info: info}, nil
+}
+
+// withHoles returns the disk of an extent as its hole map shows it, if it has one.
+func (b *builder) withHoles(disk block.Device, e *tablepb.Extent) (block.Device, error) {
+	maps := b.plan.table.GetHoleMaps()
+	i := slices.IndexFunc(maps, func(m *tablepb.HoleMap) bool { return bytes.Equal(m.GetDisk(), e.GetDisk()) })
+	if i < 0 {
+		return disk, nil
+	}
+	m := maps[i]
+	c := holemap.Config{ID: m.Id, Offset: m.Offset, Length: m.Length, Chunk: m.Chunk, Empty: m.Empty}
+	if e.GetOffset() < c.End() {
+		return nil, fmt.Errorf("the extent at offset %d begins before the end of the hole map", e.GetOffset())
+	}
+	return b.volume.HoleMaps.Of(disk, c)
 }
 
 // parts are built alike for all targets that have several.

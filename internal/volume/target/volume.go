@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/fair"
+	"github.com/holdfast-ha/holdfast/internal/volume/holemap"
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
@@ -43,6 +44,8 @@ type Config struct {
 	Sums *SumCache
 	// Queues is shared by the volumes of a loop, too. If it is nil, this volume has its disks for itself.
 	Queues *fair.Disks
+	// HoleMaps must be shared by all volumes that have a disk in common. If it is nil, this volume gets its own.
+	HoleMaps *holemap.Set
 	// Epoch is the time of day, since 1970, when the loop's clock was 0. Maps that can't be read are older than it
 	// says.
 	Epoch time.Duration
@@ -212,6 +215,9 @@ func New(config Config) *Volume {
 	}
 	if config.Queues == nil {
 		config.Queues = fair.NewDisks(config.Loop)
+	}
+	if config.HoleMaps == nil {
+		config.HoleMaps = holemap.NewSet(config.Loop)
 	}
 	v := &Volume{core: core{Config: config, share: config.Queues.NewShare(), sweep: usualSweep}, told: map[ID]bool{}}
 	v.hold()
@@ -474,7 +480,7 @@ func (v *Volume) Resume(abort bool) {
 		v.shifting = next.shifting.adopt()
 		v.heat.cover(v.info.Size, v.Loop.Now())
 	}
-	v.share.Keep(v.Uses)
+	v.share.Keep(func(d block.Device) bool { return v.Uses(holemap.Below(d)) })
 	v.resume()
 }
 

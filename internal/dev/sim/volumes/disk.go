@@ -147,7 +147,8 @@ func (w *world) format(o Options) {
 		Name: "v", Id: volumeID[:], Length: w.length, Region: regionSize, BlockSize: blockSize,
 		Checksums: o.Checksums,
 	}
-	g := &recordpb.Group{Name: groupName, Level: diskgroup.MaxLevel, Volumes: []*recordpb.Volume{v}}
+	level := diskgroup.MaxLevel - w.m.Luck("level").Uint32N(2) // with and without hole maps
+	g := &recordpb.Group{Name: groupName, Level: level, Volumes: []*recordpb.Volume{v}}
 	var found []*diskgroup.Found
 	for i, h := range w.disks() {
 		id := diskID(i)
@@ -174,6 +175,7 @@ func (w *world) format(o Options) {
 	}
 	v.Plexes, w.formatted = v.Plexes[:o.Copies], v
 	w.writeMaps(must(layout.Table(g, v)))
+	must(g, layout.GiveHoleMaps(nil, g, w.newID))
 	m, work, err := diskgroup.Create(g, diskgroup.Host{ID: w.newID()}, found, nil, w.newID)
 	finish := func(work []*diskgroup.IO) {
 		for ; len(work) > 0; work = work[1:] {
