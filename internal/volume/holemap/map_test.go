@@ -73,11 +73,20 @@ type single struct {
 
 func (s *single) Completed(*block.Request) { s.done = true }
 
-// do one request for the first block, and return what that has.
-func (w *world) do(op block.Op, value uint64) (uint64, error) {
+// begin a request for the first chunk.
+func (w *world) begin(op block.Op, value uint64, until *time.Duration) *single {
 	s := &single{}
-	s.Request = block.Request{Op: op, Offset: simFrom, Length: blockSize, Data: blocksOf(value, 1), Owner: s}
+	s.Request = block.Request{
+		Op: op, Flags: block.FUA, Offset: simFrom, Length: chunkSize, Data: blocksOf(value, chunkSize/blockSize),
+		Until: until, Owner: s,
+	}
 	w.m.Submit(&s.Request)
+	return s
+}
+
+// do one request for the first chunk, and return what that has.
+func (w *world) do(op block.Op, value uint64) (uint64, error) {
+	s := w.begin(op, value, nil)
 	w.loop.RunUntil(func() bool { return s.done }, time.Minute)
 	return le.Uint64(s.Data), s.Err
 }
@@ -134,6 +143,42 @@ func TestFlushSettlesAFailedWrite(t *testing.T) {
 	w.crash(true)
 	if after, _ := w.do(block.Read, 0); after != before {
 		t.Errorf("the block had %#x, and has %#x", before, after)
+	}
+}
+
+// TestPageInTheCacheOnly: the process dies while it writes the page, and the power fails after a durable write.
+func TestPageInTheCacheOnly(t *testing.T) {
+	for seed := range uint64(100) {
+		w := newWorld(t, 2*seed)
+		w.do(block.Read, 0)
+		w.begin(block.Write, 5, nil)
+		w.loop.RunUntil(func() bool { return w.m.pages[0].flying > 0 }, time.Minute)
+		w.crash(false)
+		w.do(block.Write, 6)
+		w.crash(true)
+		if got, _ := w.do(block.Read, 0); got != 6 {
+			t.Fatalf("seed %d: the block has %#x", seed, got)
+		}
+	}
+}
+
+// TestZeroingThatWasGivenBack reaches the map on the disk all the same, and must not undo a later write.
+func TestZeroingThatWasGivenBack(t *testing.T) {
+	w := newWorld(t, 2)
+	w.do(block.Write, 5)
+	w.disk.Hung = true
+	zeroing := w.begin(block.Zero, 0, new(w.loop.Now()+time.Second))
+	w.loop.RunFor(2 * time.Second)
+	if !errors.Is(zeroing.Err, block.ErrGone) {
+		t.Fatalf("the zeroing has %v", zeroing.Err)
+	}
+	w.disk.Hung = false
+	w.disk.Kick()
+	w.loop.RunFor(time.Second)
+	w.do(block.Write, 6)
+	w.crash(true)
+	if got, _ := w.do(block.Read, 0); got != 6 {
+		t.Errorf("the block has %#x", got)
 	}
 }
 
