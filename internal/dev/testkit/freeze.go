@@ -29,7 +29,7 @@ func Freezable(t *testing.T, size string) (dir string, hang func(bool)) {
 	run("truncate", "-s", size, image)
 	run("mkfs.ext4", "-q", "-O", "^has_journal", "-E", "lazy_itable_init=0", image)
 	run("mount", "-o", "loop", image, dir)
-	t.Cleanup(func() { run("umount", dir) })
+	t.Cleanup(func() { run("umount", "--lazy", dir) }) // a daemon within the test may keep its files
 
 	top, err := unix.Open(dir, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {

@@ -20,13 +20,13 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/tablepb"
 )
 
-// A writer writes to one place of a volume over and over, and reads it back.
-type writer struct {
+// A rewriter writes to one place of a volume over and over, and reads it back.
+type rewriter struct {
 	disk   int
 	rounds atomic.Int64
 }
 
-func (w *writer) run(ctx context.Context, uri string, offset int64, size int) error {
+func (w *rewriter) run(ctx context.Context, uri string, offset int64, size int) error {
 	conn, err := remote.DialURI(ctx, uri, time.Hour)
 	if err != nil {
 		return err
@@ -70,7 +70,7 @@ func TestFiftyVolumesWhileDisksHang(t *testing.T) {
 	b.run()
 	b.open()
 
-	var writers []*writer
+	var writers []*rewriter
 	var running sync.WaitGroup
 	writing, stop := context.WithCancel(ctx)
 	hang := func(which ...int) {
@@ -91,7 +91,7 @@ func TestFiftyVolumesWhileDisksHang(t *testing.T) {
 		socket := &iodpb.NBDSocket{Path: filepath.Join(b.dir, string(id))}
 		do(b, b.Export, &iodpb.ExportRequest{Volume: id, How: &iodpb.ExportRequest_NbdSocket{NbdSocket: socket}})
 		for offset, size := range map[int64]int{0: 1<<20 + 1<<19, volumeSize - 4096: 4096} {
-			w := &writer{disk: disk}
+			w := &rewriter{disk: disk}
 			writers = append(writers, w)
 			running.Go(func() {
 				if err := w.run(writing, "nbd+unix:///?socket="+socket.Path, offset, size); err != nil {

@@ -150,9 +150,13 @@ func TestFlushSettlesAFailedWrite(t *testing.T) {
 func TestPageInTheCacheOnly(t *testing.T) {
 	for seed := range uint64(100) {
 		w := newWorld(t, 2*seed)
-		w.do(block.Read, 0)
-		w.begin(block.Write, 5, nil)
-		w.loop.RunUntil(func() bool { return w.m.pages[0].flying > 0 }, time.Minute)
+		w.disk.Log = func(r *block.Request) { // as if the disk had not got to that yet
+			if r.Offset < mapLength {
+				r.Flags &^= block.FUA
+			}
+		}
+		w.do(block.Write, 5)
+		w.disk.Log = nil
 		w.crash(false)
 		w.do(block.Write, 6)
 		w.crash(true)
