@@ -156,7 +156,7 @@ test-arm64: ## the arm64 package, under emulation
 	$(TESTRUN) -only arm64
 
 test-vm: ## reservations, block devices, watchdogs and quotas in QEMU, and then GFS2
-	$(TESTRUN) -only vm,vm-storage,vm-more,vm-gfs2
+	$(TESTRUN) -only vm,vm-storage,vm-more,vm-ublk,vm-gfs2
 
 test-vm-agents: ## the agents for NFS, LVM, md and iSCSI in QEMU
 	$(TESTRUN) -only vm-agents

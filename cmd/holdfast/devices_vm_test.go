@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -125,19 +126,18 @@ func makeGroup(t *testing.T) {
 	}
 }
 
-func attachVolume(t *testing.T, name, kind string) (device string) {
+func attachVolume(t *testing.T, name, kind string, flags ...string) (device string) {
 	err := os.MkdirAll(filepath.Dir(attach.KindFile), 0o755)
 	if err = errors.Join(err, os.WriteFile(attach.KindFile, []byte(kind), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := holdfast("volume", "create", "own/"+name, "--size", "16M"); err != nil {
-		t.Fatal(out)
-	}
+	mustHoldfast(t, append([]string{"volume", "create", "own/" + name, "--size", "16M"}, flags...)...)
 	link, err := holdfast("volume", "attach", "own/"+name)
 	if err == nil {
 		device, err = filepath.EvalSymlinks(link)
 	}
-	if err != nil || strings.Contains(device, "nbd") != (kind == "kernel-nbd") {
+	prefix := map[string]string{"kernel-nbd": "/dev/nbd", "ublk": "/dev/ublkb"}[kind]
+	if err != nil || !strings.HasPrefix(device, cmp.Or(prefix, "/dev/loop")) {
 		t.Fatalf("%s: %s, %s, %v", kind, link, device, err)
 	}
 	return device

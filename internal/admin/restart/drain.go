@@ -27,9 +27,9 @@ func (u *upgradeRun) checkDevices(ctx context.Context) error {
 	return nil
 }
 
-// checkDevicesGoBack refuses while the kernel needs iod's journal to keep a device, which earlier releases can't read.
+// checkDevicesGoBack refuses while there is a device that earlier releases can't serve.
 func checkDevicesGoBack(ctx context.Context) error {
-	links, err := attach.WithJournal(ctx, runDir)
+	links, err := attach.TooNewForRollback(ctx, runDir)
 	if err != nil {
 		return fmt.Errorf("the block devices can't be checked: %w; nothing was changed", err)
 	}

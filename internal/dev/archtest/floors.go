@@ -44,7 +44,7 @@ var folders = []folder{
 			"volsim ondisk",
 			"fair holemap",
 			"ring target nbd fuse blockdev",
-			"multipath filesystem advisor health serve diskgroup",
+			"multipath filesystem advisor health serve diskgroup ublk",
 			"remote layout",
 			"diskgroup/session",
 			"diskgroup/disks iodpb sitepb",

@@ -53,6 +53,7 @@ var topics = []topic{
 		product + "-jobs mirrors " + inMemory,
 		"unshare --mount --pid --fork --mount-proc bash internal/dev/benchrun/pgbench.sh",
 	}},
+	{"devices", []string{"go run ./internal/dev/vmtest -only device-speed -v"}},
 	{"neighbours", []string{product + "-jobs neighbours"}},
 	{"space", []string{product + "-jobs space"}},
 	{"durable", []string{volbench + "-groups '^nodes$'"}},

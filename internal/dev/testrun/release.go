@@ -240,6 +240,10 @@ func machineSuites() []suite {
 			needs: forSystem, machines: []string{"nvme", "hardware", "no-guard", "no-stop"},
 		},
 		{
+			name: "vm-ublk", area: "kernels", about: "ublk devices on a kernel of Debian's backports in QEMU",
+			needs: forSystem, machines: []string{"ublk", "ublk-udev"},
+		},
+		{
 			name: "vm-agents", area: "kernels", about: "the agents for NFS, LVM, md and iSCSI in QEMU",
 			needs: forSystem, machines: []string{"agents"},
 		},

@@ -82,6 +82,9 @@ var machines = []machine{
 	devicesMachine("devices", "^TestVMDevices$", "", "nbd"),
 	devicesMachine("devices-upgrade", "^TestVMUpgradeUnderLoad$", "d610eb83"),
 	udevMachine,
+	ublkMachine,
+	ublkUdevMachine(),
+	deviceSpeedMachine,
 	{
 		name: "shared-disk", pkg: "./internal/node/vold", run: "^TestVM", alone: true,
 		modules: []string{

@@ -2,15 +2,16 @@
 
 // Package attach makes block devices of this machine from volumes that iod
 // serves, and goes on with them after iod was killed: by the kernel's nbd
-// driver where there is one, by FUSE and a loop device where not.
+// driver where there is one, by FUSE and a loop device where not, and by ublk
+// if the administrator asks for that.
 //
 //	A1  iod never opens, flushes, resizes or removes a device that it serves, nor its file: threads that wait
 //	    for I/O can't be killed, and a process that isn't gone has no successor. A helper process does it.
 //	A2  What a successor needs is with the keeper before anybody can use the device.
 //	A3  A device goes only when nobody uses it, unless forced: then its I/O fails, and the device goes with its last user.
-//	A4  The name says whose a device is: the backing file of a loop device, and the backend of an nbd device, is
-//	    R/volumes-HOST/GROUP/VOLUME in the run directory R. [Sweep] finds what a crash has left, and [SweepDomain]
-//	    what hosts have left that are no more.
+//	A4  The name says whose a device is: the backing file of a loop device, the backend of an nbd device and the
+//	    name of a ublk device are R/volumes-HOST/GROUP/VOLUME in the run directory R. [Sweep] finds the loop devices
+//	    that a crash has left, and [SweepDomain] those of hosts that are no more.
 //	A5  Unwritten pages of a loop device never fill the control group of the process that has to write them.
 //	A6  A device that has lost its server gets a new one, or says why it does not work.
 package attach
@@ -38,6 +39,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
 	"github.com/holdfast-ha/holdfast/internal/volume/nbd"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
+	"github.com/holdfast-ha/holdfast/internal/volume/ublk"
 )
 
 // Directory of the volumes' names in the run directory, before the name of the host: several of them can share a kernel and its loop
@@ -136,6 +138,7 @@ type Device struct {
 	session *fuse.Session
 	journal *fuse.Journal // nil: the kernel repeats requests
 	export  *nbd.Export   // of nbd
+	ublk    *ublk.Server
 	gone    bool
 	// fault says why it does not work; nil: it does. It is read without mu.
 	fault atomic.Pointer[string]
@@ -163,7 +166,7 @@ func (d *Device) Fault() string {
 // Volume is the identity of the volume.
 func (d *Device) Volume() []byte { return d.kept.Volume }
 
-// Kind is "fuse+loop" or "kernel-nbd".
+// Kind is "fuse+loop", "kernel-nbd" or "ublk".
 func (d *Device) Kind() string { return kinds[d.kept.Driver] }
 
 // Attach a volume that device serves, and link to its block device.
@@ -186,6 +189,8 @@ func (m *Manager) Attach(ctx context.Context, v Volume, device block.Device) (*D
 	case err != nil:
 	case driver == keeperpb.Driver_DRIVER_NBD:
 		err = d.addNBD(ctx, device)
+	case driver == keeperpb.Driver_DRIVER_UBLK:
+		err = d.addUblk(ctx, device)
 	default:
 		err = d.addLoop(ctx, device)
 	}
@@ -311,6 +316,9 @@ func (m *Manager) resume(ctx context.Context, i keeper.Item, device block.Device
 		m.note(d, true)
 		return d, d.resumeNBD(ctx, device)
 	}
+	if d.kept.Driver == keeperpb.Driver_DRIVER_UBLK {
+		return d.inheritUblk(ctx, device)
+	}
 	if err := d.resumeFUSE(i.Files, device); err != nil {
 		return nil, err
 	}
@@ -335,9 +343,12 @@ func (m *Manager) Abandon(ctx context.Context, i keeper.Item) error {
 		return fmt.Errorf("attach: %q is not a block device", i.Name)
 	}
 	var err error
-	if kept.Driver == keeperpb.Driver_DRIVER_NBD {
+	switch kept.Driver {
+	case keeperpb.Driver_DRIVER_NBD:
 		_, err = m.help(ctx, -1, "remove-nbd", kept.Device, "force")
-	} else {
+	case keeperpb.Driver_DRIVER_UBLK:
+		_, err = m.help(ctx, -1, "remove-ublk", kept.Device, kept.File, "force")
+	default:
 		var connection uint64
 		if len(i.Files) > rootFile {
 			connection, err = fuse.DeviceOf(i.Files[rootFile])
@@ -364,20 +375,27 @@ func (d *Device) Resize(ctx context.Context, device block.Device) error {
 	}
 	var err error
 	if cerr := d.manager.o.Loop.Call(func() {
-		if d.session != nil {
+		switch {
+		case d.session != nil:
 			err = d.session.SetDevice(device)
-		} else {
+		case d.ublk != nil:
+			d.ublk.Device = device
+		default:
 			d.export.Device = device
 		}
 	}); cerr != nil || err != nil {
 		return errors.Join(cerr, err)
 	}
-	if d.session != nil {
-		_, err = d.manager.help(ctx, -1, "resize", d.kept.Device, d.kept.File)
-	} else {
-		_, err = d.manager.help(ctx, -1, "resize-nbd", d.kept.Device, d.kept.File, fmt.Sprint(device.Info().Size))
-	}
+	_, err = d.manager.help(ctx, -1, resizeWords[d.kept.Driver], d.kept.Device, d.kept.File,
+		fmt.Sprint(device.Info().Size))
 	return err
+}
+
+// resizeWords are the helper's, which takes the same arguments for each.
+var resizeWords = map[keeperpb.Driver]string{
+	keeperpb.Driver_DRIVER_FUSE: "resize",
+	keeperpb.Driver_DRIVER_NBD:  "resize-nbd",
+	keeperpb.Driver_DRIVER_UBLK: "resize-ublk",
 }
 
 // Detach the device. If somebody uses it, it fails with [ErrInUse] and says who; forced,
@@ -393,22 +411,34 @@ func (d *Device) Detach(ctx context.Context, force bool) error {
 	how := "check"
 	if force {
 		how = "force"
-		if d.session != nil {
-			if err := d.manager.o.Loop.Call(func() { d.session.Fail(block.ErrGone) }); err != nil {
-				return err
-			}
+		if err := d.failRequests(); err != nil {
+			return err
 		}
 	}
 	var err error
-	if d.session != nil {
-		_, err = d.manager.help(ctx, -1, "remove", d.kept.Device, d.kept.File, how)
-	} else {
+	switch d.kept.Driver {
+	case keeperpb.Driver_DRIVER_NBD:
 		_, err = d.manager.help(ctx, -1, "remove-nbd", d.kept.Device, how)
+	case keeperpb.Driver_DRIVER_UBLK:
+		_, err = d.manager.help(ctx, -1, "remove-ublk", d.kept.Device, d.kept.File, how)
+	default:
+		_, err = d.manager.help(ctx, -1, "remove", d.kept.Device, d.kept.File, how)
 	}
 	if err != nil {
 		return err
 	}
 	return errors.Join(blockdev.Unlink(d.kept.Link, d.kept.Device), d.drop())
+}
+
+// failRequests from now on. The nbd driver does that itself.
+func (d *Device) failRequests() error {
+	switch {
+	case d.session != nil:
+		return d.manager.o.Loop.Call(func() { d.session.Fail(block.ErrGone) })
+	case d.ublk != nil:
+		return d.manager.o.Loop.Call(d.ublk.Fail)
+	}
+	return nil
 }
 
 // Close detaches all devices. Those that somebody uses fail from now on, so that no

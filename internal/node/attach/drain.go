@@ -32,11 +32,12 @@ import (
 // mayLackResend says whether the kernel is older than 6.9. To try it out would repeat requests that are in service.
 var mayLackResend = func() bool { return kernel.IsBefore(6, 9) }
 
-// WithJournal returns the links of the devices that an iod of a release without journals could not take over.
-func WithJournal(ctx context.Context, runDir string) (links []string, _ error) {
+// TooNewForRollback returns the links of the devices that an iod of an earlier release could not take over: those
+// with a journal, and those of ublk.
+func TooNewForRollback(ctx context.Context, runDir string) (links []string, _ error) {
 	items, err := handedOver(ctx, runDir)
 	for _, i := range items {
-		if d := Attached(i); d != nil && len(i.Files) > journalFile {
+		if d := Attached(i); d != nil && (len(i.Files) > journalFile || d.Driver == keeperpb.Driver_DRIVER_UBLK) {
 			links = append(links, d.Link)
 		}
 		_ = i.Close()

@@ -69,7 +69,7 @@ func TestDrain(t *testing.T) {
 func TestWithJournal(t *testing.T) {
 	t.Setenv(journalVariable, "1")
 	n := startNode(t, 16, "")
-	if links, err := WithJournal(t.Context(), n.dir); len(links) != 1 || err != nil {
+	if links, err := TooNewForRollback(t.Context(), n.dir); len(links) != 1 || err != nil {
 		t.Errorf("these have a journal: %q, %v", links, err)
 	}
 }

@@ -49,6 +49,9 @@ const rootFD = 3
 //	tune-nbd DEVICE
 //	resize-nbd DEVICE BACKEND SIZE
 //	remove-nbd DEVICE check|force
+//	start-ublk DEVICE NAME PID         of its server
+//	resize-ublk DEVICE NAME SIZE
+//	remove-ublk DEVICE NAME check|force
 //	unprotect DEVICE                   after somebody else has removed it
 //	file-systems ...                   see [filesystem.Helper]
 func Helper(args []string, out, errOut io.Writer) int {
@@ -127,6 +130,8 @@ func help(args []string, out io.Writer) (string, error) {
 		return name, blockdev.ResizeNBD(name, arg(2), size)
 	case "remove-nbd":
 		return name, blockdev.RemoveNBD(name, force)
+	case "start-ublk", "resize-ublk", "remove-ublk":
+		return name, helpUblk(op, name, arg(2), arg(3))
 	}
 	return "", fmt.Errorf("%q is not an operation on a device", arg(0))
 }

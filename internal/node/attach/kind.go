@@ -25,6 +25,7 @@ var kinds = map[keeperpb.Driver]string{
 	keeperpb.Driver_DRIVER_UNSPECIFIED: "auto",
 	keeperpb.Driver_DRIVER_FUSE:        "fuse+loop",
 	keeperpb.Driver_DRIVER_NBD:         "kernel-nbd",
+	keeperpb.Driver_DRIVER_UBLK:        "ublk",
 }
 
 // driver to use, and why.
@@ -35,6 +36,11 @@ func (m *Manager) driver(ctx context.Context) (keeperpb.Driver, string, error) {
 	chosen, err := readKind(KindFile)
 	if err == nil && chosen == keeperpb.Driver_DRIVER_NBD {
 		err = loadNBD(ctx)
+	}
+	if err == nil && chosen == keeperpb.Driver_DRIVER_UBLK {
+		if why := m.loadUblk(ctx); why != nil {
+			err = fmt.Errorf("%s asks for ublk, but %w: write auto there", KindFile, why)
+		}
 	}
 	if err != nil || chosen != keeperpb.Driver_DRIVER_UNSPECIFIED {
 		return chosen, KindFile + " says so", err
@@ -68,7 +74,7 @@ func readKind(path string) (keeperpb.Driver, error) {
 		}
 	}
 	if said != "" {
-		return auto, fmt.Errorf("%s says %.40q: write auto, fuse+loop or kernel-nbd there", path, said)
+		return auto, fmt.Errorf("%s says %.40q: write auto, fuse+loop, kernel-nbd or ublk there", path, said)
 	}
 	return auto, nil
 }

@@ -16,10 +16,11 @@ func TestReadKind(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"":                              "auto",
+		"UBLK\n":                        "ublk",
 		"kernel-nbd":                    "kernel-nbd",
 		"\ufeff# why\r\n FUSE+Loop\r\n": "fuse+loop",
-		"nbd\n":                         "write auto, fuse+loop or kernel-nbd",
-		"auto kernel-nbd":               "write auto, fuse+loop or kernel-nbd",
+		"nbd\n":                         "write auto, fuse+loop, kernel-nbd or ublk",
+		"auto kernel-nbd":               "write auto, fuse+loop, kernel-nbd or ublk",
 	} {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

@@ -3,6 +3,7 @@
 package attach
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
+	"github.com/holdfast-ha/holdfast/internal/volume/ublk"
 )
 
 // checkLink refuses to replace the link to a volume of the same name that another iod of this machine serves.
@@ -18,7 +20,7 @@ func (m *Manager) checkLink(v Volume) error {
 	if err != nil {
 		return nil
 	}
-	file := blockdev.Backing(device)
+	file := cmp.Or(blockdev.Backing(device), ublk.Name(device))
 	runDir, same := strings.CutSuffix(file, "/"+filepath.Join(directory, v.Group, v.Name))
 	if !same || !keeper.ServesApart(runDir, m.o.RunDir) {
 		return nil

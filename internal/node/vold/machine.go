@@ -25,6 +25,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/remote"
+	"github.com/holdfast-ha/holdfast/internal/volume/ublk"
 )
 
 // Files below volumes/ in the state directory: which files and NBD servers are disks, as no scan finds these,
@@ -219,7 +220,7 @@ func countUsers(volumes []*v1.VolumeInfo) {
 // one.
 func (v *vold) presents(device string) bool {
 	device = blockdev.Whole(device)
-	if blockdev.IsVolume(device) {
+	if blockdev.IsVolume(device) || ublk.Name(device) != "" {
 		return true
 	}
 	// An nbd device is there before its link is.

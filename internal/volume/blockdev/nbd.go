@@ -179,20 +179,11 @@ func RemoveNBD(device string, force bool) error {
 		return err
 	}
 	if !force {
-		f, err := os.OpenFile(device, os.O_RDONLY|unix.O_EXCL, 0)
-		if errors.Is(err, unix.EBUSY) {
-			return inUse(device)
-		}
+		claim, err := ClaimUnused(device)
 		if err != nil {
 			return err
 		}
-		defer f.Close()
-		if users := Users(device); len(users) > 0 {
-			return &UseError{Device: device, Users: users}
-		}
-		if err := Flush(f); err != nil {
-			return err
-		}
+		defer claim.Close()
 	}
 	if f, err := os.Open(device); err == nil {
 		_ = setReadOnly(f, false)

@@ -3,6 +3,7 @@
 package blockdev
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -29,6 +30,28 @@ func (e *UseError) Error() string {
 }
 
 func inUse(device string) error { return &UseError{Device: device, Users: Users(device)} }
+
+// ClaimUnused flushes a device that is to go, and keeps others from mounting it until the file is closed. If somebody
+// uses the device, it fails with a [UseError].
+func ClaimUnused(device string) (*os.File, error) {
+	f, err := os.OpenFile(device, os.O_RDONLY|unix.O_EXCL, 0)
+	if errors.Is(err, unix.EBUSY) {
+		return nil, inUse(device)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if users := Users(device); len(users) > 0 {
+		err = &UseError{Device: device, Users: users}
+	} else {
+		err = Flush(f)
+	}
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}
 
 // Users of a block device, as far as this process can see them.
 func Users(device string) []string {

@@ -4672,7 +4672,7 @@ type ExportState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// What Unexport takes.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// "nbd", "nbd+tls", "kernel-nbd", "fuse+loop".
+	// "nbd", "nbd+tls", "kernel-nbd", "fuse+loop", "ublk".
 	Kind string `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
 	// Path of the socket or device, or the address.
 	Address  string `protobuf:"bytes,3,opt,name=address,proto3" json:"address,omitempty"`

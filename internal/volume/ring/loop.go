@@ -94,6 +94,8 @@ type op struct {
 	data   []byte
 	// message to send
 	message *unix.Msghdr
+	// arguments of a command
+	arguments [2]uint64
 
 	// Of the plain machine: the memory that the call has, and once it has ended its result.
 	own  []byte
@@ -111,7 +113,8 @@ const (
 	opReceive
 	opSend
 	opPoll
-	opCancel // of the call at the offset
+	opCancel  // of the call at the offset
+	opCommand // whose code is the offset
 )
 
 // An ender is told the result of a call: 0 or more, or the negative errno.

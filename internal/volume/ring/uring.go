@@ -16,6 +16,7 @@ const (
 	setupClamp        = 1 << 4
 	setupSubmitAll    = 1 << 7
 	setupTaskrunFlag  = 1 << 9
+	setupLongEntries  = 1 << 10
 	setupSingleIssuer = 1 << 12
 	setupDeferTaskrun = 1 << 13
 
@@ -45,6 +46,7 @@ const (
 	codeRead       = 22
 	codeWrite      = 23
 	codeRecv       = 27
+	codeCommand    = 46
 
 	fsyncDataSync = 1
 )
@@ -76,7 +78,8 @@ type entry struct {
 	buffer   uint16
 	_        uint16
 	_        uint32
-	_        [2]uint64
+	// arguments of a driver's command.
+	arguments [2]uint64
 }
 
 type completion struct {
@@ -147,7 +150,7 @@ func newUring(memory *arena, spin time.Duration) (*uring, error) {
 	return u, nil
 }
 
-func (u *uring) open(p *setupParams) (err error) {
+func (u *uring) mapRings(p *setupParams) (err error) {
 	mapping := func(offset int64, size uint32) []byte {
 		if err != nil {
 			return nil
@@ -161,7 +164,11 @@ func (u *uring) open(p *setupParams) (err error) {
 	}
 	sq := mapping(offSQRing, p.sq.array+p.sqEntries*4)
 	cq := mapping(offCQRing, p.cq.cqes+p.cqEntries*uint32(unsafe.Sizeof(completion{})))
-	sqes := mapping(offSQEs, p.sqEntries*uint32(unsafe.Sizeof(entry{})))
+	entrySize := uint32(unsafe.Sizeof(entry{}))
+	if p.flags&setupLongEntries != 0 {
+		entrySize *= 2
+	}
+	sqes := mapping(offSQEs, p.sqEntries*entrySize)
 	if err != nil {
 		return fmt.Errorf("mapping the ring: %w", err)
 	}
@@ -175,7 +182,13 @@ func (u *uring) open(p *setupParams) (err error) {
 	for i := range array {
 		array[i] = uint32(i)
 	}
+	return nil
+}
 
+func (u *uring) open(p *setupParams) (err error) {
+	if err := u.mapRings(p); err != nil {
+		return err
+	}
 	u.registerMemory()
 	// Timers count suspended time, as [Loop.Now] does. Before Linux 6.12 they are late after a suspension.
 	clock := [4]uint32{unix.CLOCK_BOOTTIME}
@@ -332,6 +345,8 @@ func (u *uring) start(o *op) {
 		e.code, e.opFlags = codePoll, unix.POLLIN
 	case opCancel:
 		e.code, e.address = codeCancel, uint64(o.offset)
+	case opCommand:
+		e.code, e.offset, e.arguments = codeCommand, uint64(o.offset), o.arguments
 	default:
 		panic(fmt.Sprintf("ring: no system call for %d", o.kind))
 	}
@@ -474,12 +489,16 @@ func (u *uring) reap() bool {
 }
 
 func (u *uring) close() {
-	_ = unix.Close(u.fd) // ends the read of event, too
+	u.unmap() // ends the read of event, too
 	if u.event >= 0 {
 		_ = unix.Close(u.event)
 	}
+	u.memory.grown = nil
+}
+
+func (u *uring) unmap() {
+	_ = unix.Close(u.fd)
 	for _, m := range u.mapped {
 		_ = unix.Munmap(m)
 	}
-	u.memory.grown = nil
 }

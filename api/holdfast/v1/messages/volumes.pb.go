@@ -4245,7 +4245,7 @@ func (x *PlexInfo) GetMissing() int64 {
 
 type ExportInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// "nbd", "nbd+tls", "kernel-nbd", "fuse+loop".
+	// "nbd", "nbd+tls", "kernel-nbd", "fuse+loop", "ublk".
 	Kind          string `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Address       string `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	Clients       int32  `protobuf:"varint,3,opt,name=clients,proto3" json:"clients,omitempty"`

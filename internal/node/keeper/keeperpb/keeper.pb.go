@@ -30,6 +30,7 @@ const (
 	Driver_DRIVER_UNSPECIFIED Driver = 0
 	Driver_DRIVER_FUSE        Driver = 1
 	Driver_DRIVER_NBD         Driver = 2
+	Driver_DRIVER_UBLK        Driver = 3
 )
 
 // Enum value maps for Driver.
@@ -38,11 +39,13 @@ var (
 		0: "DRIVER_UNSPECIFIED",
 		1: "DRIVER_FUSE",
 		2: "DRIVER_NBD",
+		3: "DRIVER_UBLK",
 	}
 	Driver_value = map[string]int32{
 		"DRIVER_UNSPECIFIED": 0,
 		"DRIVER_FUSE":        1,
 		"DRIVER_NBD":         2,
+		"DRIVER_UBLK":        3,
 	}
 )
 
@@ -438,7 +441,7 @@ func (x *Done) GetError() string {
 
 // BlockDevice is the data of an item: a volume that is a block device of this
 // machine, with what a new iod needs to go on serving it. Descriptors of FUSE: the session, the
-// root of its file system. Those of the nbd driver: none.
+// root of its file system. Those of nbd and ublk: none.
 type BlockDevice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Identity of the volume, 16 bytes.
@@ -446,7 +449,7 @@ type BlockDevice struct {
 	// Path of the link.
 	Link   string `protobuf:"bytes,2,opt,name=link,proto3" json:"link,omitempty"`
 	Driver Driver `protobuf:"varint,3,opt,name=driver,proto3,enum=holdfast.keeper.v1.Driver" json:"driver,omitempty"`
-	// Of FUSE: the file's path, which is the backing file of the loop device. Of the nbd driver: the backend's name.
+	// Of FUSE: the file's path, which is the backing file of the loop device. Of nbd and ublk: the device's name.
 	File string `protobuf:"bytes,4,opt,name=file,proto3" json:"file,omitempty"`
 	// Path of the device; empty: it is being made.
 	Device   string `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"`
@@ -565,12 +568,13 @@ const file_internal_node_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x04file\x18\x04 \x01(\tR\x04file\x12\x16\n" +
 	"\x06device\x18\x05 \x01(\tR\x06device\x12\x1b\n" +
 	"\tread_only\x18\x06 \x01(\bR\breadOnly\x12\x16\n" +
-	"\x06shared\x18\a \x01(\bR\x06shared*A\n" +
+	"\x06shared\x18\a \x01(\bR\x06shared*R\n" +
 	"\x06Driver\x12\x16\n" +
 	"\x12DRIVER_UNSPECIFIED\x10\x00\x12\x0f\n" +
 	"\vDRIVER_FUSE\x10\x01\x12\x0e\n" +
 	"\n" +
-	"DRIVER_NBD\x10\x02B?Z=github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpbb\x06proto3"
+	"DRIVER_NBD\x10\x02\x12\x0f\n" +
+	"\vDRIVER_UBLK\x10\x03B?Z=github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpbb\x06proto3"
 
 var (
 	file_internal_node_keeper_keeperpb_keeper_proto_rawDescOnce sync.Once
