@@ -277,3 +277,11 @@ func (p *Path) Lent(volume [16]byte) *remote.Lent {
 	}
 	return nil
 }
+
+func (p *Path) noteDamagedHoleMap(device block.Device, covers block.Span, lost bool) {
+	text := "one copy of a page of a disk's hole map is damaged; the next write or flush repairs it"
+	if lost {
+		text = "a page of a disk's hole map is lost, so all requests for its part of the disk fail; replace the disk"
+	}
+	p.Note(text, "disk", device.(Disk).Path(), "from", covers.From, "to", covers.To)
+}

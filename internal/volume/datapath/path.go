@@ -67,6 +67,7 @@ type Path struct {
 func New(c Config) *Path {
 	p := &Path{Config: c, Disks: map[target.ID]Disk{}, turns: map[target.ID]*turn{}, volumes: map[target.ID]*Volume{}}
 	p.queues, p.holeMaps = fair.NewDisks(c.Loop), holemap.NewSet(c.Loop)
+	p.holeMaps.Damaged = p.noteDamagedHoleMap
 	p.layers = snapshot.NewSet(snapshot.Config{Loop: c.Loop, Memory: c.Memory, Changed: p.snapshotsChanged})
 	p.Replicas, p.watch.Fire = p.newReplicas(), p.reportGone
 	return p

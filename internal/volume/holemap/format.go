@@ -3,6 +3,7 @@ package holemap
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 )
 
 // The map is read and written in pages. Each sector of a page can be checked alone, since a crash may tear the page.
@@ -73,8 +74,10 @@ func encode(to []byte, id uint64, page int64, sequence uint64, b *bits) {
 
 // The ranks of sectors. A good one has its sequence number, which is 1 or more.
 const (
-	damaged   = -1
-	unwritten = 0
+	unreadable = -2
+	unwritten  = -1
+	// damaged ranks above unwritten: somebody has written there, so the other copy should have something, too.
+	damaged = 0
 )
 
 // rank one copy of a sector. Of two copies the higher one counts.
@@ -98,24 +101,27 @@ type reading struct {
 	sequence uint64
 	// differ is true if the copies are not alike.
 	differ bool
+	// faulty is true if one of them is damaged or unreadable. Copies that only differ are the result of a crash.
+	faulty bool
 }
 
-// decode a page. A copy that could not be read is nil. It returns false if a sector is damaged in both.
+// decode a page. A copy that could not be read is nil. It returns false if neither copy tells what a sector says.
 func decode(copies [2][]byte, c Config, page int64) (r reading, ok bool) {
 	for i := range sectorsPerPage {
-		ranks := [2]int64{damaged, damaged}
+		ranks := [2]int64{unreadable, unreadable}
 		for n, data := range copies {
 			if data != nil {
 				ranks[n] = rank(data[i*sectorSize:][:sectorSize], c.ID, page*sectorsPerPage+int64(i))
 			}
 		}
 		r.differ = r.differ || ranks[0] != ranks[1]
+		r.faulty = r.faulty || slices.Contains(ranks[:], damaged) || slices.Contains(ranks[:], unreadable)
 		best := 0
 		if ranks[1] > ranks[0] {
 			best = 1
 		}
 		switch ranks[best] {
-		case damaged:
+		case damaged, unreadable:
 			return r, false
 		case unwritten:
 			r.bits.set(chunks{i * bitBytes * 8, (i + 1) * bitBytes * 8}, c.Empty)

@@ -10,6 +10,7 @@ import (
 
 // A Map is a disk with holes.
 type Map struct {
+	set  *Set
 	loop block.Loop
 	disk block.Device
 	conf Config

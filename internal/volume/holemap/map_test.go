@@ -113,14 +113,24 @@ func TestOneCopyIsEnough(t *testing.T) {
 }
 
 func TestDamagedMapFailsRequests(t *testing.T) {
-	w := newWorld(t, 2)
-	w.do(block.Write, 5)
-	w.disk.Rot(lastSector[0])
-	w.disk.Rot(lastSector[1])
-	w.crash(true)
-	for _, op := range []block.Op{block.Read, block.Write, block.Zero, block.Status} {
-		if _, err := w.do(op, 0); !errors.Is(err, block.ErrIO) {
-			t.Errorf("%v: %v", op, err)
+	for name, spoil := range map[string]func(*volsim.Disk){
+		"rotten": func(d *volsim.Disk) { d.Rot(lastSector[1]) },
+		"zeroed": func(d *volsim.Disk) { d.Put(make([]byte, sectorSize), lastSector[1]) },
+	} {
+		w := newWorld(t, 2)
+		w.do(block.Write, 5)
+		w.disk.Rot(lastSector[0])
+		spoil(w.disk)
+		w.crash(true)
+		var reports []bool
+		w.set.Damaged = func(_ block.Device, _ block.Span, lost bool) { reports = append(reports, lost) }
+		for _, op := range []block.Op{block.Read, block.Write, block.Zero, block.Status} {
+			if _, err := w.do(op, 0); !errors.Is(err, block.ErrIO) {
+				t.Errorf("the second copy is %s: %v: %v", name, op, err)
+			}
+		}
+		if len(reports) != 1 || !reports[0] {
+			t.Errorf("the second copy is %s: reports of a loss: %v", name, reports)
 		}
 	}
 }

@@ -40,6 +40,8 @@ type page struct {
 	flying int
 	// abandoned is true if the running write has a change that nobody will make in memory.
 	abandoned bool
+	// reported is true once its damage was.
+	reported bool
 }
 
 func (p *page) begin() int64 { return p.number * chunksPerPage * p.m.conf.Chunk }
@@ -127,7 +129,7 @@ func (p *page) Completed(r *block.Request) {
 	}
 }
 
-var errDamaged = fmt.Errorf("%w: both copies of a page of the disk's hole map are damaged", block.ErrIO)
+var errDamaged = fmt.Errorf("%w: a page of the disk's hole map is damaged", block.ErrIO)
 
 func (p *page) readEnded() {
 	err := p.decode()
@@ -154,6 +156,10 @@ func (p *page) decode() error {
 		}
 	}
 	found, ok := decode(copies, p.m.conf, p.number)
+	if p.m.set.Damaged != nil && (!ok || found.faulty) && !p.reported {
+		p.reported = true
+		p.m.set.Damaged(p.m.disk, block.Span{From: p.begin(), To: min(p.end(), p.m.disk.Info().Size)}, !ok)
+	}
 	if !ok {
 		return cmp.Or(p.copies[0].Err, p.copies[1].Err, errDamaged)
 	}

@@ -43,6 +43,9 @@ func (c Config) check(disk block.Info) error {
 
 // A Set has the maps of a loop's disks. All volumes of a disk must use the same one.
 type Set struct {
+	// Damaged is told of the range of a page that has a bad copy, unless it is nil. With lost, no copy is good.
+	Damaged func(disk block.Device, covers block.Span, lost bool)
+
 	loop block.Loop
 	maps map[block.Device][]*Map
 }
@@ -60,7 +63,7 @@ func (s *Set) Of(disk block.Device, c Config) (*Map, error) {
 	if err := c.check(disk.Info()); err != nil {
 		return nil, err
 	}
-	m := &Map{loop: s.loop, disk: disk, conf: c, pages: make([]*page, c.pages())}
+	m := &Map{set: s, loop: s.loop, disk: disk, conf: c, pages: make([]*page, c.pages())}
 	m.timer.Fire = m.giveBackDue
 	s.maps[disk] = append(s.maps[disk], m)
 	return m, nil

@@ -101,6 +101,11 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 		g.realign(ctx)
 		return err
 	}
+	if c.Next.Level != c.Old.Level { // a disk counts for the next change only when its header has the level, too
+		ctx, cancel := g.m.WithTimeout(ctx, calls.HoldLimit)
+		g.Quiet(ctx)
+		cancel()
+	}
 	if err := g.m.iod.closeDisks(ctx, removedDisks(c.Old, c.Next)); err != nil {
 		g.m.Log.Warn("the data path still has disks that are out of the group", "group", c.Next.Name, "error", err)
 	}

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -214,7 +215,11 @@ func (s groupService) Set(ctx context.Context, q *v1.SetDiskGroupRequest) (*v1.S
 	if err != nil {
 		return nil, err
 	}
-	err = g.Edit(ctx, records.ByCaller(ctx, "dg set"), false, func(next *recordpb.Group) error {
+	action := "dg set"
+	if q.Level != 0 {
+		action = fmt.Sprint("dg upgrade --level ", q.Level)
+	}
+	err = g.Edit(ctx, records.ByCaller(ctx, action), false, func(next *recordpb.Group) error {
 		if q.EvacuateFailing != nil {
 			next.EvacuateFailing = *q.EvacuateFailing
 			g.tendWakeups++

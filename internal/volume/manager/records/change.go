@@ -5,8 +5,10 @@ package records
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
+	"github.com/holdfast-ha/holdfast/internal/base/terms"
 	"github.com/holdfast-ha/holdfast/internal/volume/layout"
 	"github.com/holdfast-ha/holdfast/internal/volume/manager/calls"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
@@ -71,8 +73,12 @@ func NeedLevel(g *recordpb.Group, level uint32, feature string) error {
 	if g.Level >= level {
 		return nil
 	}
-	return calls.Refused.Errorf("%s needs level %d, and disk group %s has level %d: holdfast dg upgrade %[3]s raises "+
-		"it; older releases can't import the group after that", feature, level, g.Name, g.Level)
+	upgrade := "holdfast dg upgrade " + g.Name
+	if level > terms.UsualDiskGroupLevel {
+		upgrade += fmt.Sprint(" --level ", level)
+	}
+	return calls.Refused.Errorf("%s needs level %d, and disk group %s has level %d: %s raises it; older releases "+
+		"can't import the group after that", feature, level, g.Name, g.Level, upgrade)
 }
 
 // By is the cause of a change that somebody has asked for.
