@@ -26,6 +26,7 @@ func TestReplicasInChaos(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			c := newCountry(t)
 			c.rand = rand.New(rand.NewPCG(seed, 0))
+			c.level = uint32(2 + seed/2%2)
 			east, west, north := c.site("east", false, 1), c.site("west", false, 1), c.site("north", false, 1)
 			east.pair(west)
 			east.pair(north)

@@ -45,7 +45,7 @@ func (s *rigSite) plug(path string) {
 	plan, _ := ondisk.Plan(s.c.diskSize, 0)
 	s.format(path, plan, &recordpb.DiskHeader{Size: s.c.diskSize})
 	s.disks[path] = volsim.NewDisk(s.loop, s.c.rand, path, s.c.diskSize, 512)
-	s.disks[path].Garbage()
+	wear(s.disks[path], plan)
 }
 
 // rotBlock is the first one of a MiB of db, which lies in one piece.

@@ -217,7 +217,7 @@ func (r *rig) Call(ctx context.Context, q proto.Message) (proto.Message, error) 
 	r.Sleep(ctx, time.Millisecond)
 	switch q := q.(type) {
 	case *iodpb.StateRequest:
-		state := &iodpb.StateResponse{}
+		state := &iodpb.StateResponse{KnowsHoleMaps: true}
 		for _, t := range r.tables {
 			state.Volumes = append(state.Volumes, &iodpb.VolumeState{Table: t})
 		}

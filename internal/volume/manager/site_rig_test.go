@@ -99,8 +99,7 @@ func (c *country) site(name string, shared bool, disks int) *rigSite {
 		s.format(path, plan, &recordpb.DiskHeader{Size: c.diskSize})
 		s.disks[path] = volsim.NewDisk(volsim.NewLoop(0), c.rand, path, c.diskSize, 512)
 		if c.used {
-			s.disks[path].Garbage()
-			s.disks[path].Put(make([]byte, plan.Public.Offset), 0) // as disk init leaves it
+			wear(s.disks[path], plan)
 		}
 	}
 	s.reboot()
@@ -110,6 +109,12 @@ func (c *country) site(name string, shared bool, disks int) *rigSite {
 	})
 	s.do(&v1.CreateDiskGroupRequest{Name: "data", Disks: s.Paths(), Shared: shared, Level: c.level})
 	return s
+}
+
+// wear gives a disk old contents, as far as disk init leaves them.
+func wear(d *volsim.Disk, plan ondisk.Layout) {
+	d.Garbage()
+	d.Put(make([]byte, plan.Public.Offset), 0)
 }
 
 // reboot after a power cut. In a cluster another node has the disks then.
