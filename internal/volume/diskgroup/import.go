@@ -30,6 +30,8 @@ var (
 	ErrNoConfig = errors.New("no disk holds a valid configuration")
 	// ErrDestroyed: the group was destroyed. ImportOptions.Destroyed brings it back.
 	ErrDestroyed = errors.New("the group was destroyed")
+	// ErrHoleMap: the configuration is from before a disk got its hole map. Nothing overrides that.
+	ErrHoleMap = errors.New("the configuration does not know a disk's hole map")
 	// ErrLevel: the group uses what this release does not know.
 	ErrLevel = errors.New("the group needs a newer release")
 )
@@ -213,6 +215,11 @@ func (f *Finding) Plan(h Host, o ImportOptions, newID func() ondisk.ID) (*Import
 			return nil, err
 		}
 		forced = true
+	}
+	for _, d := range f.Disks {
+		if err := checkHoleMap(c.Group, d, forced); err != nil {
+			return nil, err
+		}
 	}
 	imp := newID()
 	p := &Import{finding: f, base: c, forced: forced, lock: &recordpb.Lock{

@@ -335,6 +335,9 @@ func (m *Machine) Appeared(f *Found) ([]*IO, error) {
 			return nil, &RefusedError{ErrParted, fmt.Sprintf("%s has changes that this group lacks", f.Path), "deport the group and import it again: that shows what differs"}
 		}
 	}
+	if err := checkHoleMap(m.config.Group, f, true); err != nil {
+		return nil, err
+	}
 	if old := m.byDisk[f.Disk]; old != nil && old.busy {
 		return nil, fmt.Errorf("%s: a request of disk %v has not returned yet", old.path, f.Disk)
 	}

@@ -324,6 +324,27 @@ func TestLevel(t *testing.T) {
 	mustRefuse(t, err, ErrLevel, "upgrade this host")
 }
 
+// TestRecordsWithoutTheHoleMap never get a disk that has one, by whichever way they come.
+func TestRecordsWithoutTheHoleMap(t *testing.T) {
+	w, m := group(t, 1)
+	before, raised := proto.CloneOf(m.Config()), proto.CloneOf(m.Config())
+	raised.Level, raised.Disks[0].HoleMap = 3, &recordpb.HoleMap{Id: 7}
+	if err := w.commit(m, raised); err != nil {
+		t.Fatal(err)
+	}
+	w.deport(t, m)
+	other := proto.CloneOf(m.Config())
+	other.Disks[0].HoleMap.Id++
+	f := w.find(host("a"))
+	for _, records := range []*recordpb.Group{before, other} {
+		_, err := f.Plan(host("a"), ImportOptions{Restore: records, Force: true}, w.id)
+		mustRefuse(t, err, ErrHoleMap, "wrong data")
+	}
+	if _, err := f.Plan(host("a"), ImportOptions{Restore: m.Config()}, w.id); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestLargeGroup: a thousand disks and ten thousand mirrored volumes fit into the private region of usual disks.
 func TestLargeGroup(t *testing.T) {
 	w := newWorld(1, 0)

@@ -101,7 +101,7 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 		g.realign(ctx)
 		return err
 	}
-	if c.Next.Level != c.Old.Level { // a disk counts for the next change only when its header has the level, too
+	if changesHeaders(c) { // a disk counts for the next change only when its header agrees
 		ctx, cancel := g.m.WithTimeout(ctx, calls.HoldLimit)
 		g.Quiet(ctx)
 		cancel()
@@ -113,6 +113,13 @@ func (g *group) EditOnce(ctx context.Context, why records.Cause, force bool, f r
 		g.alignWakeups++
 	}
 	return nil
+}
+
+// changesHeaders reports whether a change raises the level, or gives a hole map to a disk that the group has.
+func changesHeaders(c *records.Draft) bool {
+	return c.Next.Level != c.Old.Level || slices.ContainsFunc(c.Old.Disks, func(d *recordpb.Disk) bool {
+		return d.HoleMap == nil && records.DiskByID(c.Next, d.Id).GetHoleMap() != nil
+	})
 }
 
 // amend the states of copies, by the manager's own decision. It starts no volume that iod does not serve. The caller

@@ -1,17 +1,12 @@
 package manager
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
-	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
-	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // written returns the bytes that all disks of a site have got while something was done.
@@ -51,7 +46,8 @@ func TestNewVolumeIsReadyAtOnce(t *testing.T) {
 		}
 	}
 	s.put("v", 3, 2, 'a')
-	if err := s.submit("v", block.Request{Op: block.Zero, Flags: block.Unmap, Offset: 3 * mib, Length: mib}); err != nil {
+	discard := block.Request{Op: block.Zero, Flags: block.Unmap, Offset: 3 * mib, Length: mib}
+	if err := s.submit("v", discard); err != nil {
 		t.Fatal(err)
 	}
 	want := zeroes(4) + "a" + zeroes(85)
@@ -99,20 +95,9 @@ func TestOlderIodGetsNoHoleMaps(t *testing.T) {
 	s.refuses(&v1.SetDiskGroupRequest{Name: "data", Level: 3}, "older release", "holdfast upgrade")
 }
 
-func TestNoWayBackToRecordsWithoutHoleMaps(t *testing.T) {
+// TestChangeRightAfterTheLevel: a disk counts only when its header agrees with the records.
+func TestChangeRightAfterTheLevel(t *testing.T) {
 	s := slowCountry(t).site("east", false, 1)
-	records := func() *recordpb.Group { return proto.CloneOf(s.m.lookup("data").Config()) }
-	before := records()
 	s.do(&v1.SetDiskGroupRequest{Name: "data", Level: 3})
-	raised := records()
 	s.create("v", 2)
-	s.do(&v1.DeportDiskGroupRequest{Name: "data"})
-	var disks []*diskgroup.Found
-	s.inFiber(func() { disks = s.m.set.Scan(context.Background()).Groups[0].Disks })
-	if !lacksHoleMaps(before, raised, nil) || !lacksHoleMaps(before, before, disks) {
-		t.Error("records of level 2 may be restored")
-	}
-	if lacksHoleMaps(raised, raised, disks) {
-		t.Error("records of level 3 can't be restored")
-	}
 }

@@ -31,24 +31,7 @@ func (s groupService) rollBack(found *diskgroup.Finding, generation uint64, forc
 	if found.Config != nil && found.Config.Generation >= newest.Generation {
 		newest = found.Config.Group
 	}
-	if lacksHoleMaps(old, newest, found.Disks) {
-		return nil, refused("generation %d is from before the disks got their hole maps at level %d, and its volumes "+
-			"would read wrong data: choose a later one", old.Generation, layout.HoleMapLevel)
-	}
 	return markOutdated(old, newest, force)
-}
-
-// lacksHoleMaps reports whether older records would serve a disk without its hole map. No force allows that: what was
-// written then would turn into zeroes under the newer records. The headers tell even if no newer records are left.
-func lacksHoleMaps(old, newest *recordpb.Group, disks []*diskgroup.Found) bool {
-	raised := func(d *diskgroup.Found) bool { return d.GetLevel() >= layout.HoleMapLevel }
-	if old.Level < layout.HoleMapLevel && slices.ContainsFunc(disks, raised) {
-		return true
-	}
-	return slices.ContainsFunc(old.Disks, func(d *recordpb.Disk) bool {
-		now := records.DiskByID(newest, d.Id).GetHoleMap()
-		return now != nil && !proto.Equal(now, d.HoleMap)
-	})
 }
 
 // saved configuration of a group, as this machine has kept it.

@@ -163,7 +163,9 @@ type DiskHeader struct {
 	// Set in the file that is a host's own record: the host's name.
 	HostRecord string `protobuf:"bytes,12,opt,name=host_record,json=hostRecord,proto3" json:"host_record,omitempty"`
 	// What the device said when it was made a disk: "fast" or "slow". Other nodes can't ask it.
-	InitialTier   string `protobuf:"bytes,60,opt,name=initial_tier,json=initialTier,proto3" json:"initial_tier,omitempty"`
+	InitialTier string `protobuf:"bytes,60,opt,name=initial_tier,json=initialTier,proto3" json:"initial_tier,omitempty"`
+	// Identity of the hole map that its group has decided on. 0: none.
+	HoleMap       uint64 `protobuf:"fixed64,130,opt,name=hole_map,json=holeMap,proto3" json:"hole_map,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -287,6 +289,13 @@ func (x *DiskHeader) GetInitialTier() string {
 		return x.InitialTier
 	}
 	return ""
+}
+
+func (x *DiskHeader) GetHoleMap() uint64 {
+	if x != nil {
+		return x.HoleMap
+	}
+	return 0
 }
 
 // Region of a disk. Offsets and lengths are bytes and multiples of 4096.
@@ -698,7 +707,7 @@ var File_internal_volume_recordpb_disk_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_disk_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/recordpb/disk.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a%internal/volume/recordpb/record.proto\"\xbd\x03\n" +
+	"#internal/volume/recordpb/disk.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a%internal/volume/recordpb/record.proto\"\xd9\x03\n" +
 	"\n" +
 	"DiskHeader\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
@@ -717,7 +726,8 @@ const file_internal_volume_recordpb_disk_proto_rawDesc = "" +
 	"\x04lock\x18\v \x01(\v2\x18.holdfast.record.v1.LockR\x04lock\x12\x1f\n" +
 	"\vhost_record\x18\f \x01(\tR\n" +
 	"hostRecord\x12!\n" +
-	"\finitial_tier\x18< \x01(\tR\vinitialTier\"l\n" +
+	"\finitial_tier\x18< \x01(\tR\vinitialTier\x12\x1a\n" +
+	"\bhole_map\x18\x82\x01 \x01(\x06R\aholeMap\"l\n" +
 	"\x06Region\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.holdfast.record.v1.RegionKindR\x04kind\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
