@@ -71,6 +71,57 @@ func TestVMDevices(t *testing.T) {
 	})
 }
 
+func TestVMOrphanedNBD(t *testing.T) { testOrphans(t, "kernel-nbd") }
+
+func TestVMOrphanedUblk(t *testing.T) { testOrphans(t, "ublk") }
+
+// testOrphans: a device whose daemons have all died goes on with its volume, and with no other of that name.
+func testOrphans(t *testing.T, kind string) {
+	install(t, os.Args[0])
+	volumed := startVolumed(t)
+	makeGroup(t)
+	device := attachVolume(t, "db", kind)
+	user, err := os.OpenFile(device, os.O_RDWR|os.O_SYNC, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	marker := bytes.Repeat([]byte("orphan's"), 512)
+	crashAndWrite := func() chan error {
+		_ = volumed.Process.Kill()
+		_ = volumed.Wait()
+		for _, lock := range []string{"/run/holdfast/vold.lock", "/run/holdfast/iod.lock"} {
+			_ = unix.Kill(supervise.Holder(lock), unix.SIGKILL)
+			until(t, "the daemon has ended", func() bool { return supervise.Holder(lock) == 0 })
+		}
+		written := make(chan error, 1)
+		go func() {
+			_, err := user.WriteAt(marker, 0)
+			written <- err
+		}()
+		return written
+	}
+
+	written := crashAndWrite()
+	volumed = startVolumed(t)
+	if err := <-written; err != nil {
+		t.Fatalf("the device does not go on with its own volume: %v", err)
+	}
+
+	written = crashAndWrite()
+	busybox(t, "dd", "if=/dev/zero", "of=/dev/vda", "bs=1M", "count=8", "conv=fsync")
+	busybox(t, "rm", "-r", "/var/lib/holdfast")
+	startVolumed(t)
+	until(t, "vold answers", func() bool { _, err := holdfast("dg", "list"); return err == nil })
+	makeGroup(t)
+	other := attachVolume(t, "db", kind)
+	if err := <-written; err == nil {
+		t.Error("the device goes on with another volume")
+	}
+	if content, err := os.ReadFile(other); err != nil || bytes.Contains(content, marker) {
+		t.Errorf("the new volume has what was written to the former one: %v", err)
+	}
+}
+
 // The iod of the release has no journal, and reads requests until it ends.
 func TestVMUpgradeUnderLoad(t *testing.T) {
 	install(t, "/bin/release")

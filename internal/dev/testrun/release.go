@@ -233,7 +233,7 @@ func machineSuites() []suite {
 		arm64,
 		{
 			name: "vm-storage", area: "kernels", about: "a shared iSCSI disk, the nbd driver and quotas in QEMU",
-			needs: forSystem, machines: []string{"shared-disk", "nbd", "quotas"},
+			needs: forSystem, machines: []string{"shared-disk", "nbd", "nbd-orphans", "quotas"},
 		},
 		{
 			name: "vm-more", area: "kernels", about: "NVMe, a hardware watchdog and nodes that can't stop, in QEMU",
@@ -241,7 +241,7 @@ func machineSuites() []suite {
 		},
 		{
 			name: "vm-ublk", area: "kernels", about: "ublk devices on a kernel of Debian's backports in QEMU",
-			needs: forSystem, machines: []string{"ublk", "ublk-udev"},
+			needs: forSystem, machines: []string{"ublk", "ublk-orphans", "ublk-udev"},
 		},
 		{
 			name: "vm-agents", area: "kernels", about: "the agents for NFS, LVM, md and iSCSI in QEMU",

@@ -81,8 +81,10 @@ var machines = []machine{
 	drbdMachine,
 	devicesMachine("devices", "^TestVMDevices$", "", "nbd"),
 	devicesMachine("devices-upgrade", "^TestVMUpgradeUnderLoad$", "d610eb83"),
+	devicesMachine("nbd-orphans", "^TestVMOrphanedNBD$", "", "nbd"),
 	udevMachine,
 	ublkMachine,
+	ublkOrphansMachine(),
 	ublkUdevMachine(),
 	deviceSpeedMachine,
 	{

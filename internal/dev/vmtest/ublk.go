@@ -9,6 +9,12 @@ var ublkMachine = machine{
 	disk:     "discard=ignore", diskMiB: 256,
 }
 
+func ublkOrphansMachine() machine {
+	m := ublkMachine
+	m.name, m.run, m.programs, m.alone = "ublk-orphans", "^TestVMOrphanedUblk$", nil, false
+	return m
+}
+
 func ublkUdevMachine() machine {
 	m := udevMachine
 	m.name, m.run, m.recent = "ublk-udev", "^TestUblkNames$", true

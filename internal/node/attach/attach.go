@@ -14,6 +14,7 @@
 //	    that a crash has left, and [SweepDomain] those of hosts that are no more.
 //	A5  Unwritten pages of a loop device never fill the control group of the process that has to write them.
 //	A6  A device that has lost its server gets a new one, or says why it does not work.
+//	A7  A device that has users never gets another volume, whatever the names are.
 package attach
 
 import (
@@ -221,6 +222,11 @@ func (d *Device) keep() error {
 	if d.kept.Driver == keeperpb.Driver_DRIVER_FUSE {
 		i.Files = d.files()
 	}
+	if OutlivesKeeper(i) {
+		if err := writeKept(i); err != nil {
+			return err
+		}
+	}
 	err = d.manager.o.Keeper.Keep(i)
 	if errors.Is(err, keeper.ErrAlone) {
 		d.manager.o.Log.Warn("no keeper holds a block device, so it fails if iod ends", "device", d.kept.File, "error",
@@ -251,7 +257,7 @@ func (d *Device) released() {
 
 func (d *Device) exists() bool {
 	if d.kept.Driver == keeperpb.Driver_DRIVER_NBD {
-		return blockdev.FindNBD(d.kept.File) == d.kept.Device
+		return blockdev.Backing(d.kept.Device) == d.kept.File
 	}
 	return blockdev.Loop{Device: d.kept.Device, Backing: d.kept.File}.Exists()
 }
@@ -261,7 +267,7 @@ func (d *Device) drop() error {
 	d.gone = true
 	defer d.dropped.Store(true)
 	d.manager.note(d, false)
-	err := d.manager.o.Keeper.Drop(d.kept.File)
+	err := d.manager.forget(d.kept.File)
 	if d.session != nil {
 		err = errors.Join(err, unix.Close(d.mounted.Root))
 	}
@@ -314,7 +320,7 @@ func (m *Manager) resume(ctx context.Context, i keeper.Item, device block.Device
 	}
 	if d.kept.Driver == keeperpb.Driver_DRIVER_NBD {
 		m.note(d, true)
-		return d, d.resumeNBD(ctx, device)
+		return d, errors.Join(d.resumeNBD(ctx, device), writeKept(i)) // earlier releases write no such file
 	}
 	if d.kept.Driver == keeperpb.Driver_DRIVER_UBLK {
 		return d.inheritUblk(ctx, device)
@@ -361,7 +367,7 @@ func (m *Manager) Abandon(ctx context.Context, i keeper.Item) error {
 		}
 	}
 	m.o.Log.Warn("a block device fails from now on: its volume is not served here any more", "device", kept.Device, "link", kept.Link)
-	return errors.Join(err, blockdev.Unlink(kept.Link, kept.Device), m.o.Keeper.Drop(kept.File))
+	return errors.Join(err, blockdev.Unlink(kept.Link, kept.Device), m.forget(kept.File))
 }
 
 // Resize: device has taken the place of the volume's former one, and is larger.

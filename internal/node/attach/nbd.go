@@ -5,7 +5,6 @@ package attach
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/base/backoff"
@@ -29,8 +28,8 @@ func (d *Device) addNBD(ctx context.Context, device block.Device) error {
 	d.export = &nbd.Export{Name: d.kept.File, Device: device, ReadOnly: d.kept.ReadOnly}
 	info := device.Info()
 	if path := blockdev.FindNBD(d.kept.File); path != "" {
-		// Its I/O waits since iod and its keeper have died together.
-		return d.adoptNBD(ctx, path, info.Size)
+		// A7: nobody knows which volume it had. It goes with its last user, and may have been failed before.
+		_, _ = d.manager.help(ctx, -1, "remove-nbd", path, "force")
 	}
 	path, socket, err := blockdev.AddNBD(blockdev.NBDOptions{
 		Size: info.Size, BlockSize: info.BlockSize, Flags: d.export.Flags(), Patience: withoutServer,
@@ -45,18 +44,6 @@ func (d *Device) addNBD(ctx context.Context, device block.Device) error {
 	}
 	if _, err := d.manager.help(ctx, -1, "tune-nbd", path); err != nil {
 		d.manager.o.Log.Warn("a block device lacks a setting", "error", err)
-	}
-	return d.keep()
-}
-
-func (d *Device) adoptNBD(ctx context.Context, path string, size int64) error {
-	d.kept.Device = path
-	err := d.connectNBD(ctx)
-	if err == nil {
-		_, err = d.manager.help(ctx, -1, "resize-nbd", path, d.kept.File, fmt.Sprint(size))
-	}
-	if err != nil {
-		return err
 	}
 	return d.keep()
 }

@@ -28,12 +28,8 @@ func (m *Manager) loadUblk(ctx context.Context) error {
 }
 
 func (d *Device) addUblk(ctx context.Context, device block.Device) error {
-	if left, ok := ublk.Find(d.kept.File); ok {
-		d.kept.Device = left.Path()
-		if left.Started() { // its I/O waits since iod and its keeper have died together
-			return d.adoptUblk(ctx, device)
-		}
-		if _, err := d.manager.help(ctx, -1, "remove-ublk", d.kept.Device, d.kept.File, "force"); err != nil {
+	if left, ok := ublk.Find(d.kept.File); ok { // A7: nobody knows which volume it had
+		if _, err := d.manager.help(ctx, -1, "remove-ublk", left.Path(), d.kept.File, "force"); err != nil {
 			return err
 		}
 	}
@@ -57,17 +53,6 @@ func (d *Device) addUblk(ctx context.Context, device block.Device) error {
 	return nil
 }
 
-func (d *Device) adoptUblk(ctx context.Context, device block.Device) error {
-	err := d.resumeUblk(ctx, device)
-	if err == nil {
-		_, err = d.manager.help(ctx, -1, "resize-ublk", d.kept.Device, d.kept.File, fmt.Sprint(device.Info().Size))
-	}
-	if err != nil {
-		return err
-	}
-	return d.keep()
-}
-
 var errNoUblk = errors.New("the former iod has ended before the device was made, or another program has removed it")
 
 // resumeUblk gives a device whose server has ended a new one.
@@ -85,7 +70,7 @@ func (d *Device) resumeUblk(ctx context.Context, device block.Device) error {
 	return left.EndRecovery()
 }
 
-// inheritUblk is resumeUblk for a device that the keeper has. If that fails, the volume's next attach tries again.
+// inheritUblk is resumeUblk for a device that the keeper has. If that fails, the volume's next attach replaces it.
 func (d *Device) inheritUblk(ctx context.Context, device block.Device) (*Device, error) {
 	if err := d.resumeUblk(ctx, device); err != nil {
 		return nil, errors.Join(err, blockdev.Unlink(d.kept.Link, d.kept.Device), d.drop())

@@ -276,7 +276,7 @@ func (d *daemon) stop(successor bool) {
 		stopped.Go(func() { d.leave(ctx) })
 		end(ctx)
 		stopped.Wait()
-	} else if err := d.devices.Close(ctx); err != nil {
+	} else if err := errors.Join(d.devices.Close(ctx), d.abandonLeft(ctx)); err != nil {
 		d.log.Error("some block devices can't be removed", "error", err)
 	}
 	for _, v := range all {
@@ -299,6 +299,18 @@ func (d *daemon) stop(successor bool) {
 	for _, v := range all {
 		_ = d.in(func() error { d.Forget(v.Volume); return nil })
 	}
+}
+
+// abandonLeft fails the devices of a former iod that would wait even when the keeper has ended.
+func (d *daemon) abandonLeft(ctx context.Context) (err error) {
+	var left []keeper.Item
+	_ = d.in(func() error { left = slices.Clone(d.left); return nil })
+	for _, i := range left {
+		if attach.OutlivesKeeper(i) {
+			err = errors.Join(err, d.devices.Abandon(ctx, i))
+		}
+	}
+	return err
 }
 
 // flush a volume that goes on serving.

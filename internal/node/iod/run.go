@@ -106,7 +106,7 @@ func Run(ctx context.Context, o Options) error {
 	d.keeping, d.lease.RunDir = keeping, o.RunDir
 	stateDir := cmp.Or(o.StateDir, o.RunDir)
 	d.stamps, d.notes = loadStamps(stateDir, o.Log), remote.NewNotes(stateDir, "iod")
-	d.left = left
+	d.left = append(left, devices.Orphans()...)
 	d.deadlines.RunDir = o.RunDir
 	defer time.AfterFunc(movedPatience, d.forgo).Stop()
 	server, err := listen(context.WithoutCancel(ctx), filepath.Join(o.RunDir, Socket), d)
