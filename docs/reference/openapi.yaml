@@ -2772,7 +2772,7 @@ components:
         clients:
           type: integer
         kind:
-          description: '"nbd", "nbd+tls", "kernel-nbd", "fuse+loop".'
+          description: '"nbd", "nbd+tls", "kernel-nbd", "fuse+loop", "ublk".'
           type: string
         readOnly:
           type: boolean
