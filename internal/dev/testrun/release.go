@@ -244,6 +244,10 @@ func machineSuites() []suite {
 			needs: forSystem, machines: []string{"ublk", "ublk-orphans", "ublk-udev"},
 		},
 		{
+			name: "vm-kinds", area: "kernels", about: "fio on all kinds of block devices side by side, in QEMU",
+			needs: forSystem, machines: []string{"device-speed"},
+		},
+		{
 			name: "vm-agents", area: "kernels", about: "the agents for NFS, LVM, md and iSCSI in QEMU",
 			needs: forSystem, machines: []string{"agents"},
 		},
