@@ -60,28 +60,27 @@ var directory = func() string {
 // Options of a [Manager].
 type Options struct {
 	RunDir string
-	Loop   *ring.Loop
 	Keeper *keeper.Client
 	// Driver to use. Unspecified: what [KindFile] says.
 	Driver keeperpb.Driver
 	// Journal makes FUSE devices do without the kernel's repetition of requests, as they must before Linux 6.9.
 	Journal bool
-	// Memory that the requests of all FUSE devices share, in bytes. It is at least what one device needs.
+	// Memory that the requests of all FUSE devices of a loop share, in bytes. It is at least what one device needs.
 	Memory int
 	// Helper is the command line of [Helper]. Empty: this program's own.
 	Helper []string
 	Log    *slog.Logger
 }
 
-// Manager of the devices of one iod. Its methods are called by any goroutine but the loop's.
+// Manager of the devices of one iod. Its methods are called by any goroutine but a loop's.
 type Manager struct {
 	o Options
 
 	mu        sync.Mutex
 	devices   map[string]*Device // by their file
 	additions []addition         // that wait for a helper
-
-	pool *fuse.Pool // of the sessions; nil: there was none yet. Of the loop
+	// pools are those of each loop's sessions.
+	pools map[*ring.Loop]*fuse.Pool
 }
 
 // New manager.
@@ -99,7 +98,7 @@ func New(o Options) (*Manager, error) {
 	if err := showMarksToUdev(o.RunDir); err != nil {
 		o.Log.Warn("udev may take a snapshot for its source", "error", err)
 	}
-	m := &Manager{o: o, devices: map[string]*Device{}}
+	m := &Manager{o: o, devices: map[string]*Device{}, pools: map[*ring.Loop]*fuse.Pool{}}
 	go sweep(o.Log, func(l blockdev.Loop) bool {
 		switch runDir := runDirOf(l); runDir {
 		case "":
@@ -130,6 +129,7 @@ type Volume struct {
 // Device is a volume as a block device.
 type Device struct {
 	manager *Manager
+	loop    *ring.Loop
 	// Why this driver was chosen, for people.
 	Why string
 
@@ -170,15 +170,15 @@ func (d *Device) Volume() []byte { return d.kept.Volume }
 // Kind is "fuse+loop", "kernel-nbd" or "ublk".
 func (d *Device) Kind() string { return kinds[d.kept.Driver] }
 
-// Attach a volume that device serves, and link to its block device.
-func (m *Manager) Attach(ctx context.Context, v Volume, device block.Device) (*Device, error) {
+// Attach a volume that device serves within a loop, and link to its block device.
+func (m *Manager) Attach(ctx context.Context, v Volume, loop *ring.Loop, device block.Device) (*Device, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	driver, why, err := m.driver(ctx)
+	driver, why, err := m.driver(ctx, loop)
 	if err != nil {
 		return nil, fmt.Errorf("attach %s/%s: %w", v.Group, v.Name, err)
 	}
-	d := &Device{manager: m, Why: why, kept: &keeperpb.BlockDevice{
+	d := &Device{manager: m, loop: loop, Why: why, kept: &keeperpb.BlockDevice{
 		Volume: v.ID, Link: v.Link, Driver: driver, ReadOnly: v.ReadOnly, Shared: v.Shared,
 		File: filepath.Join(m.o.RunDir, directory, v.Group, v.Name),
 	}}
@@ -196,7 +196,7 @@ func (m *Manager) Attach(ctx context.Context, v Volume, device block.Device) (*D
 		err = d.addLoop(ctx, device)
 	}
 	if err == nil {
-		err = m.o.Loop.AwaitReserved(ctx) // before anybody can fill the machine's memory with writes to the device
+		err = loop.AwaitReserved(ctx) // before anybody can fill the machine's memory with writes to the device
 		if err == nil {
 			err = blockdev.Link(v.Link, d.kept.Device)
 		}
@@ -300,8 +300,8 @@ func Attached(i keeper.Item) *keeperpb.BlockDevice {
 // Resume serves a device that a former iod has left, and takes over the item. The
 // caller has locked all disks of the volume, so that no write of the former iod is
 // on its way any more.
-func (m *Manager) Resume(ctx context.Context, i keeper.Item, device block.Device) (*Device, error) {
-	d, err := m.resume(ctx, i, device)
+func (m *Manager) Resume(ctx context.Context, i keeper.Item, loop *ring.Loop, device block.Device) (*Device, error) {
+	d, err := m.resume(ctx, i, loop, device)
 	if d == nil || err != nil {
 		return d, err
 	}
@@ -311,10 +311,10 @@ func (m *Manager) Resume(ctx context.Context, i keeper.Item, device block.Device
 	return d, nil
 }
 
-func (m *Manager) resume(ctx context.Context, i keeper.Item, device block.Device) (*Device, error) {
+func (m *Manager) resume(ctx context.Context, i keeper.Item, loop *ring.Loop, device block.Device) (*Device, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	d := &Device{manager: m, Why: "it was before", kept: Attached(i)}
+	d := &Device{manager: m, loop: loop, Why: "it was before", kept: Attached(i)}
 	if d.kept == nil {
 		return nil, fmt.Errorf("attach: %q is not a block device", i.Name)
 	}
@@ -380,7 +380,7 @@ func (d *Device) Resize(ctx context.Context, device block.Device) error {
 		return nil
 	}
 	var err error
-	if cerr := d.manager.o.Loop.Call(func() {
+	if cerr := d.loop.Call(func() {
 		switch {
 		case d.session != nil:
 			err = d.session.SetDevice(device)
@@ -440,9 +440,9 @@ func (d *Device) Detach(ctx context.Context, force bool) error {
 func (d *Device) failRequests() error {
 	switch {
 	case d.session != nil:
-		return d.manager.o.Loop.Call(func() { d.session.Fail(block.ErrGone) })
+		return d.loop.Call(func() { d.session.Fail(block.ErrGone) })
 	case d.ublk != nil:
-		return d.manager.o.Loop.Call(d.ublk.Fail)
+		return d.loop.Call(d.ublk.Fail)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func must(t *testing.T, err error) {
 }
 
 // ownManager serves in the test's process, which therefore must not open a device: A1.
-func ownManager(t *testing.T) (*Manager, *ring.Disk) {
+func ownManager(t *testing.T) (*Manager, *ring.Loop, *ring.Disk) {
 	if os.Geteuid() != 0 {
 		t.Skip("block devices need root")
 	}
@@ -45,11 +45,11 @@ func ownManager(t *testing.T) (*Manager, *ring.Disk) {
 	must(t, err)
 	t.Cleanup(keeping.Close)
 	m, err := New(Options{
-		RunDir: dir, Loop: loop, Keeper: keeping, Driver: keeperpb.Driver_DRIVER_FUSE, Journal: true, Log: quietLog(),
+		RunDir: dir, Keeper: keeping, Driver: keeperpb.Driver_DRIVER_FUSE, Journal: true, Log: quietLog(),
 	})
 	must(t, err)
 	t.Cleanup(func() { _ = m.Close(context.Background()) })
-	return m, disk
+	return m, loop, disk
 }
 
 func writeTo(t *testing.T, d *Device) {
@@ -58,7 +58,7 @@ func writeTo(t *testing.T, d *Device) {
 
 // The former iod has died after it gave the keeper a session and its journal, and before there was a loop device.
 func TestHalfMadeDeviceIsFinished(t *testing.T) {
-	m, disk := ownManager(t)
+	m, loop, disk := ownManager(t)
 	mounted, err := fuse.Mount()
 	must(t, err)
 	journal, err := fuse.NewJournal(mounted.Device)
@@ -70,7 +70,7 @@ func TestHalfMadeDeviceIsFinished(t *testing.T) {
 	data, err := proto.Marshal(&keeperpb.BlockDevice{Driver: keeperpb.Driver_DRIVER_FUSE, File: name, Link: link})
 	must(t, err)
 	item := keeper.Item{Name: name, Data: data, Files: []int{int(mounted.Device), mounted.Root, file}}
-	d, err := m.Resume(t.Context(), item, disk)
+	d, err := m.Resume(t.Context(), item, loop, disk)
 	must(t, err)
 	writeTo(t, d)
 	if to, err := os.Readlink(link); to != d.Path() {
@@ -80,11 +80,11 @@ func TestHalfMadeDeviceIsFinished(t *testing.T) {
 
 // A device whose connection was aborted says that it does not work, and can be removed by force: A6.
 func TestAbortedDevice(t *testing.T) {
-	m, disk := ownManager(t)
+	m, loop, disk := ownManager(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	v := Volume{ID: make([]byte, 16), Group: "data", Name: "vol", Link: m.o.RunDir + "/dev/data/vol"}
-	d, err := m.Attach(ctx, v, disk)
+	d, err := m.Attach(ctx, v, loop, disk)
 	must(t, err)
 	writeTo(t, d)
 	if fault := d.Fault(); fault != "" {

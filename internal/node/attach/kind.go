@@ -15,6 +15,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/linux/selinux"
 	"github.com/holdfast-ha/holdfast/internal/node/keeper/keeperpb"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
+	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 )
 
 // KindFile lets the administrator choose the kind of this machine's new devices.
@@ -29,7 +30,7 @@ var kinds = map[keeperpb.Driver]string{
 }
 
 // driver to use, and why.
-func (m *Manager) driver(ctx context.Context) (keeperpb.Driver, string, error) {
+func (m *Manager) driver(ctx context.Context, loop *ring.Loop) (keeperpb.Driver, string, error) {
 	if m.o.Driver != keeperpb.Driver_DRIVER_UNSPECIFIED {
 		return m.o.Driver, "it was asked for", nil
 	}
@@ -38,7 +39,7 @@ func (m *Manager) driver(ctx context.Context) (keeperpb.Driver, string, error) {
 		err = loadNBD(ctx)
 	}
 	if err == nil && chosen == keeperpb.Driver_DRIVER_UBLK {
-		if why := m.loadUblk(ctx); why != nil {
+		if why := loadUblk(ctx, loop); why != nil {
 			err = fmt.Errorf("%s asks for ublk, but %w: write auto there", KindFile, why)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/fuse"
+	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 	"github.com/holdfast-ha/holdfast/internal/volume/serve"
 )
 
@@ -60,7 +61,7 @@ func (d *Device) addLoop(ctx context.Context, device block.Device) (err error) {
 	if err != nil {
 		return errors.Join(err, d.drop())
 	}
-	return d.manager.o.Loop.Call(func() { d.session.Unused = false })
+	return d.loop.Call(func() { d.session.Unused = false })
 }
 
 // beginJournal for a session that nobody uses yet.
@@ -69,7 +70,7 @@ func (d *Device) beginJournal() error {
 	if err != nil {
 		return err
 	}
-	return d.manager.o.Loop.Call(func() {
+	return d.loop.Call(func() {
 		d.journal = journal
 		d.session.Record(journal)
 	})
@@ -116,14 +117,9 @@ func (d *Device) resumeFUSE(files []int, device block.Device) (err error) {
 // serveFUSE with a new session, which prepare gets within the loop. From then on the session's end closes its
 // descriptor and its journal.
 func (d *Device) serveFUSE(device block.Device, prepare func(*fuse.Session)) error {
-	m := d.manager
-	loop := m.o.Loop
-	return loop.Call(func() {
-		if m.pool == nil {
-			m.pool = &fuse.Pool{Limit: max(m.o.Memory, 4*fuse.MaxWrite)}
-			loop.Reserve(m.pool.Limit + fuse.MaxWrite)
-		}
-		d.session = fuse.New(loop, m.pool, d.mounted.Device, device, state(d.kept.File))
+	pool := d.manager.poolOf(d.loop)
+	return d.loop.Call(func() {
+		d.session = fuse.New(d.loop, pool, d.mounted.Device, device, state(d.kept.File))
 		d.session.Ended = func() {
 			d.fault.Store(new("its FUSE connection has ended"))
 			_ = unix.Close(int(d.mounted.Device))
@@ -132,9 +128,21 @@ func (d *Device) serveFUSE(device block.Device, prepare func(*fuse.Session)) err
 			}
 		}
 		d.session.Released = func() { go d.released() }
-		serve.File(loop, d.mounted.Device, d.session)
+		serve.File(d.loop, d.mounted.Device, d.session)
 		prepare(d.session)
 	})
+}
+
+// poolOf a loop. Its memory is reserved when the first device needs it.
+func (m *Manager) poolOf(loop *ring.Loop) *fuse.Pool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.pools[loop] == nil {
+		limit := max(m.o.Memory, 4*fuse.MaxWrite)
+		m.pools[loop] = &fuse.Pool{Limit: limit}
+		_ = loop.Do(func() { loop.Reserve(limit + fuse.MaxWrite) }) // a loop that has ended fails the next call, too
+	}
+	return m.pools[loop]
 }
 
 // dirtyLimit is the most bytes that may wait in the page cache for a loop device (A5); 0: the machine's own limit.

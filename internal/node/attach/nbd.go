@@ -69,8 +69,7 @@ func (d *Device) connectNBD(ctx context.Context) error {
 }
 
 func (d *Device) serveNBD(socket int) error {
-	loop := d.manager.o.Loop
-	return loop.Call(func() {
+	return d.loop.Call(func() {
 		disconnected := false
 		d.export.Disconnected = func() { disconnected = true }
 		// By then no request of this connection is in service, so none lands after the kernel has repeated it.
@@ -84,7 +83,7 @@ func (d *Device) serveNBD(socket int) error {
 			time.AfterFunc(disconnecting, d.released)
 		}
 		d.fault.Store(nil)
-		serve.Kernel(loop, socket, d.export, d.manager.o.Log)
+		serve.Kernel(d.loop, socket, d.export, d.manager.o.Log)
 	})
 }
 

@@ -12,12 +12,13 @@ import (
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/blockdev"
+	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 	"github.com/holdfast-ha/holdfast/internal/volume/ublk"
 )
 
 // loadUblk loads the module, and returns why it can't be used.
-func (m *Manager) loadUblk(ctx context.Context) error {
-	if !m.o.Loop.HasCommands() {
+func loadUblk(ctx context.Context, loop *ring.Loop) error {
+	if !loop.HasCommands() {
 		return errors.New("ublk needs io_uring, which this machine does not allow")
 	}
 	if ublk.Available() == nil {
@@ -81,7 +82,7 @@ func (d *Device) inheritUblk(ctx context.Context, device block.Device) (*Device,
 
 func (d *Device) serveUblk(kernel ublk.Device, device block.Device) (err error) {
 	d.ublk, err = ublk.Serve(kernel, ublk.Config{
-		Loop: d.manager.o.Loop, Device: device, ReadOnly: d.kept.ReadOnly, Ended: d.ublkEnded,
+		Loop: d.loop, Device: device, ReadOnly: d.kept.ReadOnly, Ended: d.ublkEnded,
 	})
 	return err
 }

@@ -24,15 +24,15 @@ func withAsker(ctx context.Context, c net.Conn) context.Context {
 }
 
 // outlives has what a process was to decide about end with it. It is called within the loop.
-func (d *daemon) outlives(asker int) {
-	if asker == 0 || d.askers[asker] {
+func (s *shard) outlives(asker int) {
+	if asker == 0 || s.askers[asker] {
 		return
 	}
 	ended := func() {
-		delete(d.askers, asker)
-		if names := d.Died(asker); len(names) > 0 {
-			d.log.Info("volumes keep their old tables: the process that prepared new ones has ended", "volumes",
-				names)
+		delete(s.askers, asker)
+		if names := s.Died(asker); len(names) > 0 {
+			s.daemon.log.Info("volumes keep their old tables: the process that prepared new ones has ended",
+				"volumes", names)
 		}
 	}
 	pidfd, err := unix.PidfdOpen(asker, 0)
@@ -42,8 +42,8 @@ func (d *daemon) outlives(asker int) {
 	if err != nil {
 		return // there is the limit
 	}
-	d.askers[asker] = true
-	d.loop.Watch(pidfd, func() bool {
+	s.askers[asker] = true
+	s.loop.Watch(pidfd, func() bool {
 		_ = unix.Close(pidfd)
 		ended()
 		return false

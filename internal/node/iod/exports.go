@@ -26,20 +26,13 @@ type export struct {
 	kind     string
 	address  string
 	readOnly bool
-	// NBD: the server that has it, which others may share.
-	listener *listener
-	nbd      *nbd.Export
+	// NBD: where it is offered, perhaps among others.
+	offer *offer
+	nbd   *nbd.Export
 	// A block device instead.
 	device *attach.Device
 	// Or nodes of the cluster.
 	lent *remote.Gate
-}
-
-// listener is an address with its exports.
-type listener struct {
-	server  *serve.Server
-	how     string // what it was asked for with
-	exports []*nbd.Export
 }
 
 // clients that are connected. Who has a block device open is seen when it is to go.
@@ -50,7 +43,7 @@ func (e *export) clients() int {
 	if e.lent != nil {
 		return e.lent.Users()
 	}
-	return e.listener.server.Clients(e.nbd)
+	return e.offer.server.Clients(e.nbd)
 }
 
 // lost: somebody has taken the block device away. The export is not reported any more, and the next one replaces it.
@@ -69,7 +62,7 @@ func (e *export) state() *iodpb.ExportState {
 // Export implements iodpb.IodServiceHandler.
 func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequest]) (*connect.Response[iodpb.ExportResponse], error) {
 	e := &export{readOnly: q.Msg.ReadOnly}
-	var listen func(serve.Config) (*serve.Server, error)
+	var listen listenFunc
 	how := ""
 	switch h := q.Msg.How.(type) {
 	case *iodpb.ExportRequest_NbdSocket:
@@ -104,15 +97,14 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 	}
 	defer v.presenting.give()
 	if e.kind != "block device" {
-		if !d.listening.take(ctx) {
-			return nil, refuse(connect.CodeUnavailable, "%s: another listener is still ending: try again", e.address)
+		if err := d.listeners.take(ctx, e.address); err != nil {
+			return nil, err
 		}
-		defer d.listening.give()
+		defer d.listeners.turn.give()
 	}
-	var l *listener
 	var state *iodpb.ExportState
 	var attached *attach.Device
-	err = d.in(func() error {
+	err = v.shard.in(func() error {
 		if err := v.Served(); err != nil {
 			return err
 		}
@@ -125,7 +117,7 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 				state, attached = other.state(), other.device
 			}
 		}
-		if l = d.listeners[e.address]; l != nil && state == nil {
+		if l := d.listeners.at(e.address); l != nil && state == nil {
 			switch {
 			case e.kind == "nbd":
 				return refuse(connect.CodeAlreadyExists, "%s presents another volume", e.address)
@@ -152,17 +144,13 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 	if listen == nil {
 		return d.attach(ctx, v, e, q.Msg.GetBlockDevice().GetSnapshot())
 	}
-	if l == nil {
-		l = &listener{how: how, exports: []*nbd.Export{e.nbd}} // clients may be waiting
-		l.server, err = d.listen(e.address, serve.Config{Loop: d.loop, Log: d.log, Budget: d.clients, Exports: func() []*nbd.Export { return l.exports }}, listen)
-		if err != nil {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, err)
-		}
+	if e.offer, err = d.offerAt(v.shard, e, how, listen); err != nil {
+		return nil, err
 	}
-	err = d.in(func() error {
-		d.listeners[e.address] = l
-		if e.listener = l; !slices.Contains(l.exports, e.nbd) {
-			l.exports = append(l.exports, e.nbd)
+	d.listeners.at(e.address).exports++
+	err = v.shard.in(func() error {
+		if !slices.Contains(e.offer.exports, e.nbd) {
+			e.offer.exports = append(e.offer.exports, e.nbd)
 		}
 		v.exports = append(v.exports, e)
 		state = e.state()
@@ -176,7 +164,8 @@ func (d *daemon) Export(ctx context.Context, q *connect.Request[iodpb.ExportRequ
 
 // present finds a volume and takes the turn to change its exports, which the caller gives back.
 func (d *daemon) present(ctx context.Context, id []byte) (v *volume, err error) {
-	if err := d.in(func() (err error) { v, err = d.find(id); return err }); err != nil {
+	s := d.withVolume(id)
+	if err := s.in(func() (err error) { v, err = s.find(id); return err }); err != nil {
 		return nil, err
 	}
 	return v, v.take(ctx)
@@ -191,16 +180,16 @@ func (d *daemon) attach(
 		return nil, refuse(connect.CodeFailedPrecondition, "volume %q is in no group", v.Name())
 	}
 	common := false
-	if err := d.in(func() error { common = d.Common(v.Volume); return nil }); err != nil {
+	if err := v.shard.in(func() error { common = v.shard.Common(v.Volume); return nil }); err != nil {
 		return nil, err
 	}
 	device, err := d.devices.Attach(ctx, attach.Volume{ID: v.ID[:], Group: group, Name: name, Link: e.address,
-		ReadOnly: e.readOnly, Shared: common, Snapshot: snapshot}, v.Volume)
+		ReadOnly: e.readOnly, Shared: common, Snapshot: snapshot}, v.shard.loop, v.Volume)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
 	var state *iodpb.ExportState
-	err = d.in(func() error { state = v.attached(device, e.readOnly).state(); return nil })
+	err = v.shard.in(func() error { state = v.attached(device, e.readOnly).state(); return nil })
 	return connect.NewResponse(&iodpb.ExportResponse{Export: state}), err
 }
 
@@ -236,7 +225,7 @@ func (d *daemon) Unexport(ctx context.Context, q *connect.Request[iodpb.Unexport
 	}
 	defer v.presenting.give()
 	var e *export
-	err = d.in(func() error {
+	err = v.shard.in(func() error {
 		i := slices.IndexFunc(v.exports, func(e *export) bool { return e.address == q.Msg.Name })
 		if i < 0 {
 			return nil // it has ended before
@@ -263,33 +252,32 @@ func (d *daemon) end(ctx context.Context, v *volume, e *export, force bool) erro
 			return connect.NewError(connect.CodeFailedPrecondition, err)
 		}
 	}
-	if e.listener != nil {
-		if !d.listening.take(ctx) {
-			return refuse(connect.CodeUnavailable, "%s: another listener is still ending: try again", e.address)
+	if e.offer != nil {
+		if err := d.listeners.take(ctx, e.address); err != nil {
+			return err
 		}
-		defer d.listening.give()
+		defer d.listeners.turn.give()
 	}
-	last := false // of a listener: it ends, too
-	err := d.in(func() error {
+	err := v.shard.in(func() error {
 		v.exports = slices.DeleteFunc(v.exports, func(x *export) bool { return x == e })
 		if e.kind == lending {
 			v.Recall()
 		}
-		l := e.listener
-		if l == nil {
-			return nil
-		}
-		l.exports = slices.DeleteFunc(l.exports, func(x *nbd.Export) bool { return x == e.nbd })
-		l.server.End(e.nbd)
-		if last = len(l.exports) == 0; last {
-			delete(d.listeners, e.address)
+		if o := e.offer; o != nil {
+			o.exports = slices.DeleteFunc(o.exports, func(x *nbd.Export) bool { return x == e.nbd })
+			o.server.End(e.nbd)
 		}
 		return nil
 	})
-	if err == nil && last {
+	if err != nil || e.offer == nil {
+		return err
+	}
+	l := d.listeners.at(e.address)
+	if l.exports--; l.exports == 0 {
+		d.listeners.set(e.address, nil)
 		ctx, cancel := context.WithTimeout(ctx, stopPatience)
 		defer cancel()
-		d.close(ctx, e.address, e.listener.server)
+		d.close(ctx, e.address, l.server)
 	}
-	return err
+	return nil
 }

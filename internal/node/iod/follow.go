@@ -20,15 +20,16 @@ import (
 const lending = "cluster"
 
 // openWay implements [datapath.OpenWay].
-func (d *daemon) openWay(asked *iodpb.Disk, again bool, done func(datapath.Way, error)) (giveUp func()) {
+func (s *shard) openWay(asked *iodpb.Disk, again bool, done func(datapath.Way, error)) (giveUp func()) {
+	d := s.daemon
 	ctx, cancel := context.WithTimeout(context.Background(), datapath.DiskPatience)
-	level, dir := slog.LevelInfo, d.stateDir
+	level, dir := slog.LevelInfo, d.cluster().StateDir
 	if again {
 		level = slog.LevelDebug
 	}
 	go func() {
 		defer cancel()
-		way, err := remote.Open(ctx, d.loop,
+		way, err := remote.Open(ctx, s.loop,
 			remote.DiskOptions{Addresses: asked.Addresses, Name: remote.VolumeName([16]byte(asked.Way.Volume),
 				asked.Way.Epoch), TLS: func() *tls.Config { return clientTLS(dir) }, Log: d.log})
 		if err != nil {
@@ -38,7 +39,7 @@ func (d *daemon) openWay(asked *iodpb.Disk, again bool, done func(datapath.Way, 
 			d.log.Log(ctx, level, "a volume of the cluster goes on", "volume", asked.Path, "at", asked.Addresses,
 				"epoch", asked.Way.Epoch)
 		}
-		_ = d.loop.Do(func() { done(way, err) })
+		_ = s.loop.Do(func() { done(way, err) })
 	}()
 	return cancel
 }
@@ -57,8 +58,8 @@ func (d *daemon) lend(ctx context.Context, id []byte, q *iodpb.Lending) (*connec
 	}
 	defer v.presenting.give()
 	var state *iodpb.ExportState
-	err = d.in(func() error {
-		if err := d.Lend(v.Volume, v.Volume, q, d.leased); err != nil {
+	err = v.shard.in(func() error {
+		if err := v.shard.Lend(v.Volume, v.Volume, q, d.leased); err != nil {
 			return err
 		}
 		i := slices.IndexFunc(v.exports, func(e *export) bool { return e.kind == lending })

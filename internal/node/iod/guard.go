@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/holdfast-ha/holdfast/internal/node/attach"
@@ -27,68 +26,72 @@ const guardEvery = time.Second
 func (d *daemon) guard(ctx context.Context) {
 	tick := time.NewTicker(guardEvery)
 	defer tick.Stop()
+	lapsed := false // something has ended with the lease, and there is no other one yet
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		if over, err := d.lease.Over(); err == nil {
-			d.lapse(ctx, over)
+		switch over, err := d.lease.Over(); {
+		case err != nil:
+		case over:
+			lapsed = d.lapse(ctx) || lapsed
+		case lapsed: // vold may not have noticed, so it is asked to give anew what it has decided
+			lapsed = false
+			d.watchers.dismiss()
 		}
-		_ = d.in(func() error {
-			d.ReportFull()
-			d.stamps.forgetClosed(func(id ondisk.ID) bool { return d.Disks[target.ID(id)] != nil })
-			for _, disk := range d.Disks {
-				if own := owned(disk); own != nil && !own.looking {
-					own.looking = true // one that hangs is not asked again
-					go d.look(disk, own)
-				}
-			}
-			return nil
-		})
+		_ = d.inAll((*shard).lookAtDisks)
+		d.forgetStamps()
 	}
 }
 
-// lapse: once the lease of this node is over nobody who uses a volume of the cluster may wait for it any more: I8. vold
-// may not have noticed: with the next lease it is asked to give anew what it has decided.
-func (d *daemon) lapse(ctx context.Context, over bool) {
-	var left []keeper.Item
-	_ = d.in(func() error {
-		if !over {
-			for w := range d.watchers {
-				if d.lapsed {
-					d.dismiss(w)
-				}
-			}
-			d.lapsed = false
-			return nil
+func (s *shard) lookAtDisks() {
+	s.ReportFull()
+	for _, disk := range s.Disks {
+		if own := owned(disk); own != nil && !own.looking {
+			own.looking = true // one that hangs is not asked again
+			go s.look(disk, own)
 		}
-		withdraw := d.withdrawing(ctx, true)
+	}
+}
+
+// forgetStamps of the disks that no shard has any more.
+func (d *daemon) forgetStamps() {
+	d.placing.Lock() // no disk begins to move meanwhile
+	defer d.placing.Unlock()
+	ids := d.stamps.disks()
+	open, busy := map[ondisk.ID]bool{}, map[ondisk.ID]bool{}
+	_ = d.inAll(func(s *shard) {
+		for _, id := range ids {
+			open[id] = open[id] || s.Disks[target.ID(id)] != nil
+			busy[id] = busy[id] || s.Has(target.ID(id))
+		}
+	})
+	for _, id := range ids {
+		if open[id] || !busy[id] {
+			d.stamps.noteOpen(id, open[id])
+		}
+	}
+}
+
+// lapse: once the lease of this node is over nobody who uses a volume of the cluster may wait for it any more: I8. It
+// says whether anything has ended.
+func (d *daemon) lapse(ctx context.Context) (lapsed bool) {
+	_ = d.inAll(func(s *shard) {
+		withdraw := s.withdrawing(ctx, true)
 		lose := func(v *datapath.Volume, done func(error)) {
 			d.log.Error("the lease of this node is over: a volume ends here, and what was not flushed is lost",
 				"volume", v.Name())
 			withdraw(v, done)
 		}
-		if d.Lapse(lose, func() { d.log.Info("the lease is over: this node uses no disk of its cluster any more") }) {
-			d.lapsed = true
-		}
-		d.left = slices.DeleteFunc(d.left, func(i keeper.Item) bool {
-			common := attach.Attached(i).GetShared()
-			if common {
-				left = append(left, i)
-			}
-			return common
-		})
-		return nil
+		ended := func() { d.log.Info("the lease is over: this node uses no disk of its cluster any more") }
+		lapsed = s.Lapse(lose, ended) || lapsed
 	})
-	for _, i := range left {
-		go func() {
-			if err := d.devices.Abandon(ctx, i); err != nil {
-				d.log.Error("a block device without a volume can't be removed", "was", i.Name, "error", err)
-			}
-		}()
+	for _, i := range d.left.take(func(i keeper.Item) bool { return attach.Attached(i).GetShared() }) {
+		go d.abandon(ctx, i)
 	}
+	return lapsed
 }
 
 // ownership of a disk that this host alone has.
@@ -115,10 +118,11 @@ func owned(disk datapath.Disk) *ownership {
 }
 
 // look whether another host has taken a disk. Its whole group is that host's then.
-func (d *daemon) look(disk datapath.Disk, own *ownership) {
-	header, err := ondisk.ReadIdentity(reader{d, disk}, math.MaxInt64) // its new owner may have grown it
+func (s *shard) look(disk datapath.Disk, own *ownership) {
+	d := s.daemon
+	header, err := ondisk.ReadIdentity(reader{s, disk}, math.MaxInt64) // its new owner may have grown it
 	var gone []target.ID
-	_ = d.in(func() error {
+	_ = s.in(func() error {
 		if own.looking = false; err != nil {
 			return nil // whoever uses the disk finds out
 		}
@@ -126,7 +130,7 @@ func (d *daemon) look(disk datapath.Disk, own *ownership) {
 		if err = own.taken(header); err == nil {
 			return nil
 		}
-		for id, disk := range d.Disks {
+		for id, disk := range s.Disks {
 			if other := owned(disk); other != nil && (other == own || other.group == own.group) {
 				other.importer = nil // it is told once
 				gone = append(gone, id)
@@ -153,16 +157,16 @@ func (o *ownership) taken(h *ondisk.Header) error {
 
 // reader reads a disk for whoever is not in the loop, so that the disk is not closed meanwhile.
 type reader struct {
-	d    *daemon
-	disk datapath.Disk
+	shard *shard
+	disk  datapath.Disk
 }
 
 // ReadAt implements [io.ReaderAt].
 func (r reader) ReadAt(b []byte, at int64) (int, error) {
 	w := &awaited{done: make(chan struct{})}
 	w.Op, w.Offset, w.Length, w.Owner = block.Read, at, int64(len(b)), w
-	if err := r.d.in(func() error {
-		w.Data = r.d.loop.Alloc(len(b))
+	if err := r.shard.in(func() error {
+		w.Data = r.shard.loop.Alloc(len(b))
 		r.disk.Submit(&w.Request)
 		return nil
 	}); err != nil {
@@ -170,7 +174,7 @@ func (r reader) ReadAt(b []byte, at int64) (int, error) {
 	}
 	<-w.done
 	copy(b, w.Data)
-	if err := r.d.in(func() error { r.d.loop.Free(w.Data); return nil }); err != nil {
+	if err := r.shard.in(func() error { r.shard.loop.Free(w.Data); return nil }); err != nil {
 		return 0, err
 	}
 	return len(b), w.Err

@@ -122,11 +122,11 @@ func TestConnectionIsOutwaitedAfterAKill(t *testing.T) {
 func TestStampsAfterAReboot(t *testing.T) {
 	dir, log := t.TempDir(), slog.New(slog.DiscardHandler)
 	plain, copied := ondisk.ID{1}, ondisk.ID{2}
-	before := loadStamps(dir, log)
+	before := loadStamps(dir, "now", log)
 	before.boot, before.known = "earlier", map[ondisk.ID]stamp{plain: {number: 5}, copied: {number: 6, copySeen: true}}
 	before.save(plain)
 	before.save(copied)
-	if after := loadStamps(dir, log); after.of(plain).number != 0 || after.of(copied).number != 6 {
+	if after := loadStamps(dir, "now", log); after.of(plain).number != 0 || after.of(copied).number != 6 {
 		t.Errorf("known: %v", after.known)
 	}
 }

@@ -53,7 +53,7 @@ func TestMain(m *testing.M) {
 		_, err = supervise.Lock(filepath.Join(dir, keeper.VoldLockName))
 		<-ctx.Done()
 	} else {
-		err = Run(ctx, Options{RunDir: dir, Loop: ring.Options{Memory: 8 << 20}})
+		err = Run(ctx, Options{RunDir: dir, MostLoops: 2, Loop: ring.Options{Memory: 8 << 20}})
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -126,7 +126,8 @@ func (b *bench) run() {
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, Options{RunDir: b.dir, Loop: ring.Options{Memory: 8 << 20}, Log: slog.New(slog.NewTextHandler(io.Discard, nil))})
+		log := slog.New(slog.DiscardHandler)
+		ended <- Run(ctx, Options{RunDir: b.dir, MostLoops: 2, Loop: ring.Options{Memory: 8 << 20}, Log: log})
 	}()
 	b.t.Cleanup(func() {
 		stop()

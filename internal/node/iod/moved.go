@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -31,14 +30,10 @@ const movedPatience = time.Minute
 func listenerOf(address string) string { return "nbd listener " + address }
 
 // listen on an address, where a former iod has perhaps listened.
-func (d *daemon) listen(address string, config serve.Config, how func(serve.Config) (*serve.Server, error)) (*serve.Server, error) {
-	_ = d.in(func() error {
-		if i := slices.IndexFunc(d.left, func(i keeper.Item) bool { return i.Name == listenerOf(address) }); i >= 0 {
-			config.Inherited = os.NewFile(uintptr(d.left[i].Files[0]), address)
-			d.left = slices.Delete(d.left, i, i+1)
-		}
-		return nil
-	})
+func (d *daemon) listen(address string, config serve.Config, how listenFunc) (*serve.Server, error) {
+	for _, i := range d.left.take(func(i keeper.Item) bool { return i.Name == listenerOf(address) }) {
+		config.Inherited = os.NewFile(uintptr(i.Files[0]), address)
+	}
 	defer config.Inherited.Close()
 	s, err := how(config)
 	if err != nil {
@@ -72,13 +67,9 @@ func (d *daemon) leave(ctx context.Context) {
 		volume  *volume
 		address string
 	}
-	var listeners []*listener
 	places := map[*nbd.Export]place{}
-	_ = d.in(func() error {
-		for _, l := range d.listeners {
-			listeners = append(listeners, l)
-		}
-		for _, v := range d.all() {
+	_ = d.inAll(func(s *shard) {
+		for _, v := range s.all() {
 			v.Unlimit() // who waits for a limit would wait for us
 			for _, e := range v.exports {
 				if e.nbd != nil {
@@ -86,10 +77,9 @@ func (d *daemon) leave(ctx context.Context) {
 				}
 			}
 		}
-		return nil
 	})
 	var left sync.WaitGroup
-	for _, l := range listeners {
+	for _, l := range d.listeners.all() {
 		left.Go(func() {
 			for n, p := range l.server.Part(ctx) {
 				at := places[p.Export]
@@ -125,23 +115,14 @@ func (d *daemon) adopt(v *volume, e *export) {
 			_ = unix.Close(item.Files[0])
 			continue
 		}
-		e.listener.server.Adopt(serve.Parted{Export: e.nbd, Socket: item.Files[0], State: state})
+		e.offer.server.Adopt(serve.Parted{Export: e.nbd, Socket: item.Files[0], State: state})
 	}
 }
 
 // moved takes some of the clients that a former iod has left. The keeper forgets them: a client sees the end of his connection when
 // nobody has it any more.
-func (d *daemon) moved(which func(keeper.Item) bool) (some []keeper.Item) {
-	_ = d.in(func() error {
-		d.left = slices.DeleteFunc(d.left, func(i keeper.Item) bool {
-			is := strings.HasPrefix(i.Name, "nbd ") && which(i)
-			if is {
-				some = append(some, i)
-			}
-			return is
-		})
-		return nil
-	})
+func (d *daemon) moved(which func(keeper.Item) bool) []keeper.Item {
+	some := d.left.take(func(i keeper.Item) bool { return strings.HasPrefix(i.Name, "nbd ") && which(i) })
 	for _, i := range some {
 		if err := d.keeping.Drop(i.Name); err != nil {
 			d.log.Warn("the keeper keeps an NBD client for too long", "error", err)

@@ -26,8 +26,8 @@ type routed struct {
 }
 
 // routedDisk that is open; nil: there is none.
-func (d *daemon) routedDisk(id target.ID) *multipath.Disk {
-	if l, ok := d.Disks[id].(*local); ok {
+func (s *shard) routedDisk(id target.ID) *multipath.Disk {
+	if l, ok := s.Disks[id].(*local); ok {
 		r, _ := l.device.(routed)
 		return r.Disk
 	}
@@ -43,41 +43,41 @@ func settingsOf(asked *iodpb.Paths) multipath.Settings {
 }
 
 // openLocal opens a disk of this machine.
-func (d *daemon) openLocal(ctx context.Context, asked *iodpb.Disk) (device, error) {
-	s := settingsOf(asked.Paths)
-	if len(s.Paths) == 0 {
+func (s *shard) openLocal(ctx context.Context, asked *iodpb.Disk) (device, error) {
+	settings, stamps := settingsOf(asked.Paths), s.daemon.stamps
+	if len(settings.Paths) == 0 {
 		if !strings.HasPrefix(asked.Path, "/dev/") {
-			return d.loop.Open(ctx, asked.Path, ring.DiskOptions{})
+			return s.loop.Open(ctx, asked.Path, ring.DiskOptions{})
 		}
-		s.Paths = []multipath.Path{{Device: asked.Path}}
+		settings.Paths = []multipath.Path{{Device: asked.Path}}
 	}
-	open, err := d.lockPaths(ctx, s.Paths)
+	open, err := s.lockPaths(ctx, settings.Paths)
 	if err != nil {
 		return nil, err
 	}
 	var disk *multipath.Disk
 	ready := make(chan error, 1)
-	err = d.in(func() error {
-		c := multipath.Config{Loop: d.loop, ID: ondisk.IDOf(asked.Id), Name: asked.Path, Open: d.reopenPath}
-		c.Stamp = d.stamps.of(c.ID).number
-		c.CopySeen = func(uint64) { d.stamps.noteCopy(c.ID) }
-		c.Stamped = func(stamp uint64) { d.stamps.raise(c.ID, stamp) }
-		disk = multipath.New(c, s, open, func(err error) { ready <- err })
+	err = s.in(func() error {
+		c := multipath.Config{Loop: s.loop, ID: ondisk.IDOf(asked.Id), Name: asked.Path, Open: s.reopenPath}
+		c.Stamp = stamps.of(c.ID).number
+		c.CopySeen = func(uint64) { stamps.noteCopy(c.ID) }
+		c.Stamped = func(stamp uint64) { stamps.raise(c.ID, stamp) }
+		disk = multipath.New(c, settings, open, func(err error) { ready <- err })
 		return nil
 	})
 	if err == nil {
 		err = <-ready
 	}
-	return routed{disk, reader{d, disk}}, err
+	return routed{disk, reader{s, disk}}, err
 }
 
 // lockPaths opens all that can be opened. A killed predecessor may still have a write on any of them, so one that is
 // in use keeps the whole disk closed: I2.
-func (d *daemon) lockPaths(ctx context.Context, paths []multipath.Path) (map[string]multipath.Device, error) {
+func (s *shard) lockPaths(ctx context.Context, paths []multipath.Path) (map[string]multipath.Device, error) {
 	disks, faults := make([]*ring.Disk, len(paths)), make([]error, len(paths))
 	var wg sync.WaitGroup
 	for i, p := range paths {
-		wg.Go(func() { disks[i], faults[i] = d.loop.Open(ctx, p.Device, ring.DiskOptions{}) })
+		wg.Go(func() { disks[i], faults[i] = s.loop.Open(ctx, p.Device, ring.DiskOptions{}) })
 	}
 	wg.Wait()
 	open, err := map[string]multipath.Device{}, errors.Join(faults...)
@@ -90,17 +90,17 @@ func (d *daemon) lockPaths(ctx context.Context, paths []multipath.Path) (map[str
 		return open, nil
 	}
 	for _, disk := range open {
-		_ = d.loop.Do(func() { disk.Close(func() {}) })
+		_ = s.loop.Do(func() { disk.Close(func() {}) })
 	}
 	return nil, err
 }
 
-func (d *daemon) reopenPath(device string, done func(multipath.Device, error)) {
+func (s *shard) reopenPath(device string, done func(multipath.Device, error)) {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), guardEvery)
 		defer cancel()
-		disk, err := d.loop.Open(ctx, device, ring.DiskOptions{})
-		_ = d.loop.Do(func() { done(disk, err) })
+		disk, err := s.loop.Open(ctx, device, ring.DiskOptions{})
+		_ = s.loop.Do(func() { done(disk, err) })
 	}()
 }
 
@@ -109,9 +109,9 @@ func (d *daemon) SetPaths(
 	_ context.Context, q *connect.Request[iodpb.SetPathsRequest],
 ) (*connect.Response[iodpb.SetPathsResponse], error) {
 	answer := &iodpb.SetPathsResponse{}
-	err := d.in(func() error {
+	err := d.inAll(func(owner *shard) {
 		for _, asked := range q.Msg.Disks {
-			disk := d.routedDisk(target.ID(ondisk.IDOf(asked.Id)))
+			disk := owner.routedDisk(target.ID(ondisk.IDOf(asked.Id)))
 			if disk == nil || len(asked.Paths.GetPaths()) == 0 {
 				continue
 			}
@@ -128,7 +128,6 @@ func (d *daemon) SetPaths(
 				answer.Paths = append(answer.Paths, p)
 			}
 		}
-		return nil
 	})
 	return connect.NewResponse(answer), err
 }

@@ -3,7 +3,6 @@
 package iod
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +16,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime/debug"
+	"strconv"
 	"time"
 
 	"connectrpc.com/connect"
@@ -28,7 +28,6 @@ import (
 	"github.com/holdfast-ha/holdfast/internal/node/keeper"
 	"github.com/holdfast-ha/holdfast/internal/node/supervise"
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
-	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 )
 
@@ -43,6 +42,8 @@ type Options struct {
 	StateDir string
 	// Log; nil: slog.Default.
 	Log *slog.Logger
+	// MostLoops that may run. 0: as many as the processors and the memory allow.
+	MostLoops int
 	// Loop, for tests.
 	Loop ring.Options
 }
@@ -64,7 +65,8 @@ func Run(ctx context.Context, o Options) error {
 		return fmt.Errorf("iod: %w", err)
 	}
 	// Garbage is rare, and collecting it must not need memory from the machine whose dirty pages we write.
-	memory := budgetOf(supervise.AvailableMemory())
+	available := supervise.AvailableMemory()
+	memory := budgetOf(available)
 	debug.SetMemoryLimit(int64(memory.heap))
 	debug.SetGCPercent(40) // each page that garbage has touched stays locked
 	if o.Loop.Memory == 0 {
@@ -74,45 +76,47 @@ func Run(ctx context.Context, o Options) error {
 		o.Log.Warn("this process can be swapped out: a volume that is mounted here can hang when memory is short", "error", err)
 	}
 	touchHeap()
-	loop, err := ring.Start(o.Loop)
+	if o.MostLoops == 0 {
+		o.MostLoops = mostLoops(ring.Processors, available)
+	}
+	loops, err := startLoops(o)
 	if err != nil {
 		return fmt.Errorf("iod: %w", err)
 	}
-	for _, c := range loop.Conditions() {
-		o.Log.Warn(c)
+	fail := func(err error) error {
+		for _, loop := range loops {
+			loop.Close()
+		}
+		return fmt.Errorf("iod: %w", err)
 	}
 	lock, err := predecessor(ctx, o)
 	if lock == nil && err == nil {
 		lock, err = supervise.Lock(filepath.Join(o.RunDir, keeper.IodLockName))
 	}
 	if err != nil {
-		loop.Close()
-		return fmt.Errorf("iod: %w", err)
+		return fail(err)
 	}
 	keeping, left, err := keeper.Connect(o.RunDir, o.Log)
 	if err != nil {
-		loop.Close()
-		return fmt.Errorf("iod: %w", err)
+		return fail(err)
 	}
 	defer keeping.Close()
-	devices, err := attach.New(attach.Options{
-		RunDir: o.RunDir, Loop: loop, Keeper: keeping, Memory: memory.requests / 2, Log: o.Log,
+	d := newDaemon(o, memory)
+	d.keeping = keeping
+	d.devices, err = attach.New(attach.Options{
+		RunDir: o.RunDir, Keeper: keeping, Memory: memory.requests / 2, Log: o.Log,
 	})
 	if err != nil {
-		loop.Close()
-		return fmt.Errorf("iod: %w", err)
+		return fail(err)
 	}
-	d := newDaemon(loop, devices, memory, o.Log)
-	d.keeping, d.lease.RunDir = keeping, o.RunDir
-	stateDir := cmp.Or(o.StateDir, o.RunDir)
-	d.stamps, d.notes = loadStamps(stateDir, o.Log), remote.NewNotes(stateDir, "iod")
-	d.left = append(left, devices.Orphans()...)
-	d.deadlines.RunDir = o.RunDir
+	d.left.add(append(left, d.devices.Orphans()...)...)
+	for _, loop := range loops {
+		d.addShard(loop)
+	}
 	defer time.AfterFunc(movedPatience, d.forgo).Stop()
 	server, err := listen(context.WithoutCancel(ctx), filepath.Join(o.RunDir, Socket), d)
 	if err != nil {
-		loop.Close()
-		return fmt.Errorf("iod: %w", err)
+		return fail(err)
 	}
 	go d.guard(ctx)
 	o.Log.Info("iod started")
@@ -120,7 +124,7 @@ func Run(ctx context.Context, o Options) error {
 	// Without a keeper the kernel would lose its devices, and whoever uses them.
 	successor := errors.Is(context.Cause(ctx), supervise.ErrSuccessor) && keeping.Kept()
 	if successor {
-		if err := startSuccessor(lock); err != nil {
+		if err := startSuccessor(lock, len(d.shards())); err != nil {
 			o.Log.Warn("the next iod is not started before this one ends: the pause is longer", "error", err)
 		}
 	}
@@ -137,17 +141,38 @@ func Run(ctx context.Context, o Options) error {
 	return nil
 }
 
+// startLoops starts the first one. A successor starts as many as its predecessor has, while that one still serves.
+func startLoops(o Options) ([]*ring.Loop, error) {
+	first, err := ring.Start(o.Loop)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range first.Conditions() {
+		o.Log.Warn(c)
+	}
+	loops := []*ring.Loop{first}
+	wanted, _ := strconv.Atoi(os.Getenv(successorVariable))
+	for len(loops) < min(wanted, o.MostLoops) {
+		loop, err := ring.Start(o.Loop)
+		if err != nil {
+			break // it is tried again when a disk group needs it
+		}
+		loops = append(loops, loop)
+	}
+	return loops, nil
+}
+
 // last files to be closed, by the end of this process with all its threads: until then it may take requests from the kernel,
 // and its successor must not begin.
 var last []*os.File
 
 // successorVariable tells an iod, in its environment, that it is the successor of a running one, with these descriptors: it closes
-// 3 when it is ready to begin, 4 ends with its predecessor, and 5 is the lock of both.
+// 3 when it is ready to begin, 4 ends with its predecessor, and 5 is the lock of both. Its value is the predecessor's number of loops.
 const successorVariable = "HOLDFAST_IOD_SUCCESSOR"
 
 // startSuccessor returns when the next iod, by the program that has our name now, has its memory: what takes long is done
 // while this one still serves. If it fails, the keeper starts another.
-func startSuccessor(lock *os.File) error {
+func startSuccessor(lock *os.File, loops int) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -165,7 +190,7 @@ func startSuccessor(lock *os.File) error {
 	defer ended.Close()
 	last = append(last, alive)
 	cmd := exec.Command(self, os.Args[1:]...)
-	cmd.Env = append(os.Environ(), successorVariable+"=1")
+	cmd.Env = append(os.Environ(), fmt.Sprint(successorVariable, "=", loops))
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = os.Stdout, os.Stderr, []*os.File{w, ended, lock}
 	cmd.SysProcAttr = &unix.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {

@@ -8,9 +8,10 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 	"sync"
 
 	"github.com/holdfast-ha/holdfast/internal/base/atomicfile"
@@ -43,11 +44,10 @@ type stamp struct {
 // anyBoot stands in a file in place of the boot for which it holds.
 const anyBoot = "always"
 
-// loadStamps from a state directory.
-func loadStamps(stateDir string, log *slog.Logger) *stamps {
-	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, only stamps of known copies are kept
+// loadStamps from a state directory. If the boot is not known, only stamps of known copies are kept.
+func loadStamps(stateDir, boot string, log *slog.Logger) *stamps {
 	s := &stamps{
-		dir: filepath.Join(stateDir, "volumes", "stamps"), boot: strings.TrimSpace(string(boot)), log: log,
+		dir: filepath.Join(stateDir, "volumes", "stamps"), boot: boot, log: log,
 		known: map[ondisk.ID]stamp{},
 	}
 	files, _ := os.ReadDir(s.dir) // it is made with the first one
@@ -117,19 +117,26 @@ func (s *stamps) forget(id ondisk.ID) {
 	}
 }
 
-// forgetClosed finds the disks that were closed without a request for that, as when the lease has ended.
-func (s *stamps) forgetClosed(isOpen func(ondisk.ID) bool) {
+// disks that have a stamp.
+func (s *stamps) disks() []ondisk.ID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, known := range s.known {
-		switch {
-		case isOpen(id):
-			known.wasOpen = true
-			s.known[id] = known
-		case known.wasOpen && !known.copySeen:
-			delete(s.known, id)
-			go s.save(id)
-		}
+	return slices.Collect(maps.Keys(s.known))
+}
+
+// noteOpen says whether a disk is open. One may have been closed without a request for that, as when the lease has
+// ended.
+func (s *stamps) noteOpen(id ondisk.ID, open bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch known, ok := s.known[id]; {
+	case !ok:
+	case open:
+		known.wasOpen = true
+		s.known[id] = known
+	case known.wasOpen && !known.copySeen:
+		delete(s.known, id)
+		go s.save(id)
 	}
 }
 

@@ -17,14 +17,7 @@ import (
 // Prepare implements iodpb.IodServiceHandler.
 func (d *daemon) Prepare(ctx context.Context, q *connect.Request[iodpb.PrepareRequest]) (*connect.Response[iodpb.PrepareResponse], error) {
 	ready := make(chan error, 1)
-	if err := d.in(func() error {
-		asker, _ := ctx.Value(askerKey{}).(int)
-		err := d.Path.Prepare(q.Msg, asker, func(err error) { ready <- err })
-		if err == nil {
-			d.outlives(asker)
-		}
-		return err
-	}); err != nil {
+	if err := d.prepare(ctx, q.Msg, func(err error) { ready <- err }); err != nil {
 		return nil, err
 	}
 	if err := <-ready; err != nil {
@@ -38,21 +31,42 @@ func (d *daemon) Prepare(ctx context.Context, q *connect.Request[iodpb.PrepareRe
 	return connect.NewResponse(&iodpb.PrepareResponse{}), nil
 }
 
-// Resume implements iodpb.IodServiceHandler.
+// prepare begins, in the shard of the volumes' group.
+func (d *daemon) prepare(ctx context.Context, q *iodpb.PrepareRequest, done func(error)) error {
+	items := datapath.VolumeItems(q)
+	defer d.lockPlacement(items)()
+	number, err := d.placement.PlaceVolumes(items)
+	if err != nil {
+		return coded(err)
+	}
+	s := d.shards()[number]
+	return s.in(func() error {
+		asker, _ := ctx.Value(askerKey{}).(int)
+		err := s.Prepare(q, asker, done)
+		if err == nil {
+			s.outlives(asker)
+		}
+		return err
+	})
+}
+
+// Resume implements iodpb.IodServiceHandler. Its volumes are of one disk group, as those of a Prepare are.
 func (d *daemon) Resume(ctx context.Context, q *connect.Request[iodpb.ResumeRequest]) (*connect.Response[iodpb.ResumeResponse], error) {
+	s := d.search(func(s *shard) bool {
+		return slices.ContainsFunc(q.Msg.Volumes, s.hasVolume)
+	})
 	resized, left := map[*attach.Device]*volume{}, map[*volume]keeper.Item{}
-	err := d.in(func() error {
-		all, err := d.Path.Resume(q.Msg)
+	err := s.in(func() error {
+		all, err := s.Resume(q.Msg)
 		for _, r := range all {
-			v := d.volumes[r.Volume]
+			v := s.volumes[r.Volume]
 			for _, e := range v.exports {
 				if e.device != nil && v.Info().Size != r.Was {
 					resized[e.device] = v
 				}
 			}
-			if i := d.leftOf(v.ID[:]); i >= 0 {
-				left[v] = d.left[i]
-				d.left = slices.Delete(d.left, i, i+1)
+			if item, found := d.left.takeDevice(v.ID[:]); found {
+				left[v] = item
 			}
 		}
 		return err
@@ -76,16 +90,16 @@ func (d *daemon) Resume(ctx context.Context, q *connect.Request[iodpb.ResumeRequ
 // so that nothing of it is on its way any more: what the kernel repeats comes last.
 func (d *daemon) inherit(ctx context.Context, v *volume, item keeper.Item) {
 	if !v.presenting.take(ctx) {
-		_ = d.in(func() error { d.left = append(d.left, item); return nil }) // who resumes next does it
+		d.left.add(item) // who resumes next does it
 		return
 	}
 	defer v.presenting.give()
 	kept := attach.Attached(item)
-	device, err := d.devices.Resume(ctx, item, v.Volume)
+	device, err := d.devices.Resume(ctx, item, v.shard.loop, v.Volume)
 	if err != nil {
 		d.log.Error("a block device can't go on", "device", kept.GetDevice(), "volume", v.Name(), "error", err)
 	}
 	if device != nil {
-		_ = d.in(func() error { v.attached(device, kept.GetReadOnly()); return nil })
+		_ = v.shard.loop.Call(func() { v.attached(device, kept.GetReadOnly()) })
 	}
 }

@@ -4,30 +4,30 @@ package iod
 
 import (
 	"context"
+	"sync"
 
 	"connectrpc.com/connect"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
 )
 
-// watcher is one stream of events.
-type watcher struct {
-	events chan *iodpb.Event
+// watchers are the streams of events. Any goroutine may use them.
+type watchers struct {
+	mu      sync.Mutex
+	streams map[chan *iodpb.Event]struct{}
 }
 
 // Watch implements iodpb.IodServiceHandler.
-func (d *daemon) Watch(ctx context.Context, _ *connect.Request[iodpb.WatchRequest], s *connect.ServerStream[iodpb.Event]) error {
-	w := &watcher{events: make(chan *iodpb.Event, 1024)}
+func (d *daemon) Watch(
+	ctx context.Context, _ *connect.Request[iodpb.WatchRequest], s *connect.ServerStream[iodpb.Event],
+) error {
+	// An event that comes while the loops are asked is told twice. In the other order it would be lost.
+	events := d.watchers.add()
+	defer d.watchers.remove(events)
 	var first []*iodpb.Event
-	err := d.in(func() error {
-		first = d.Waiting()
-		d.watchers[w] = struct{}{}
-		return nil
-	})
-	if err != nil {
+	if err := d.inAll(func(s *shard) { first = append(first, s.Waiting()...) }); err != nil {
 		return err
 	}
-	defer func() { _ = d.in(func() error { delete(d.watchers, w); return nil }) }()
 	for _, e := range append(first, &iodpb.Event{Kind: &iodpb.Event_Current{Current: &iodpb.Current{}}}) {
 		if err := s.Send(e); err != nil {
 			return err
@@ -37,7 +37,7 @@ func (d *daemon) Watch(ctx context.Context, _ *connect.Request[iodpb.WatchReques
 		select {
 		case <-ctx.Done():
 			return nil
-		case e, ok := <-w.events:
+		case e, ok := <-events:
 			if !ok {
 				return refuse(connect.CodeResourceExhausted,
 					"something else has changed, or events come faster than they are read: watch again")
@@ -49,19 +49,40 @@ func (d *daemon) Watch(ctx context.Context, _ *connect.Request[iodpb.WatchReques
 	}
 }
 
+func (w *watchers) add() chan *iodpb.Event {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	events := make(chan *iodpb.Event, 1024)
+	w.streams[events] = struct{}{}
+	return events
+}
+
+func (w *watchers) remove(events chan *iodpb.Event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	delete(w.streams, events)
+}
+
 // tell all watchers. One that does not keep up begins anew, and then hears of all that still waits.
-func (d *daemon) tell(e *iodpb.Event) {
-	for w := range d.watchers {
+func (w *watchers) tell(e *iodpb.Event) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for events := range w.streams {
 		select {
-		case w.events <- e:
+		case events <- e:
 		default:
-			d.dismiss(w)
+			close(events)
+			delete(w.streams, events)
 		}
 	}
 }
 
-// dismiss a watcher: it begins anew, and looks at everything then.
-func (d *daemon) dismiss(w *watcher) {
-	close(w.events)
-	delete(d.watchers, w)
+// dismiss all watchers: they begin anew, and look at everything then.
+func (w *watchers) dismiss() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for events := range w.streams {
+		close(events)
+	}
+	clear(w.streams)
 }

@@ -162,10 +162,10 @@ func (p *Path) device(id target.ID) block.Device {
 	return nil
 }
 
-// user is a volume that uses a disk, or is to; nil: none.
-func (p *Path) user(id target.ID) *Volume {
+// User returns a volume that uses a disk, or is to; nil: none.
+func (p *Path) User(id target.ID) *Volume {
 	for _, v := range p.All() {
-		if uses(v.Table.GetRoot(), id) || uses(v.next.GetRoot(), id) {
+		if Names(v.Table, id) || Names(v.next, id) {
 			return v
 		}
 	}
@@ -186,7 +186,9 @@ func (p *Path) Tidy() {
 	})
 }
 
-// uses says whether a table names a disk.
+// Names says whether a table names a disk.
+func Names(t *tablepb.Table, disk target.ID) bool { return uses(t.GetRoot(), disk) }
+
 func uses(t *tablepb.Target, disk target.ID) bool {
 	any := func(all []*tablepb.Target) bool {
 		return slices.ContainsFunc(all, func(t *tablepb.Target) bool { return uses(t, disk) })

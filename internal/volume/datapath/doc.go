@@ -12,4 +12,5 @@
 //	P6  What the node's lease allowed ends with it, though nobody asks for that.
 //	P7  Whoever waits for a disk that is opened or closed holds up nobody who wants another one.
 //	P8  A disk of another node that a volume uses and that has to be opened anew is reported until it is.
+//	P9  All disks and volumes of a disk group have one loop, and so one path: see [Placement].
 package datapath

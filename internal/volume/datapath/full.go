@@ -21,7 +21,7 @@ func (p *Path) ReportFull() {
 			continue
 		}
 		p.noSpace[id] = n
-		if v := p.user(id); v != nil && n != before[id] {
+		if v := p.User(id); v != nil && n != before[id] {
 			v.Event(target.DiskFailed{Disk: id, Err: fmt.Errorf("%w on %s", block.ErrNoSpace, disk.Path())})
 		}
 	}

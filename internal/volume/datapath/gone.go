@@ -27,7 +27,7 @@ func (p *Path) reportGone() {
 		if !disk.Gone() {
 			continue
 		}
-		if v := p.user(id); v != nil {
+		if v := p.User(id); v != nil {
 			err := fmt.Errorf("%w: %s has to be opened anew", block.ErrGone, disk.Path())
 			v.Event(target.DiskFailed{Disk: id, Err: err})
 		}

@@ -159,7 +159,7 @@ func (p *Path) supersede(id target.ID, path string, done func(error)) {
 	for other, disk := range p.Disks {
 		own := OwnOf(disk)
 		if own == nil || other == id || own.Path() != path || own.gate != nil && own.gate.Users() > 0 ||
-			p.user(other) != nil {
+			p.User(other) != nil {
 			continue
 		}
 		if !slices.ContainsFunc(p.All(), func(v *Volume) bool { return v.Uses(disk) }) {
@@ -243,7 +243,7 @@ func (p *Path) Close(all [][]byte, done func(error)) {
 func (p *Path) release(ids []target.ID, done func(error)) {
 	var close []target.ID
 	for _, id := range ids {
-		if v := p.user(id); v != nil {
+		if v := p.User(id); v != nil {
 			done(refuse(Impossible, "disk %v is used by volume %s", id, v.Name()))
 			return
 		}

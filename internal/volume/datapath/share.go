@@ -47,30 +47,50 @@ func (p *Path) OpenAll(asked []*iodpb.Disk, done func([]*iodpb.DiskState)) {
 
 // Share disks of this machine with other nodes: these, and no more. One that has gone is opened anew.
 func (p *Path) Share(asked []*iodpb.Disk, done func(error)) {
-	var own []*iodpb.Disk
-	for _, a := range asked {
-		own = append(own, &iodpb.Disk{Id: a.Id, Path: a.Path, Paths: a.Paths}) // for no import
-	}
-	p.OpenAll(own, func(states []*iodpb.DiskState) {
-		var faults []error
-		p.shared = nil
-		for _, s := range states {
-			if s.Error != "" {
-				faults = append(faults, refuse(Busy, "%s", s.Error))
-			} else if disk := OwnOf(p.Disks[target.ID(s.Id)]); disk != nil {
-				disk.Share()
-				p.shared = append(p.shared, target.ID(s.Id))
-			}
-		}
-		done(errors.Join(faults...))
+	p.OpenAll(ForNoImport(asked), func(states []*iodpb.DiskState) {
+		p.ShareOpen(states)
+		done(Unopened(states))
 	})
+}
+
+// ForNoImport returns disks as they are opened for other nodes.
+func ForNoImport(asked []*iodpb.Disk) (own []*iodpb.Disk) {
+	for _, a := range asked {
+		own = append(own, &iodpb.Disk{Id: a.Id, Path: a.Path, Paths: a.Paths})
+	}
+	return own
+}
+
+// ShareOpen shares those of the disks that are open on this path, and no others.
+func (p *Path) ShareOpen(states []*iodpb.DiskState) {
+	p.shared = nil
+	for _, s := range states {
+		if s.Error != "" {
+			continue
+		}
+		if disk := OwnOf(p.Disks[target.ID(s.Id)]); disk != nil {
+			disk.Share()
+			p.shared = append(p.shared, target.ID(s.Id))
+		}
+	}
+}
+
+// Unopened returns why some disks can't be shared.
+func Unopened(states []*iodpb.DiskState) error {
+	var faults []error
+	for _, s := range states {
+		if s.Error != "" {
+			faults = append(faults, refuse(Busy, "%s", s.Error))
+		}
+	}
+	return errors.Join(faults...)
 }
 
 // Unshare disks that no volume uses here, and puts other nodes out. The next Close then frees the devices.
 func (p *Path) Unshare(ids [][]byte) {
 	for _, b := range ids {
 		id, err := IDOf(b)
-		if err != nil || !Shared(p.Disks[id]) || p.user(id) != nil {
+		if err != nil || !Shared(p.Disks[id]) || p.User(id) != nil {
 			continue // Close says why
 		}
 		own := OwnOf(p.Disks[id])

@@ -66,7 +66,7 @@ func (p *Path) needed(v *Volume) []*Volume {
 // restsOn reports whether a volume needs a disk, itself or through its layer.
 func (p *Path) restsOn(v *Volume, disk target.ID) bool {
 	return slices.ContainsFunc(p.needed(v), func(v *Volume) bool {
-		return uses(v.Table.GetRoot(), disk) || uses(v.next.GetRoot(), disk)
+		return Names(v.Table, disk) || Names(v.next, disk)
 	})
 }
 

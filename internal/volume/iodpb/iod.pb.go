@@ -41,7 +41,10 @@ type Disk struct {
 	// Set if this machine reaches the disk through several devices. path is only its name then.
 	Paths *Paths `protobuf:"bytes,70,opt,name=paths,proto3" json:"paths,omitempty"`
 	// Bytes that its group knows it to have. A disk of this machine that was opened with fewer is measured again.
-	Size          int64 `protobuf:"varint,71,opt,name=size,proto3" json:"size,omitempty"`
+	Size int64 `protobuf:"varint,71,opt,name=size,proto3" json:"size,omitempty"`
+	// Identity of its disk group, 16 bytes. All that a group has here runs on one loop. Empty: the disk stays on its loop,
+	// or comes to the first one. A disk that is open and only shared stays, too; a free one names itself.
+	Group         []byte `protobuf:"bytes,72,opt,name=group,proto3" json:"group,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -130,6 +133,13 @@ func (x *Disk) GetSize() int64 {
 		return x.Size
 	}
 	return 0
+}
+
+func (x *Disk) GetGroup() []byte {
+	if x != nil {
+		return x.Group
+	}
+	return nil
 }
 
 type MeasureRequest struct {
@@ -1257,6 +1267,8 @@ type PrepareRequest struct {
 	HoldLimit uint32 `protobuf:"varint,2,opt,name=hold_limit,json=holdLimit,proto3" json:"hold_limit,omitempty"`
 	// Mirrors of these tables that have been served before. One whose maps are all blank is refused.
 	MappedMirrors [][]byte `protobuf:"bytes,3,rep,name=mapped_mirrors,json=mappedMirrors,proto3" json:"mapped_mirrors,omitempty"`
+	// Identity of the volumes' disk group: see Disk.group.
+	Group []byte `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"`
 	// Moments of these tables that are taken now, all at one instant. Their volumes have logs already.
 	Moments       []uint64 `protobuf:"fixed64,40,rep,packed,name=moments,proto3" json:"moments,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1310,6 +1322,13 @@ func (x *PrepareRequest) GetHoldLimit() uint32 {
 func (x *PrepareRequest) GetMappedMirrors() [][]byte {
 	if x != nil {
 		return x.MappedMirrors
+	}
+	return nil
+}
+
+func (x *PrepareRequest) GetGroup() []byte {
+	if x != nil {
+		return x.Group
 	}
 	return nil
 }
@@ -1587,6 +1606,8 @@ type StateResponse struct {
 	Left [][]byte `protobuf:"bytes,3,rep,name=left,proto3" json:"left,omitempty"`
 	// iod follows the hole maps in tables. No other one may get a table that has any.
 	KnowsHoleMaps bool `protobuf:"varint,4,opt,name=knows_hole_maps,json=knowsHoleMaps,proto3" json:"knows_hole_maps,omitempty"`
+	// The loops that run.
+	Loops         []*LoopState `protobuf:"bytes,5,rep,name=loops,proto3" json:"loops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1649,6 +1670,67 @@ func (x *StateResponse) GetKnowsHoleMaps() bool {
 	return false
 }
 
+func (x *StateResponse) GetLoops() []*LoopState {
+	if x != nil {
+		return x.Loops
+	}
+	return nil
+}
+
+type LoopState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Processor time of its thread since its start, microseconds.
+	Busy int64 `protobuf:"varint,1,opt,name=busy,proto3" json:"busy,omitempty"`
+	// Identities of its volumes.
+	Volumes       [][]byte `protobuf:"bytes,2,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LoopState) Reset() {
+	*x = LoopState{}
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LoopState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LoopState) ProtoMessage() {}
+
+func (x *LoopState) ProtoReflect() protoreflect.Message {
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LoopState.ProtoReflect.Descriptor instead.
+func (*LoopState) Descriptor() ([]byte, []int) {
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *LoopState) GetBusy() int64 {
+	if x != nil {
+		return x.Busy
+	}
+	return 0
+}
+
+func (x *LoopState) GetVolumes() [][]byte {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
 type VolumeState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Table *tablepb.Table         `protobuf:"bytes,1,opt,name=table,proto3" json:"table,omitempty"`
@@ -1673,7 +1755,7 @@ type VolumeState struct {
 
 func (x *VolumeState) Reset() {
 	*x = VolumeState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1685,7 +1767,7 @@ func (x *VolumeState) String() string {
 func (*VolumeState) ProtoMessage() {}
 
 func (x *VolumeState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[29]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1698,7 +1780,7 @@ func (x *VolumeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeState.ProtoReflect.Descriptor instead.
 func (*VolumeState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{29}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VolumeState) GetTable() *tablepb.Table {
@@ -1796,7 +1878,7 @@ type ReplicateRequest struct {
 
 func (x *ReplicateRequest) Reset() {
 	*x = ReplicateRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1890,7 @@ func (x *ReplicateRequest) String() string {
 func (*ReplicateRequest) ProtoMessage() {}
 
 func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[30]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1903,7 @@ func (x *ReplicateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateRequest.ProtoReflect.Descriptor instead.
 func (*ReplicateRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{30}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReplicateRequest) GetLog() []byte {
@@ -1847,7 +1929,7 @@ type ReplicateResponse struct {
 
 func (x *ReplicateResponse) Reset() {
 	*x = ReplicateResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1859,7 +1941,7 @@ func (x *ReplicateResponse) String() string {
 func (*ReplicateResponse) ProtoMessage() {}
 
 func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[31]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1872,7 +1954,7 @@ func (x *ReplicateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicateResponse.ProtoReflect.Descriptor instead.
 func (*ReplicateResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{31}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReplicateResponse) GetAnswer() *replicapb.Answer {
@@ -1894,7 +1976,7 @@ type HolesRequest struct {
 
 func (x *HolesRequest) Reset() {
 	*x = HolesRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +1988,7 @@ func (x *HolesRequest) String() string {
 func (*HolesRequest) ProtoMessage() {}
 
 func (x *HolesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[32]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2001,7 @@ func (x *HolesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HolesRequest.ProtoReflect.Descriptor instead.
 func (*HolesRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{32}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *HolesRequest) GetVolume() []byte {
@@ -1957,7 +2039,7 @@ type HolesResponse struct {
 
 func (x *HolesResponse) Reset() {
 	*x = HolesResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1969,7 +2051,7 @@ func (x *HolesResponse) String() string {
 func (*HolesResponse) ProtoMessage() {}
 
 func (x *HolesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[33]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1982,7 +2064,7 @@ func (x *HolesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HolesResponse.ProtoReflect.Descriptor instead.
 func (*HolesResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{33}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *HolesResponse) GetBounds() []int64 {
@@ -2019,7 +2101,7 @@ type DigestRequest struct {
 
 func (x *DigestRequest) Reset() {
 	*x = DigestRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2031,7 +2113,7 @@ func (x *DigestRequest) String() string {
 func (*DigestRequest) ProtoMessage() {}
 
 func (x *DigestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[34]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2044,7 +2126,7 @@ func (x *DigestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestRequest.ProtoReflect.Descriptor instead.
 func (*DigestRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{34}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DigestRequest) GetVolume() []byte {
@@ -2078,7 +2160,7 @@ type DigestResponse struct {
 
 func (x *DigestResponse) Reset() {
 	*x = DigestResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2090,7 +2172,7 @@ func (x *DigestResponse) String() string {
 func (*DigestResponse) ProtoMessage() {}
 
 func (x *DigestResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[35]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2103,7 +2185,7 @@ func (x *DigestResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DigestResponse.ProtoReflect.Descriptor instead.
 func (*DigestResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{35}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DigestResponse) GetSums() [][]byte {
@@ -2129,7 +2211,7 @@ type RelayoutState struct {
 
 func (x *RelayoutState) Reset() {
 	*x = RelayoutState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2223,7 @@ func (x *RelayoutState) String() string {
 func (*RelayoutState) ProtoMessage() {}
 
 func (x *RelayoutState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[36]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2236,7 @@ func (x *RelayoutState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutState.ProtoReflect.Descriptor instead.
 func (*RelayoutState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{36}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RelayoutState) GetCopied() int64 {
@@ -2203,7 +2285,7 @@ type ShiftingState struct {
 
 func (x *ShiftingState) Reset() {
 	*x = ShiftingState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2215,7 +2297,7 @@ func (x *ShiftingState) String() string {
 func (*ShiftingState) ProtoMessage() {}
 
 func (x *ShiftingState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[37]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2228,7 +2310,7 @@ func (x *ShiftingState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShiftingState.ProtoReflect.Descriptor instead.
 func (*ShiftingState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{37}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ShiftingState) GetCopied() int64 {
@@ -2277,7 +2359,7 @@ type HeatRequest struct {
 
 func (x *HeatRequest) Reset() {
 	*x = HeatRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2289,7 +2371,7 @@ func (x *HeatRequest) String() string {
 func (*HeatRequest) ProtoMessage() {}
 
 func (x *HeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[38]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2302,7 +2384,7 @@ func (x *HeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeatRequest.ProtoReflect.Descriptor instead.
 func (*HeatRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{38}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *HeatRequest) GetVolume() []byte {
@@ -2334,7 +2416,7 @@ type HeatResponse struct {
 
 func (x *HeatResponse) Reset() {
 	*x = HeatResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2346,7 +2428,7 @@ func (x *HeatResponse) String() string {
 func (*HeatResponse) ProtoMessage() {}
 
 func (x *HeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[39]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2359,7 +2441,7 @@ func (x *HeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeatResponse.ProtoReflect.Descriptor instead.
 func (*HeatResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{39}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *HeatResponse) GetRegion() int64 {
@@ -2399,7 +2481,7 @@ type RelayoutReady struct {
 
 func (x *RelayoutReady) Reset() {
 	*x = RelayoutReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2411,7 +2493,7 @@ func (x *RelayoutReady) String() string {
 func (*RelayoutReady) ProtoMessage() {}
 
 func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[40]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2424,7 +2506,7 @@ func (x *RelayoutReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RelayoutReady.ProtoReflect.Descriptor instead.
 func (*RelayoutReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{40}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
 }
 
 type Counters struct {
@@ -2446,7 +2528,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2540,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[41]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2553,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{41}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Counters) GetReads() int64 {
@@ -2566,7 +2648,7 @@ type MirrorState struct {
 
 func (x *MirrorState) Reset() {
 	*x = MirrorState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2578,7 +2660,7 @@ func (x *MirrorState) String() string {
 func (*MirrorState) ProtoMessage() {}
 
 func (x *MirrorState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[42]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2591,7 +2673,7 @@ func (x *MirrorState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MirrorState.ProtoReflect.Descriptor instead.
 func (*MirrorState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{42}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *MirrorState) GetId() []byte {
@@ -2670,7 +2752,7 @@ type Damaged struct {
 
 func (x *Damaged) Reset() {
 	*x = Damaged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2682,7 +2764,7 @@ func (x *Damaged) String() string {
 func (*Damaged) ProtoMessage() {}
 
 func (x *Damaged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[43]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2695,7 +2777,7 @@ func (x *Damaged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damaged.ProtoReflect.Descriptor instead.
 func (*Damaged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{43}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Damaged) GetOffset() int64 {
@@ -2735,7 +2817,7 @@ type PlexProgress struct {
 
 func (x *PlexProgress) Reset() {
 	*x = PlexProgress{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2747,7 +2829,7 @@ func (x *PlexProgress) String() string {
 func (*PlexProgress) ProtoMessage() {}
 
 func (x *PlexProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[44]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2760,7 +2842,7 @@ func (x *PlexProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexProgress.ProtoReflect.Descriptor instead.
 func (*PlexProgress) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{44}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PlexProgress) GetNumber() uint32 {
@@ -2815,7 +2897,7 @@ type ScrubState struct {
 
 func (x *ScrubState) Reset() {
 	*x = ScrubState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2909,7 @@ func (x *ScrubState) String() string {
 func (*ScrubState) ProtoMessage() {}
 
 func (x *ScrubState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[45]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2922,7 @@ func (x *ScrubState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubState.ProtoReflect.Descriptor instead.
 func (*ScrubState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{45}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ScrubState) GetRunning() bool {
@@ -2910,7 +2992,7 @@ type SnapshotsState struct {
 
 func (x *SnapshotsState) Reset() {
 	*x = SnapshotsState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2922,7 +3004,7 @@ func (x *SnapshotsState) String() string {
 func (*SnapshotsState) ProtoMessage() {}
 
 func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[46]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2935,7 +3017,7 @@ func (x *SnapshotsState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsState.ProtoReflect.Descriptor instead.
 func (*SnapshotsState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{46}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *SnapshotsState) GetReady() bool {
@@ -2999,7 +3081,7 @@ type MomentState struct {
 
 func (x *MomentState) Reset() {
 	*x = MomentState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3011,7 +3093,7 @@ func (x *MomentState) String() string {
 func (*MomentState) ProtoMessage() {}
 
 func (x *MomentState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[47]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3024,7 +3106,7 @@ func (x *MomentState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MomentState.ProtoReflect.Descriptor instead.
 func (*MomentState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{47}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *MomentState) GetId() uint64 {
@@ -3092,7 +3174,7 @@ type FillState struct {
 
 func (x *FillState) Reset() {
 	*x = FillState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3104,7 +3186,7 @@ func (x *FillState) String() string {
 func (*FillState) ProtoMessage() {}
 
 func (x *FillState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[48]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3117,7 +3199,7 @@ func (x *FillState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillState.ProtoReflect.Descriptor instead.
 func (*FillState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{48}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FillState) GetId() uint64 {
@@ -3173,7 +3255,7 @@ type CacheState struct {
 
 func (x *CacheState) Reset() {
 	*x = CacheState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3185,7 +3267,7 @@ func (x *CacheState) String() string {
 func (*CacheState) ProtoMessage() {}
 
 func (x *CacheState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[49]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3198,7 +3280,7 @@ func (x *CacheState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CacheState.ProtoReflect.Descriptor instead.
 func (*CacheState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{49}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CacheState) GetReady() bool {
@@ -3251,7 +3333,7 @@ type SnapshotsChanged struct {
 
 func (x *SnapshotsChanged) Reset() {
 	*x = SnapshotsChanged{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3263,7 +3345,7 @@ func (x *SnapshotsChanged) String() string {
 func (*SnapshotsChanged) ProtoMessage() {}
 
 func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[50]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3276,7 +3358,7 @@ func (x *SnapshotsChanged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotsChanged.ProtoReflect.Descriptor instead.
 func (*SnapshotsChanged) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{50}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
 }
 
 type ChangesRequest struct {
@@ -3296,7 +3378,7 @@ type ChangesRequest struct {
 
 func (x *ChangesRequest) Reset() {
 	*x = ChangesRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3308,7 +3390,7 @@ func (x *ChangesRequest) String() string {
 func (*ChangesRequest) ProtoMessage() {}
 
 func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[51]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3321,7 +3403,7 @@ func (x *ChangesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesRequest.ProtoReflect.Descriptor instead.
 func (*ChangesRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{51}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ChangesRequest) GetVolume() []byte {
@@ -3370,7 +3452,7 @@ type TrackRequest struct {
 
 func (x *TrackRequest) Reset() {
 	*x = TrackRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3382,7 +3464,7 @@ func (x *TrackRequest) String() string {
 func (*TrackRequest) ProtoMessage() {}
 
 func (x *TrackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[52]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3395,7 +3477,7 @@ func (x *TrackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackRequest.ProtoReflect.Descriptor instead.
 func (*TrackRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{52}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *TrackRequest) GetVolume() []byte {
@@ -3420,7 +3502,7 @@ type TrackResponse struct {
 
 func (x *TrackResponse) Reset() {
 	*x = TrackResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3432,7 +3514,7 @@ func (x *TrackResponse) String() string {
 func (*TrackResponse) ProtoMessage() {}
 
 func (x *TrackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[53]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3445,7 +3527,7 @@ func (x *TrackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrackResponse.ProtoReflect.Descriptor instead.
 func (*TrackResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{53}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
 }
 
 type ChangesResponse struct {
@@ -3462,7 +3544,7 @@ type ChangesResponse struct {
 
 func (x *ChangesResponse) Reset() {
 	*x = ChangesResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3474,7 +3556,7 @@ func (x *ChangesResponse) String() string {
 func (*ChangesResponse) ProtoMessage() {}
 
 func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[54]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3487,7 +3569,7 @@ func (x *ChangesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangesResponse.ProtoReflect.Descriptor instead.
 func (*ChangesResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{54}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ChangesResponse) GetRanges() []*Range {
@@ -3521,7 +3603,7 @@ type Range struct {
 
 func (x *Range) Reset() {
 	*x = Range{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3533,7 +3615,7 @@ func (x *Range) String() string {
 func (*Range) ProtoMessage() {}
 
 func (x *Range) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[55]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3546,7 +3628,7 @@ func (x *Range) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Range.ProtoReflect.Descriptor instead.
 func (*Range) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{55}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Range) GetOffset() int64 {
@@ -3571,7 +3653,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3583,7 +3665,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[56]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3596,7 +3678,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{56}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
 }
 
 // Event is something that only vold can end, or wants to know. Those that wait are told again to each watcher.
@@ -3623,7 +3705,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3635,7 +3717,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[57]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3648,7 +3730,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{57}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *Event) GetKind() isEvent_Kind {
@@ -3842,7 +3924,7 @@ type PlexFailed struct {
 
 func (x *PlexFailed) Reset() {
 	*x = PlexFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3854,7 +3936,7 @@ func (x *PlexFailed) String() string {
 func (*PlexFailed) ProtoMessage() {}
 
 func (x *PlexFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[58]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3867,7 +3949,7 @@ func (x *PlexFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexFailed.ProtoReflect.Descriptor instead.
 func (*PlexFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{58}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *PlexFailed) GetMirror() []byte {
@@ -3919,7 +4001,7 @@ type MapFailed struct {
 
 func (x *MapFailed) Reset() {
 	*x = MapFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3931,7 +4013,7 @@ func (x *MapFailed) String() string {
 func (*MapFailed) ProtoMessage() {}
 
 func (x *MapFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[59]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3944,7 +4026,7 @@ func (x *MapFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MapFailed.ProtoReflect.Descriptor instead.
 func (*MapFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{59}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MapFailed) GetMirror() []byte {
@@ -3985,7 +4067,7 @@ type PlexReady struct {
 
 func (x *PlexReady) Reset() {
 	*x = PlexReady{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3997,7 +4079,7 @@ func (x *PlexReady) String() string {
 func (*PlexReady) ProtoMessage() {}
 
 func (x *PlexReady) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[60]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4010,7 +4092,7 @@ func (x *PlexReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexReady.ProtoReflect.Descriptor instead.
 func (*PlexReady) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{60}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *PlexReady) GetMirror() []byte {
@@ -4039,7 +4121,7 @@ type DiskFailed struct {
 
 func (x *DiskFailed) Reset() {
 	*x = DiskFailed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4051,7 +4133,7 @@ func (x *DiskFailed) String() string {
 func (*DiskFailed) ProtoMessage() {}
 
 func (x *DiskFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[61]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4064,7 +4146,7 @@ func (x *DiskFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFailed.ProtoReflect.Descriptor instead.
 func (*DiskFailed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{61}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *DiskFailed) GetDisk() []byte {
@@ -4100,7 +4182,7 @@ type Healed struct {
 
 func (x *Healed) Reset() {
 	*x = Healed{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4112,7 +4194,7 @@ func (x *Healed) String() string {
 func (*Healed) ProtoMessage() {}
 
 func (x *Healed) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[62]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4125,7 +4207,7 @@ func (x *Healed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Healed.ProtoReflect.Descriptor instead.
 func (*Healed) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{62}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Healed) GetMirror() []byte {
@@ -4169,7 +4251,7 @@ type PlexSlow struct {
 
 func (x *PlexSlow) Reset() {
 	*x = PlexSlow{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4181,7 +4263,7 @@ func (x *PlexSlow) String() string {
 func (*PlexSlow) ProtoMessage() {}
 
 func (x *PlexSlow) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[63]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4194,7 +4276,7 @@ func (x *PlexSlow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlexSlow.ProtoReflect.Descriptor instead.
 func (*PlexSlow) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{63}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *PlexSlow) GetMirror() []byte {
@@ -4233,7 +4315,7 @@ type Current struct {
 
 func (x *Current) Reset() {
 	*x = Current{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4245,7 +4327,7 @@ func (x *Current) String() string {
 func (*Current) ProtoMessage() {}
 
 func (x *Current) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[64]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4258,7 +4340,7 @@ func (x *Current) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Current.ProtoReflect.Descriptor instead.
 func (*Current) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{64}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
 }
 
 type ExportRequest struct {
@@ -4278,7 +4360,7 @@ type ExportRequest struct {
 
 func (x *ExportRequest) Reset() {
 	*x = ExportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4290,7 +4372,7 @@ func (x *ExportRequest) String() string {
 func (*ExportRequest) ProtoMessage() {}
 
 func (x *ExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[65]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4303,7 +4385,7 @@ func (x *ExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportRequest.ProtoReflect.Descriptor instead.
 func (*ExportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{65}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *ExportRequest) GetVolume() []byte {
@@ -4404,7 +4486,7 @@ type Lending struct {
 
 func (x *Lending) Reset() {
 	*x = Lending{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4416,7 +4498,7 @@ func (x *Lending) String() string {
 func (*Lending) ProtoMessage() {}
 
 func (x *Lending) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[66]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4429,7 +4511,7 @@ func (x *Lending) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lending.ProtoReflect.Descriptor instead.
 func (*Lending) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{66}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Lending) GetEpoch() uint64 {
@@ -4463,7 +4545,7 @@ type NBDSocket struct {
 
 func (x *NBDSocket) Reset() {
 	*x = NBDSocket{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4475,7 +4557,7 @@ func (x *NBDSocket) String() string {
 func (*NBDSocket) ProtoMessage() {}
 
 func (x *NBDSocket) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[67]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4488,7 +4570,7 @@ func (x *NBDSocket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDSocket.ProtoReflect.Descriptor instead.
 func (*NBDSocket) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{67}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *NBDSocket) GetPath() string {
@@ -4513,7 +4595,7 @@ type NBDListener struct {
 
 func (x *NBDListener) Reset() {
 	*x = NBDListener{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4525,7 +4607,7 @@ func (x *NBDListener) String() string {
 func (*NBDListener) ProtoMessage() {}
 
 func (x *NBDListener) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[68]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4538,7 +4620,7 @@ func (x *NBDListener) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NBDListener.ProtoReflect.Descriptor instead.
 func (*NBDListener) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{68}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *NBDListener) GetAddress() string {
@@ -4582,7 +4664,7 @@ type BlockDevice struct {
 
 func (x *BlockDevice) Reset() {
 	*x = BlockDevice{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +4676,7 @@ func (x *BlockDevice) String() string {
 func (*BlockDevice) ProtoMessage() {}
 
 func (x *BlockDevice) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[69]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +4689,7 @@ func (x *BlockDevice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockDevice.ProtoReflect.Descriptor instead.
 func (*BlockDevice) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{69}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *BlockDevice) GetLink() string {
@@ -4633,7 +4715,7 @@ type ExportResponse struct {
 
 func (x *ExportResponse) Reset() {
 	*x = ExportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4645,7 +4727,7 @@ func (x *ExportResponse) String() string {
 func (*ExportResponse) ProtoMessage() {}
 
 func (x *ExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[70]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4658,7 +4740,7 @@ func (x *ExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportResponse.ProtoReflect.Descriptor instead.
 func (*ExportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{70}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ExportResponse) GetExport() *ExportState {
@@ -4686,7 +4768,7 @@ type ExportState struct {
 
 func (x *ExportState) Reset() {
 	*x = ExportState{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4698,7 +4780,7 @@ func (x *ExportState) String() string {
 func (*ExportState) ProtoMessage() {}
 
 func (x *ExportState) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[71]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4711,7 +4793,7 @@ func (x *ExportState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportState.ProtoReflect.Descriptor instead.
 func (*ExportState) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{71}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ExportState) GetName() string {
@@ -4768,7 +4850,7 @@ type UnexportRequest struct {
 
 func (x *UnexportRequest) Reset() {
 	*x = UnexportRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4780,7 +4862,7 @@ func (x *UnexportRequest) String() string {
 func (*UnexportRequest) ProtoMessage() {}
 
 func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[72]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4793,7 +4875,7 @@ func (x *UnexportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportRequest.ProtoReflect.Descriptor instead.
 func (*UnexportRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{72}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *UnexportRequest) GetVolume() []byte {
@@ -4825,7 +4907,7 @@ type UnexportResponse struct {
 
 func (x *UnexportResponse) Reset() {
 	*x = UnexportResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4837,7 +4919,7 @@ func (x *UnexportResponse) String() string {
 func (*UnexportResponse) ProtoMessage() {}
 
 func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[73]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4850,7 +4932,7 @@ func (x *UnexportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnexportResponse.ProtoReflect.Descriptor instead.
 func (*UnexportResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{73}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{74}
 }
 
 type ScrubRequest struct {
@@ -4868,7 +4950,7 @@ type ScrubRequest struct {
 
 func (x *ScrubRequest) Reset() {
 	*x = ScrubRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4880,7 +4962,7 @@ func (x *ScrubRequest) String() string {
 func (*ScrubRequest) ProtoMessage() {}
 
 func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[74]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4893,7 +4975,7 @@ func (x *ScrubRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubRequest.ProtoReflect.Descriptor instead.
 func (*ScrubRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{74}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ScrubRequest) GetVolume() []byte {
@@ -4932,7 +5014,7 @@ type ScrubResponse struct {
 
 func (x *ScrubResponse) Reset() {
 	*x = ScrubResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4944,7 +5026,7 @@ func (x *ScrubResponse) String() string {
 func (*ScrubResponse) ProtoMessage() {}
 
 func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[75]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4957,7 +5039,7 @@ func (x *ScrubResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScrubResponse.ProtoReflect.Descriptor instead.
 func (*ScrubResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{75}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{76}
 }
 
 type TraceRequest struct {
@@ -4971,7 +5053,7 @@ type TraceRequest struct {
 
 func (x *TraceRequest) Reset() {
 	*x = TraceRequest{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[76]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5065,7 @@ func (x *TraceRequest) String() string {
 func (*TraceRequest) ProtoMessage() {}
 
 func (x *TraceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[76]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5078,7 @@ func (x *TraceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRequest.ProtoReflect.Descriptor instead.
 func (*TraceRequest) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{76}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *TraceRequest) GetVolume() []byte {
@@ -5022,7 +5104,7 @@ type TraceResponse struct {
 
 func (x *TraceResponse) Reset() {
 	*x = TraceResponse{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[77]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5034,7 +5116,7 @@ func (x *TraceResponse) String() string {
 func (*TraceResponse) ProtoMessage() {}
 
 func (x *TraceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[77]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5047,7 +5129,7 @@ func (x *TraceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceResponse.ProtoReflect.Descriptor instead.
 func (*TraceResponse) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{77}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *TraceResponse) GetRecords() []*TraceRecord {
@@ -5074,7 +5156,7 @@ type TraceRecord struct {
 
 func (x *TraceRecord) Reset() {
 	*x = TraceRecord{}
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[78]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5086,7 +5168,7 @@ func (x *TraceRecord) String() string {
 func (*TraceRecord) ProtoMessage() {}
 
 func (x *TraceRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[78]
+	mi := &file_internal_volume_iodpb_iod_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5099,7 +5181,7 @@ func (x *TraceRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TraceRecord.ProtoReflect.Descriptor instead.
 func (*TraceRecord) Descriptor() ([]byte, []int) {
-	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{78}
+	return file_internal_volume_iodpb_iod_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *TraceRecord) GetAt() int64 {
@@ -5155,7 +5237,7 @@ var File_internal_volume_iodpb_iod_proto protoreflect.FileDescriptor
 
 const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\n" +
-	"\x1finternal/volume/iodpb/iod.proto\x12\x0fholdfast.iod.v1\x1a'internal/volume/replicapb/control.proto\x1a#internal/volume/tablepb/table.proto\"\xe4\x01\n" +
+	"\x1finternal/volume/iodpb/iod.proto\x12\x0fholdfast.iod.v1\x1a'internal/volume/replicapb/control.proto\x1a#internal/volume/tablepb/table.proto\"\xfa\x01\n" +
 	"\x04Disk\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
@@ -5164,7 +5246,8 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\taddresses\x18\x05 \x03(\tR\taddresses\x12&\n" +
 	"\x03way\x18\x06 \x01(\v2\x14.holdfast.iod.v1.WayR\x03way\x12,\n" +
 	"\x05paths\x18F \x01(\v2\x16.holdfast.iod.v1.PathsR\x05paths\x12\x12\n" +
-	"\x04size\x18G \x01(\x03R\x04size\"$\n" +
+	"\x04size\x18G \x01(\x03R\x04size\x12\x14\n" +
+	"\x05group\x18H \x01(\fR\x05group\"$\n" +
 	"\x0eMeasureRequest\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\fR\x04disk\"%\n" +
 	"\x0fMeasureResponse\x12\x12\n" +
@@ -5235,12 +5318,13 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x12CloseDisksResponse\"%\n" +
 	"\rRevokeRequest\x12\x14\n" +
 	"\x05disks\x18\x01 \x03(\fR\x05disks\"\x10\n" +
-	"\x0eRevokeResponse\"\xa2\x01\n" +
+	"\x0eRevokeResponse\"\xb8\x01\n" +
 	"\x0ePrepareRequest\x120\n" +
 	"\x06tables\x18\x01 \x03(\v2\x18.holdfast.table.v1.TableR\x06tables\x12\x1d\n" +
 	"\n" +
 	"hold_limit\x18\x02 \x01(\rR\tholdLimit\x12%\n" +
-	"\x0emapped_mirrors\x18\x03 \x03(\fR\rmappedMirrors\x12\x18\n" +
+	"\x0emapped_mirrors\x18\x03 \x03(\fR\rmappedMirrors\x12\x14\n" +
+	"\x05group\x18\x04 \x01(\fR\x05group\x12\x18\n" +
 	"\amoments\x18( \x03(\x06R\amoments\"\x11\n" +
 	"\x0fPrepareResponse\"?\n" +
 	"\rResumeRequest\x12\x18\n" +
@@ -5252,12 +5336,16 @@ const file_internal_volume_iodpb_iod_proto_rawDesc = "" +
 	"\x05force\x18\x02 \x01(\bR\x05force\x12\x1c\n" +
 	"\tuntouched\x18\x03 \x01(\bR\tuntouched\"\x10\n" +
 	"\x0eRemoveResponse\"\x0e\n" +
-	"\fStateRequest\"\xb5\x01\n" +
+	"\fStateRequest\"\xe7\x01\n" +
 	"\rStateResponse\x120\n" +
 	"\x05disks\x18\x01 \x03(\v2\x1a.holdfast.iod.v1.DiskStateR\x05disks\x126\n" +
 	"\avolumes\x18\x02 \x03(\v2\x1c.holdfast.iod.v1.VolumeStateR\avolumes\x12\x12\n" +
 	"\x04left\x18\x03 \x03(\fR\x04left\x12&\n" +
-	"\x0fknows_hole_maps\x18\x04 \x01(\bR\rknowsHoleMaps\"\xe5\x04\n" +
+	"\x0fknows_hole_maps\x18\x04 \x01(\bR\rknowsHoleMaps\x120\n" +
+	"\x05loops\x18\x05 \x03(\v2\x1a.holdfast.iod.v1.LoopStateR\x05loops\"9\n" +
+	"\tLoopState\x12\x12\n" +
+	"\x04busy\x18\x01 \x01(\x03R\x04busy\x12\x18\n" +
+	"\avolumes\x18\x02 \x03(\fR\avolumes\"\xe5\x04\n" +
 	"\vVolumeState\x12.\n" +
 	"\x05table\x18\x01 \x01(\v2\x18.holdfast.table.v1.TableR\x05table\x12\x12\n" +
 	"\x04held\x18\x02 \x01(\x03R\x04held\x125\n" +
@@ -5552,7 +5640,7 @@ func file_internal_volume_iodpb_iod_proto_rawDescGZIP() []byte {
 	return file_internal_volume_iodpb_iod_proto_rawDescData
 }
 
-var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 79)
+var file_internal_volume_iodpb_iod_proto_msgTypes = make([]protoimpl.MessageInfo, 80)
 var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*Disk)(nil),               // 0: holdfast.iod.v1.Disk
 	(*MeasureRequest)(nil),     // 1: holdfast.iod.v1.MeasureRequest
@@ -5583,62 +5671,63 @@ var file_internal_volume_iodpb_iod_proto_goTypes = []any{
 	(*RemoveResponse)(nil),     // 26: holdfast.iod.v1.RemoveResponse
 	(*StateRequest)(nil),       // 27: holdfast.iod.v1.StateRequest
 	(*StateResponse)(nil),      // 28: holdfast.iod.v1.StateResponse
-	(*VolumeState)(nil),        // 29: holdfast.iod.v1.VolumeState
-	(*ReplicateRequest)(nil),   // 30: holdfast.iod.v1.ReplicateRequest
-	(*ReplicateResponse)(nil),  // 31: holdfast.iod.v1.ReplicateResponse
-	(*HolesRequest)(nil),       // 32: holdfast.iod.v1.HolesRequest
-	(*HolesResponse)(nil),      // 33: holdfast.iod.v1.HolesResponse
-	(*DigestRequest)(nil),      // 34: holdfast.iod.v1.DigestRequest
-	(*DigestResponse)(nil),     // 35: holdfast.iod.v1.DigestResponse
-	(*RelayoutState)(nil),      // 36: holdfast.iod.v1.RelayoutState
-	(*ShiftingState)(nil),      // 37: holdfast.iod.v1.ShiftingState
-	(*HeatRequest)(nil),        // 38: holdfast.iod.v1.HeatRequest
-	(*HeatResponse)(nil),       // 39: holdfast.iod.v1.HeatResponse
-	(*RelayoutReady)(nil),      // 40: holdfast.iod.v1.RelayoutReady
-	(*Counters)(nil),           // 41: holdfast.iod.v1.Counters
-	(*MirrorState)(nil),        // 42: holdfast.iod.v1.MirrorState
-	(*Damaged)(nil),            // 43: holdfast.iod.v1.Damaged
-	(*PlexProgress)(nil),       // 44: holdfast.iod.v1.PlexProgress
-	(*ScrubState)(nil),         // 45: holdfast.iod.v1.ScrubState
-	(*SnapshotsState)(nil),     // 46: holdfast.iod.v1.SnapshotsState
-	(*MomentState)(nil),        // 47: holdfast.iod.v1.MomentState
-	(*FillState)(nil),          // 48: holdfast.iod.v1.FillState
-	(*CacheState)(nil),         // 49: holdfast.iod.v1.CacheState
-	(*SnapshotsChanged)(nil),   // 50: holdfast.iod.v1.SnapshotsChanged
-	(*ChangesRequest)(nil),     // 51: holdfast.iod.v1.ChangesRequest
-	(*TrackRequest)(nil),       // 52: holdfast.iod.v1.TrackRequest
-	(*TrackResponse)(nil),      // 53: holdfast.iod.v1.TrackResponse
-	(*ChangesResponse)(nil),    // 54: holdfast.iod.v1.ChangesResponse
-	(*Range)(nil),              // 55: holdfast.iod.v1.Range
-	(*WatchRequest)(nil),       // 56: holdfast.iod.v1.WatchRequest
-	(*Event)(nil),              // 57: holdfast.iod.v1.Event
-	(*PlexFailed)(nil),         // 58: holdfast.iod.v1.PlexFailed
-	(*MapFailed)(nil),          // 59: holdfast.iod.v1.MapFailed
-	(*PlexReady)(nil),          // 60: holdfast.iod.v1.PlexReady
-	(*DiskFailed)(nil),         // 61: holdfast.iod.v1.DiskFailed
-	(*Healed)(nil),             // 62: holdfast.iod.v1.Healed
-	(*PlexSlow)(nil),           // 63: holdfast.iod.v1.PlexSlow
-	(*Current)(nil),            // 64: holdfast.iod.v1.Current
-	(*ExportRequest)(nil),      // 65: holdfast.iod.v1.ExportRequest
-	(*Lending)(nil),            // 66: holdfast.iod.v1.Lending
-	(*NBDSocket)(nil),          // 67: holdfast.iod.v1.NBDSocket
-	(*NBDListener)(nil),        // 68: holdfast.iod.v1.NBDListener
-	(*BlockDevice)(nil),        // 69: holdfast.iod.v1.BlockDevice
-	(*ExportResponse)(nil),     // 70: holdfast.iod.v1.ExportResponse
-	(*ExportState)(nil),        // 71: holdfast.iod.v1.ExportState
-	(*UnexportRequest)(nil),    // 72: holdfast.iod.v1.UnexportRequest
-	(*UnexportResponse)(nil),   // 73: holdfast.iod.v1.UnexportResponse
-	(*ScrubRequest)(nil),       // 74: holdfast.iod.v1.ScrubRequest
-	(*ScrubResponse)(nil),      // 75: holdfast.iod.v1.ScrubResponse
-	(*TraceRequest)(nil),       // 76: holdfast.iod.v1.TraceRequest
-	(*TraceResponse)(nil),      // 77: holdfast.iod.v1.TraceResponse
-	(*TraceRecord)(nil),        // 78: holdfast.iod.v1.TraceRecord
-	(*tablepb.Table)(nil),      // 79: holdfast.table.v1.Table
-	(*replicapb.State)(nil),    // 80: holdfast.replica.v1.State
-	(*replicapb.Order)(nil),    // 81: holdfast.replica.v1.Order
-	(*replicapb.Answer)(nil),   // 82: holdfast.replica.v1.Answer
-	(tablepb.PlexState)(0),     // 83: holdfast.table.v1.PlexState
-	(*replicapb.News)(nil),     // 84: holdfast.replica.v1.News
+	(*LoopState)(nil),          // 29: holdfast.iod.v1.LoopState
+	(*VolumeState)(nil),        // 30: holdfast.iod.v1.VolumeState
+	(*ReplicateRequest)(nil),   // 31: holdfast.iod.v1.ReplicateRequest
+	(*ReplicateResponse)(nil),  // 32: holdfast.iod.v1.ReplicateResponse
+	(*HolesRequest)(nil),       // 33: holdfast.iod.v1.HolesRequest
+	(*HolesResponse)(nil),      // 34: holdfast.iod.v1.HolesResponse
+	(*DigestRequest)(nil),      // 35: holdfast.iod.v1.DigestRequest
+	(*DigestResponse)(nil),     // 36: holdfast.iod.v1.DigestResponse
+	(*RelayoutState)(nil),      // 37: holdfast.iod.v1.RelayoutState
+	(*ShiftingState)(nil),      // 38: holdfast.iod.v1.ShiftingState
+	(*HeatRequest)(nil),        // 39: holdfast.iod.v1.HeatRequest
+	(*HeatResponse)(nil),       // 40: holdfast.iod.v1.HeatResponse
+	(*RelayoutReady)(nil),      // 41: holdfast.iod.v1.RelayoutReady
+	(*Counters)(nil),           // 42: holdfast.iod.v1.Counters
+	(*MirrorState)(nil),        // 43: holdfast.iod.v1.MirrorState
+	(*Damaged)(nil),            // 44: holdfast.iod.v1.Damaged
+	(*PlexProgress)(nil),       // 45: holdfast.iod.v1.PlexProgress
+	(*ScrubState)(nil),         // 46: holdfast.iod.v1.ScrubState
+	(*SnapshotsState)(nil),     // 47: holdfast.iod.v1.SnapshotsState
+	(*MomentState)(nil),        // 48: holdfast.iod.v1.MomentState
+	(*FillState)(nil),          // 49: holdfast.iod.v1.FillState
+	(*CacheState)(nil),         // 50: holdfast.iod.v1.CacheState
+	(*SnapshotsChanged)(nil),   // 51: holdfast.iod.v1.SnapshotsChanged
+	(*ChangesRequest)(nil),     // 52: holdfast.iod.v1.ChangesRequest
+	(*TrackRequest)(nil),       // 53: holdfast.iod.v1.TrackRequest
+	(*TrackResponse)(nil),      // 54: holdfast.iod.v1.TrackResponse
+	(*ChangesResponse)(nil),    // 55: holdfast.iod.v1.ChangesResponse
+	(*Range)(nil),              // 56: holdfast.iod.v1.Range
+	(*WatchRequest)(nil),       // 57: holdfast.iod.v1.WatchRequest
+	(*Event)(nil),              // 58: holdfast.iod.v1.Event
+	(*PlexFailed)(nil),         // 59: holdfast.iod.v1.PlexFailed
+	(*MapFailed)(nil),          // 60: holdfast.iod.v1.MapFailed
+	(*PlexReady)(nil),          // 61: holdfast.iod.v1.PlexReady
+	(*DiskFailed)(nil),         // 62: holdfast.iod.v1.DiskFailed
+	(*Healed)(nil),             // 63: holdfast.iod.v1.Healed
+	(*PlexSlow)(nil),           // 64: holdfast.iod.v1.PlexSlow
+	(*Current)(nil),            // 65: holdfast.iod.v1.Current
+	(*ExportRequest)(nil),      // 66: holdfast.iod.v1.ExportRequest
+	(*Lending)(nil),            // 67: holdfast.iod.v1.Lending
+	(*NBDSocket)(nil),          // 68: holdfast.iod.v1.NBDSocket
+	(*NBDListener)(nil),        // 69: holdfast.iod.v1.NBDListener
+	(*BlockDevice)(nil),        // 70: holdfast.iod.v1.BlockDevice
+	(*ExportResponse)(nil),     // 71: holdfast.iod.v1.ExportResponse
+	(*ExportState)(nil),        // 72: holdfast.iod.v1.ExportState
+	(*UnexportRequest)(nil),    // 73: holdfast.iod.v1.UnexportRequest
+	(*UnexportResponse)(nil),   // 74: holdfast.iod.v1.UnexportResponse
+	(*ScrubRequest)(nil),       // 75: holdfast.iod.v1.ScrubRequest
+	(*ScrubResponse)(nil),      // 76: holdfast.iod.v1.ScrubResponse
+	(*TraceRequest)(nil),       // 77: holdfast.iod.v1.TraceRequest
+	(*TraceResponse)(nil),      // 78: holdfast.iod.v1.TraceResponse
+	(*TraceRecord)(nil),        // 79: holdfast.iod.v1.TraceRecord
+	(*tablepb.Table)(nil),      // 80: holdfast.table.v1.Table
+	(*replicapb.State)(nil),    // 81: holdfast.replica.v1.State
+	(*replicapb.Order)(nil),    // 82: holdfast.replica.v1.Order
+	(*replicapb.Answer)(nil),   // 83: holdfast.replica.v1.Answer
+	(tablepb.PlexState)(0),     // 84: holdfast.table.v1.PlexState
+	(*replicapb.News)(nil),     // 85: holdfast.replica.v1.News
 }
 var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	8,  // 0: holdfast.iod.v1.Disk.way:type_name -> holdfast.iod.v1.Way
@@ -5646,100 +5735,101 @@ var file_internal_volume_iodpb_iod_proto_depIdxs = []int32{
 	4,  // 2: holdfast.iod.v1.Paths.paths:type_name -> holdfast.iod.v1.Path
 	0,  // 3: holdfast.iod.v1.SetPathsRequest.disks:type_name -> holdfast.iod.v1.Disk
 	7,  // 4: holdfast.iod.v1.SetPathsResponse.paths:type_name -> holdfast.iod.v1.PathState
-	41, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
+	42, // 5: holdfast.iod.v1.PathState.counters:type_name -> holdfast.iod.v1.Counters
 	0,  // 6: holdfast.iod.v1.ShareRequest.disks:type_name -> holdfast.iod.v1.Disk
 	10, // 7: holdfast.iod.v1.ShareRequest.servers:type_name -> holdfast.iod.v1.DiskServer
 	0,  // 8: holdfast.iod.v1.OpenDisksRequest.disks:type_name -> holdfast.iod.v1.Disk
 	16, // 9: holdfast.iod.v1.OpenDisksResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	41, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
-	79, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
+	42, // 10: holdfast.iod.v1.DiskState.counters:type_name -> holdfast.iod.v1.Counters
+	80, // 11: holdfast.iod.v1.PrepareRequest.tables:type_name -> holdfast.table.v1.Table
 	16, // 12: holdfast.iod.v1.StateResponse.disks:type_name -> holdfast.iod.v1.DiskState
-	29, // 13: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
-	79, // 14: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
-	41, // 15: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
-	42, // 16: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
-	71, // 17: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
-	46, // 18: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
-	49, // 19: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
-	45, // 20: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	36, // 21: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
-	37, // 22: holdfast.iod.v1.VolumeState.shifting:type_name -> holdfast.iod.v1.ShiftingState
-	80, // 23: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
-	81, // 24: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
-	82, // 25: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
-	44, // 26: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
-	45, // 27: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
-	43, // 28: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
-	83, // 29: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
-	47, // 30: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
-	48, // 31: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
-	55, // 32: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
-	55, // 33: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
-	58, // 34: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
-	60, // 35: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
-	40, // 36: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
-	61, // 37: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
-	62, // 38: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
-	64, // 39: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
-	59, // 40: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
-	63, // 41: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
-	50, // 42: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
-	84, // 43: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
-	67, // 44: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
-	68, // 45: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
-	69, // 46: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
-	66, // 47: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
-	71, // 48: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
-	78, // 49: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
-	14, // 50: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
-	5,  // 51: holdfast.iod.v1.IodService.SetPaths:input_type -> holdfast.iod.v1.SetPathsRequest
-	1,  // 52: holdfast.iod.v1.IodService.Measure:input_type -> holdfast.iod.v1.MeasureRequest
-	17, // 53: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
-	19, // 54: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
-	9,  // 55: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
-	12, // 56: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
-	21, // 57: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
-	23, // 58: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
-	25, // 59: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
-	27, // 60: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
-	56, // 61: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
-	65, // 62: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
-	72, // 63: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
-	74, // 64: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
-	51, // 65: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
-	52, // 66: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
-	30, // 67: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
-	32, // 68: holdfast.iod.v1.IodService.Holes:input_type -> holdfast.iod.v1.HolesRequest
-	34, // 69: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
-	38, // 70: holdfast.iod.v1.IodService.Heat:input_type -> holdfast.iod.v1.HeatRequest
-	76, // 71: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
-	15, // 72: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
-	6,  // 73: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
-	2,  // 74: holdfast.iod.v1.IodService.Measure:output_type -> holdfast.iod.v1.MeasureResponse
-	18, // 75: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
-	20, // 76: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
-	11, // 77: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
-	13, // 78: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
-	22, // 79: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
-	24, // 80: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
-	26, // 81: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
-	28, // 82: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
-	57, // 83: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
-	70, // 84: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
-	73, // 85: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
-	75, // 86: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
-	54, // 87: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
-	53, // 88: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
-	31, // 89: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
-	33, // 90: holdfast.iod.v1.IodService.Holes:output_type -> holdfast.iod.v1.HolesResponse
-	35, // 91: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
-	39, // 92: holdfast.iod.v1.IodService.Heat:output_type -> holdfast.iod.v1.HeatResponse
-	77, // 93: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
-	72, // [72:94] is the sub-list for method output_type
-	50, // [50:72] is the sub-list for method input_type
-	50, // [50:50] is the sub-list for extension type_name
-	50, // [50:50] is the sub-list for extension extendee
-	0,  // [0:50] is the sub-list for field type_name
+	30, // 13: holdfast.iod.v1.StateResponse.volumes:type_name -> holdfast.iod.v1.VolumeState
+	29, // 14: holdfast.iod.v1.StateResponse.loops:type_name -> holdfast.iod.v1.LoopState
+	80, // 15: holdfast.iod.v1.VolumeState.table:type_name -> holdfast.table.v1.Table
+	42, // 16: holdfast.iod.v1.VolumeState.counters:type_name -> holdfast.iod.v1.Counters
+	43, // 17: holdfast.iod.v1.VolumeState.mirrors:type_name -> holdfast.iod.v1.MirrorState
+	72, // 18: holdfast.iod.v1.VolumeState.exports:type_name -> holdfast.iod.v1.ExportState
+	47, // 19: holdfast.iod.v1.VolumeState.snapshots:type_name -> holdfast.iod.v1.SnapshotsState
+	50, // 20: holdfast.iod.v1.VolumeState.cache:type_name -> holdfast.iod.v1.CacheState
+	46, // 21: holdfast.iod.v1.VolumeState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	37, // 22: holdfast.iod.v1.VolumeState.relayout:type_name -> holdfast.iod.v1.RelayoutState
+	38, // 23: holdfast.iod.v1.VolumeState.shifting:type_name -> holdfast.iod.v1.ShiftingState
+	81, // 24: holdfast.iod.v1.VolumeState.replica:type_name -> holdfast.replica.v1.State
+	82, // 25: holdfast.iod.v1.ReplicateRequest.order:type_name -> holdfast.replica.v1.Order
+	83, // 26: holdfast.iod.v1.ReplicateResponse.answer:type_name -> holdfast.replica.v1.Answer
+	45, // 27: holdfast.iod.v1.MirrorState.plexes:type_name -> holdfast.iod.v1.PlexProgress
+	46, // 28: holdfast.iod.v1.MirrorState.scrub:type_name -> holdfast.iod.v1.ScrubState
+	44, // 29: holdfast.iod.v1.MirrorState.damaged:type_name -> holdfast.iod.v1.Damaged
+	84, // 30: holdfast.iod.v1.PlexProgress.state:type_name -> holdfast.table.v1.PlexState
+	48, // 31: holdfast.iod.v1.SnapshotsState.moments:type_name -> holdfast.iod.v1.MomentState
+	49, // 32: holdfast.iod.v1.SnapshotsState.fill:type_name -> holdfast.iod.v1.FillState
+	56, // 33: holdfast.iod.v1.ChangesRequest.tracked:type_name -> holdfast.iod.v1.Range
+	56, // 34: holdfast.iod.v1.ChangesResponse.ranges:type_name -> holdfast.iod.v1.Range
+	59, // 35: holdfast.iod.v1.Event.plex_failed:type_name -> holdfast.iod.v1.PlexFailed
+	61, // 36: holdfast.iod.v1.Event.plex_ready:type_name -> holdfast.iod.v1.PlexReady
+	41, // 37: holdfast.iod.v1.Event.relayout_ready:type_name -> holdfast.iod.v1.RelayoutReady
+	62, // 38: holdfast.iod.v1.Event.disk_failed:type_name -> holdfast.iod.v1.DiskFailed
+	63, // 39: holdfast.iod.v1.Event.healed:type_name -> holdfast.iod.v1.Healed
+	65, // 40: holdfast.iod.v1.Event.current:type_name -> holdfast.iod.v1.Current
+	60, // 41: holdfast.iod.v1.Event.map_failed:type_name -> holdfast.iod.v1.MapFailed
+	64, // 42: holdfast.iod.v1.Event.plex_slow:type_name -> holdfast.iod.v1.PlexSlow
+	51, // 43: holdfast.iod.v1.Event.snapshots_changed:type_name -> holdfast.iod.v1.SnapshotsChanged
+	85, // 44: holdfast.iod.v1.Event.replica:type_name -> holdfast.replica.v1.News
+	68, // 45: holdfast.iod.v1.ExportRequest.nbd_socket:type_name -> holdfast.iod.v1.NBDSocket
+	69, // 46: holdfast.iod.v1.ExportRequest.nbd_listener:type_name -> holdfast.iod.v1.NBDListener
+	70, // 47: holdfast.iod.v1.ExportRequest.block_device:type_name -> holdfast.iod.v1.BlockDevice
+	67, // 48: holdfast.iod.v1.ExportRequest.lending:type_name -> holdfast.iod.v1.Lending
+	72, // 49: holdfast.iod.v1.ExportResponse.export:type_name -> holdfast.iod.v1.ExportState
+	79, // 50: holdfast.iod.v1.TraceResponse.records:type_name -> holdfast.iod.v1.TraceRecord
+	14, // 51: holdfast.iod.v1.IodService.OpenDisks:input_type -> holdfast.iod.v1.OpenDisksRequest
+	5,  // 52: holdfast.iod.v1.IodService.SetPaths:input_type -> holdfast.iod.v1.SetPathsRequest
+	1,  // 53: holdfast.iod.v1.IodService.Measure:input_type -> holdfast.iod.v1.MeasureRequest
+	17, // 54: holdfast.iod.v1.IodService.CloseDisks:input_type -> holdfast.iod.v1.CloseDisksRequest
+	19, // 55: holdfast.iod.v1.IodService.Revoke:input_type -> holdfast.iod.v1.RevokeRequest
+	9,  // 56: holdfast.iod.v1.IodService.Share:input_type -> holdfast.iod.v1.ShareRequest
+	12, // 57: holdfast.iod.v1.IodService.Abandon:input_type -> holdfast.iod.v1.AbandonRequest
+	21, // 58: holdfast.iod.v1.IodService.Prepare:input_type -> holdfast.iod.v1.PrepareRequest
+	23, // 59: holdfast.iod.v1.IodService.Resume:input_type -> holdfast.iod.v1.ResumeRequest
+	25, // 60: holdfast.iod.v1.IodService.Remove:input_type -> holdfast.iod.v1.RemoveRequest
+	27, // 61: holdfast.iod.v1.IodService.State:input_type -> holdfast.iod.v1.StateRequest
+	57, // 62: holdfast.iod.v1.IodService.Watch:input_type -> holdfast.iod.v1.WatchRequest
+	66, // 63: holdfast.iod.v1.IodService.Export:input_type -> holdfast.iod.v1.ExportRequest
+	73, // 64: holdfast.iod.v1.IodService.Unexport:input_type -> holdfast.iod.v1.UnexportRequest
+	75, // 65: holdfast.iod.v1.IodService.Scrub:input_type -> holdfast.iod.v1.ScrubRequest
+	52, // 66: holdfast.iod.v1.IodService.Changes:input_type -> holdfast.iod.v1.ChangesRequest
+	53, // 67: holdfast.iod.v1.IodService.Track:input_type -> holdfast.iod.v1.TrackRequest
+	31, // 68: holdfast.iod.v1.IodService.Replicate:input_type -> holdfast.iod.v1.ReplicateRequest
+	33, // 69: holdfast.iod.v1.IodService.Holes:input_type -> holdfast.iod.v1.HolesRequest
+	35, // 70: holdfast.iod.v1.IodService.Digest:input_type -> holdfast.iod.v1.DigestRequest
+	39, // 71: holdfast.iod.v1.IodService.Heat:input_type -> holdfast.iod.v1.HeatRequest
+	77, // 72: holdfast.iod.v1.IodService.Trace:input_type -> holdfast.iod.v1.TraceRequest
+	15, // 73: holdfast.iod.v1.IodService.OpenDisks:output_type -> holdfast.iod.v1.OpenDisksResponse
+	6,  // 74: holdfast.iod.v1.IodService.SetPaths:output_type -> holdfast.iod.v1.SetPathsResponse
+	2,  // 75: holdfast.iod.v1.IodService.Measure:output_type -> holdfast.iod.v1.MeasureResponse
+	18, // 76: holdfast.iod.v1.IodService.CloseDisks:output_type -> holdfast.iod.v1.CloseDisksResponse
+	20, // 77: holdfast.iod.v1.IodService.Revoke:output_type -> holdfast.iod.v1.RevokeResponse
+	11, // 78: holdfast.iod.v1.IodService.Share:output_type -> holdfast.iod.v1.ShareResponse
+	13, // 79: holdfast.iod.v1.IodService.Abandon:output_type -> holdfast.iod.v1.AbandonResponse
+	22, // 80: holdfast.iod.v1.IodService.Prepare:output_type -> holdfast.iod.v1.PrepareResponse
+	24, // 81: holdfast.iod.v1.IodService.Resume:output_type -> holdfast.iod.v1.ResumeResponse
+	26, // 82: holdfast.iod.v1.IodService.Remove:output_type -> holdfast.iod.v1.RemoveResponse
+	28, // 83: holdfast.iod.v1.IodService.State:output_type -> holdfast.iod.v1.StateResponse
+	58, // 84: holdfast.iod.v1.IodService.Watch:output_type -> holdfast.iod.v1.Event
+	71, // 85: holdfast.iod.v1.IodService.Export:output_type -> holdfast.iod.v1.ExportResponse
+	74, // 86: holdfast.iod.v1.IodService.Unexport:output_type -> holdfast.iod.v1.UnexportResponse
+	76, // 87: holdfast.iod.v1.IodService.Scrub:output_type -> holdfast.iod.v1.ScrubResponse
+	55, // 88: holdfast.iod.v1.IodService.Changes:output_type -> holdfast.iod.v1.ChangesResponse
+	54, // 89: holdfast.iod.v1.IodService.Track:output_type -> holdfast.iod.v1.TrackResponse
+	32, // 90: holdfast.iod.v1.IodService.Replicate:output_type -> holdfast.iod.v1.ReplicateResponse
+	34, // 91: holdfast.iod.v1.IodService.Holes:output_type -> holdfast.iod.v1.HolesResponse
+	36, // 92: holdfast.iod.v1.IodService.Digest:output_type -> holdfast.iod.v1.DigestResponse
+	40, // 93: holdfast.iod.v1.IodService.Heat:output_type -> holdfast.iod.v1.HeatResponse
+	78, // 94: holdfast.iod.v1.IodService.Trace:output_type -> holdfast.iod.v1.TraceResponse
+	73, // [73:95] is the sub-list for method output_type
+	51, // [51:73] is the sub-list for method input_type
+	51, // [51:51] is the sub-list for extension type_name
+	51, // [51:51] is the sub-list for extension extendee
+	0,  // [0:51] is the sub-list for field type_name
 }
 
 func init() { file_internal_volume_iodpb_iod_proto_init() }
@@ -5747,7 +5837,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 	if File_internal_volume_iodpb_iod_proto != nil {
 		return
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[57].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[58].OneofWrappers = []any{
 		(*Event_PlexFailed)(nil),
 		(*Event_PlexReady)(nil),
 		(*Event_RelayoutReady)(nil),
@@ -5759,7 +5849,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 		(*Event_SnapshotsChanged)(nil),
 		(*Event_Replica)(nil),
 	}
-	file_internal_volume_iodpb_iod_proto_msgTypes[65].OneofWrappers = []any{
+	file_internal_volume_iodpb_iod_proto_msgTypes[66].OneofWrappers = []any{
 		(*ExportRequest_NbdSocket)(nil),
 		(*ExportRequest_NbdListener)(nil),
 		(*ExportRequest_BlockDevice)(nil),
@@ -5771,7 +5861,7 @@ func file_internal_volume_iodpb_iod_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_internal_volume_iodpb_iod_proto_rawDesc), len(file_internal_volume_iodpb_iod_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   79,
+			NumMessages:   80,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -95,7 +95,7 @@ func (g *group) zero(ctx context.Context, next *recordpb.Group, name string, pla
 		return err
 	}
 	iod, id := g.m.iod, g.scratchVolume()
-	if err := iod.load(ctx, nil, layout.Places(next, id, "."+name, places)); err != nil {
+	if err := iod.loadAside(ctx, next, layout.Places(next, id, "."+name, places)); err != nil {
 		return err
 	}
 	defer func() {

@@ -182,7 +182,7 @@ func (c *cluster) Look(ctx context.Context, path string) (session.Medium, error)
 }
 
 // Enter implements [session.Cluster].
-func (c *cluster) Enter(ctx context.Context, path string, disk ondisk.ID, epoch uint64) (session.Medium, error) {
+func (c *cluster) Enter(ctx context.Context, path string, group, disk ondisk.ID, epoch uint64) (session.Medium, error) {
 	by := remote.Import{Epoch: epoch, Host: [16]byte(c.m.importer())}
 	if session.Remote(path) {
 		return c.open(ctx, path, remote.Name(disk, by, "records"))
@@ -190,7 +190,8 @@ func (c *cluster) Enter(ctx context.Context, path string, disk ondisk.ID, epoch 
 	if err := c.m.Machine.Reserve(c.ID(), path, disk); err != nil {
 		return nil, err
 	}
-	return nil, c.m.iod.open(ctx, &iodpb.Disk{Id: disk[:], Path: path, Epoch: epoch, Importer: by.Host[:]})
+	own := &iodpb.Disk{Id: disk[:], Path: path, Group: group[:], Epoch: epoch, Importer: by.Host[:]}
+	return nil, c.m.iod.open(ctx, own)
 }
 
 // Shield implements [session.Cluster].

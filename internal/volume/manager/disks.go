@@ -148,7 +148,7 @@ func (g *group) unconfirmed(r *recordpb.Disk) bool {
 
 func (g *group) openDisk(r *recordpb.Disk, d *disk) {
 	m := g.m
-	q := &iodpb.Disk{Id: r.Id, Path: d.path, Importer: m.Host.ID[:], Size: r.Size}
+	q := &iodpb.Disk{Id: r.Id, Path: d.path, Group: g.Config().Id, Importer: m.Host.ID[:], Size: r.Size}
 	if g.Shared() {
 		q.Epoch = g.Config().Epoch
 		q.Importer = m.importer()

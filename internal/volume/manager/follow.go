@@ -147,7 +147,7 @@ func (c *cluster) use(
 		return err
 	}
 	readOnly := u.ReadOnly && !u.Standby || v.ReadOnly
-	way := &iodpb.Disk{Id: id, Path: followed + name, Way: &iodpb.Way{
+	way := &iodpb.Disk{Id: id, Path: followed + name, Group: g.Config.Id, Way: &iodpb.Way{
 		Volume: v.Id, Epoch: g.Config.Epoch, Size: v.Length, BlockSize: served.BlockSize, ReadOnly: readOnly,
 		Shared: u.Shared && !u.Standby, Standby: u.Standby,
 	}}
@@ -166,7 +166,7 @@ func (c *cluster) use(
 		Root: &tablepb.Target{Length: v.Length, Kind: &tablepb.Target_Extent{Extent: &tablepb.Extent{Disk: id}}},
 	}
 	if live == nil || !sameTable(live.Table, t) {
-		if err := m.iod.load(ctx, nil, t); err != nil {
+		if err := m.iod.loadAside(ctx, g.Config, t); err != nil {
 			return err
 		}
 	}

@@ -88,7 +88,7 @@ func (d *dataPath) open(ctx context.Context, disk *iodpb.Disk) error {
 	return err
 }
 
-// prepare tables. decided has the records in force, or is nil for tables that are not a group's volumes.
+// prepare tables. decided has the records in force.
 func (d *dataPath) prepare(
 	ctx context.Context, decided *recordpb.Group, tables []*tablepb.Table, moments ...uint64,
 ) error {
@@ -102,7 +102,7 @@ func (d *dataPath) prepare(
 	}
 	return calls.Tell(ctx, d, &iodpb.PrepareRequest{
 		Tables: tables, HoldLimit: uint32(calls.HoldLimit / time.Millisecond), Moments: moments,
-		MappedMirrors: mappedMirrors(decided, tables),
+		MappedMirrors: mappedMirrors(decided, tables), Group: decided.GetId(),
 	})
 }
 
@@ -138,6 +138,11 @@ func (d *dataPath) load(ctx context.Context, decided *recordpb.Group, tables ...
 		return err
 	}
 	return d.resume(ctx, tables, false)
+}
+
+// loadAside a table that belongs to a group, and is none of its volumes.
+func (d *dataPath) loadAside(ctx context.Context, group *recordpb.Group, table *tablepb.Table) error {
+	return d.load(ctx, &recordpb.Group{Id: group.Id}, table)
 }
 
 func (d *dataPath) remove(ctx context.Context, volumes [][]byte, force bool) error {

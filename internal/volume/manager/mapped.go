@@ -13,9 +13,6 @@ import (
 // A stopped volume may have got new mirrors without iod. So to stop and start a volume accepts blank maps, as does
 // a start by force. Replicas, caches and logs judge their own content, and get new space while they can't be served.
 func mappedMirrors(decided *recordpb.Group, tables []*tablepb.Table) (mirrors [][]byte) {
-	if decided == nil {
-		return nil
-	}
 	for _, t := range tables {
 		v := layout.ByID(decided, t.Volume)
 		if v == nil || v.Stopped || !records.Startable(v) || v.Binding != nil || v.Replica != nil || v.Cache != nil ||

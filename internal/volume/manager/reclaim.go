@@ -116,7 +116,7 @@ func (g *group) discardSome(ctx context.Context, piece *recordpb.Subdisk) (int64
 	g.zeroes.Discarded(places)
 	table := layout.Places(config, id, ".discard", places)
 	socket := filepath.Join(g.m.RunDir, "nbd", ondisk.ID(id).String())
-	err := iod.load(ctx, nil, table)
+	err := iod.loadAside(ctx, config, table)
 	if err == nil {
 		err = iod.exportSocket(ctx, id, socket, false)
 	}

@@ -72,7 +72,7 @@ func (c *cluster) serve(ctx context.Context) error {
 		c.offered = nil
 		for _, d := range m.set.LookAt(ctx, m.Shared) {
 			if d.Err == nil {
-				c.offered = append(c.offered, &iodpb.Disk{Id: d.Disk[:], Path: d.Path})
+				c.offered = append(c.offered, offerOf(d))
 			}
 		}
 	}
@@ -82,7 +82,7 @@ func (c *cluster) serve(ctx context.Context) error {
 	}
 	q := &iodpb.ShareRequest{StateDir: m.StateDir, Node: self.Node}
 	for _, d := range c.offered {
-		q.Disks = append(q.Disks, m.withPaths(&iodpb.Disk{Id: d.Id, Path: d.Path}))
+		q.Disks = append(q.Disks, m.withPaths(&iodpb.Disk{Id: d.Id, Path: d.Path, Group: d.Group}))
 	}
 	for _, x := range c.view.Members {
 		q.Nodes = append(q.Nodes, x.Node)
@@ -100,6 +100,15 @@ func (c *cluster) serve(ctx context.Context) error {
 		c.offered = nil // a path may lead to another disk now
 	}
 	return errors.Join(err, admitted)
+}
+
+// offerOf a disk. A free one counts as a group, so that the groups which are made of such disks have different loops.
+func offerOf(d *session.Device) *iodpb.Disk {
+	group := d.GroupID()
+	if group.IsZero() {
+		group = d.Disk
+	}
+	return &iodpb.Disk{Id: d.Disk[:], Path: d.Path, Group: group[:]}
 }
 
 // awaitIntroduction of a new iod to the cluster: before that no other node lets it in.

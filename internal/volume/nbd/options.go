@@ -22,7 +22,7 @@ func (s *Session) clientFlags(b []byte) int {
 
 // option takes one of them, if it is whole.
 func (s *Session) option(b []byte) int {
-	const header = 16
+	const header = optionHeader
 	if len(b) < header {
 		return 0
 	}
@@ -101,9 +101,10 @@ func (s *Session) answer(option, reply uint32, data []byte) {
 
 func (s *Session) refuse(option, reply uint32, why string) { s.answer(option, reply, []byte(why)) }
 
-// find an export by name.
-func (s *Session) find(name string) *Export {
-	all := s.Exports()
+func (s *Session) find(name string) *Export { return Find(s.Exports(), name) }
+
+// Find an export by its name. The empty one stands for the first.
+func Find(all []*Export, name string) *Export {
 	if name == "" && len(all) > 0 {
 		return all[0]
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -77,31 +78,49 @@ type ServerOptions struct {
 	Log    *slog.Logger
 }
 
+// BootFile has what [ServerOptions.Boot] wants.
+const BootFile = "/proc/sys/kernel/random/boot_id"
+
 // Serve disks to other nodes on host:port.
 func Serve(address string, o ServerOptions) (*serve.Server, error) {
 	if o.Boot == "" {
-		boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
+		boot, err := os.ReadFile(BootFile)
 		if err != nil {
 			return nil, err
 		}
 		o.Boot = strings.TrimSpace(string(boot))
 	}
-	return serve.TLS(address, serve.Config{
-		Loop: o.Loop, TLS: o.TLS, Watch: o.Watch, Log: o.Log,
-		Exports: func() (list []*nbd.Export) {
-			for _, s := range o.Disks() {
-				list = append(list, &nbd.Export{Name: Look(s.ID), Description: o.describe(s), Device: s.Device, ReadOnly: true})
-			}
-			return list
-		},
-		Open: func(state tls.ConnectionState, name string) (*nbd.Export, error) {
-			client, err := o.Client(state)
-			if err != nil {
-				return nil, err
-			}
-			return o.Open(client, name)
-		},
-	})
+	return serve.TLS(address, o.Config())
+}
+
+// Config of a server. Boot must be set.
+func (o ServerOptions) Config() serve.Config {
+	open := func(state tls.ConnectionState, name string) (*nbd.Export, error) {
+		client, err := o.Client(state)
+		if err != nil {
+			return nil, err
+		}
+		return o.Open(client, name)
+	}
+	return serve.Config{
+		Loop: o.Loop, TLS: o.TLS, Watch: o.Watch, Log: o.Log, Exports: o.exports, Open: open, Opens: o.has,
+	}
+}
+
+func (o ServerOptions) exports() (list []*nbd.Export) {
+	for _, s := range o.Disks() {
+		list = append(list, &nbd.Export{Name: Look(s.ID), Description: o.describe(s), Device: s.Device, ReadOnly: true})
+	}
+	return list
+}
+
+// has says whether the loop has the volume or the disk of a name.
+func (o ServerOptions) has(name string) bool {
+	if id, _, ok := parseVolume(name); ok {
+		return o.Volume(id) != nil
+	}
+	id, _, _, err := parse(name)
+	return err == nil && slices.ContainsFunc(o.Disks(), func(s *Shared) bool { return s.ID == id })
 }
 
 func (o ServerOptions) describe(s *Shared) string {

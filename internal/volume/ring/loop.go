@@ -21,6 +21,8 @@ type Options struct {
 	Spin time.Duration
 	// Plain system calls although there is an io_uring.
 	Plain bool
+	// Late: other loops of the process serve volumes already, and must go on while this one waits for its memory.
+	Late bool
 }
 
 // A Loop is a [block.Loop] on a thread of its own.
@@ -128,11 +130,8 @@ func Start(options Options) (*Loop, error) {
 	if options.Spin == 0 {
 		options.Spin = 50 * time.Microsecond
 	}
-	// Go takes the processor from a thread that waits in the kernel as soon as nobody else has a spare one, every 20 µs. The
-	// loop would wait for two more threads at each event.
-	const spare = 4
-	if runtime.GOMAXPROCS(0) < spare {
-		runtime.GOMAXPROCS(spare)
+	if options.Late {
+		makeRoom(options.Memory)
 	}
 	l := &Loop{ended: make(chan struct{})}
 	started := make(chan error)
@@ -154,6 +153,7 @@ func (l *Loop) run(options Options, started chan<- error) {
 	// The thread ends with the goroutine: its flags are nobody else's.
 	runtime.LockOSThread()
 	defer close(l.ended)
+	defer takeProcessor()()
 	flusher := unix.Prctl(unix.PR_SET_IO_FLUSHER, 1, 0, 0, 0)
 	if err := flusher; err != nil {
 		l.note("a volume that is mounted on this machine can hang when memory is short: PR_SET_IO_FLUSHER: %v", err)
@@ -297,6 +297,13 @@ func (l *Loop) Now() time.Duration {
 		l.now = time.Duration(t.Nano())
 	}
 	return l.now
+}
+
+// Busy returns the processor time of the loop's thread.
+func (l *Loop) Busy() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) // every thread has this clock
+	return time.Duration(t.Nano())
 }
 
 // Complete implements [block.Loop].

@@ -36,8 +36,8 @@ func Kernel(loop *ring.Loop, socket int, export *nbd.Export, log *slog.Logger) {
 		}
 	}
 	s := &Server{
-		Config: Config{Loop: loop, Log: log}, address: export.Name, clients: map[*client]struct{}{},
-		most: kernelMemory - 2*fuse.MaxWrite, kernel: true,
+		Config: Config{Loop: loop, Log: log}, port: &port{address: export.Name},
+		clients: map[*client]struct{}{}, most: kernelMemory - 2*fuse.MaxWrite, kernel: true,
 	}
 	s.attach(socket, nil, func(c nbd.Config) *nbd.Session { return nbd.Kernel(c, export) })
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -33,6 +32,8 @@ type Config struct {
 	Exports func() []*nbd.Export
 	// Open makes an export for one client that has shown its certificate; nil: only Exports has some. Called within the loop.
 	Open func(client tls.ConnectionState, name string) (*nbd.Export, error)
+	// Opens says whether Open knows a name. Only servers that have joined need it. Called within the loop.
+	Opens func(name string) bool
 	// Budget of memory that clients share with those of other servers; nil: each has its own.
 	Budget *nbd.Budget
 	// Inherited is the socket of a former process that listened on this address: whoever connects meanwhile waits there. Nil: none.
@@ -45,14 +46,10 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// A Server listens on one address.
+// A Server has the exports and the clients of one loop on one address.
 type Server struct {
 	Config
-	listener net.Listener
-	address  string
-	accepts  sync.WaitGroup
-	stop     context.CancelFunc
-	stopped  context.Context
+	*port
 
 	// Of the loop.
 	clients map[*client]struct{}
@@ -114,19 +111,20 @@ func removeStale(path string) error {
 	return os.Remove(path)
 }
 
-// TLS serves clients on host:port that have a certificate.
-func TLS(address string, config Config) (*Server, error) {
+// TLS serves clients on host:port that have a certificate. The configurations of other loops [Server.Join] it before
+// the first client comes.
+func TLS(address string, config Config, others ...Config) (*Server, error) {
 	if config.TLS == nil || config.TLS.ClientAuth != tls.RequireAndVerifyClientCert && (config.TLS.ClientAuth != tls.RequireAnyClientCert || config.TLS.VerifyConnection == nil) {
 		return nil, errors.New("a TCP address needs TLS with certificates of the clients")
 	}
 	if l := inherited(config); l != nil {
-		return start(l, address, config), nil
+		return start(l, address, config, others...), nil
 	}
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	return start(l, l.Addr().String(), config), nil
+	return start(l, l.Addr().String(), config, others...), nil
 }
 
 func inherited(c Config) net.Listener {
@@ -156,12 +154,15 @@ func (s *Server) Socket() (socket int, err error) {
 	return socket, err
 }
 
-func start(l net.Listener, address string, config Config) *Server {
+func start(l net.Listener, address string, config Config, others ...Config) *Server {
 	if config.Log == nil {
 		config.Log = slog.Default()
 	}
-	s := &Server{Config: config, listener: l, address: address, clients: map[*client]struct{}{}}
+	s := (&port{listener: l, address: address}).add(config)
 	s.stopped, s.stop = context.WithCancel(context.Background())
+	for _, other := range others {
+		s.Join(other)
+	}
 	s.accepts.Go(s.accept)
 	return s
 }
@@ -222,7 +223,7 @@ func (s *Server) accept() {
 				s.Log.Warn("an NBD client was refused", "address", s.address, "error", err)
 				continue
 			}
-			s.hand(fd, nil, nbd.New)
+			s.hand(fd, nbd.New)
 		}
 	}
 }
@@ -245,80 +246,30 @@ func descriptor(c interface {
 	return fd, nil
 }
 
-// hand a connection to the loop. t is nil without TLS.
-func (s *Server) hand(fd int, t *tls.Conn, begin func(nbd.Config) *nbd.Session) {
+// hand a connection without TLS to the loop.
+func (s *Server) hand(fd int, begin func(nbd.Config) *nbd.Session) {
 	err := s.Loop.Do(func() {
-		why := "the server stops"
-		switch {
-		case s.closing:
-		case len(s.clients) >= MostClients:
-			why = fmt.Sprintf("the address has %d clients already", MostClients)
-		default:
-			s.attach(fd, t, begin)
+		if why := s.refusal(); why != nil {
+			s.Log.Warn("an NBD client was refused", "address", s.address, "because", why)
+			_ = unix.Close(fd)
 			return
 		}
-		s.Log.Warn("an NBD client was refused", "address", s.address, "because", why)
-		_ = unix.Close(fd)
+		s.attach(fd, nil, begin)
 	})
 	if err != nil {
 		_ = unix.Close(fd)
 	}
 }
 
-// hungUp reports whether a client has left by itself, as one does that only tests its link.
-func hungUp(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
-}
-
-// secure speaks with a TCP client until TLS runs, and then hands it to the loop.
-func (s *Server) secure(c net.Conn) error {
-	defer c.Close()
-	defer context.AfterFunc(s.stopped, func() { _ = c.Close() })()
-	_ = c.SetDeadline(time.Now().Add(negotiation))
-	first, err := plain(c)
-	if err != nil {
-		return err
+// refusal says why the loop takes no further client.
+func (s *Server) refusal() error {
+	switch {
+	case s.closing, s.TLS != nil && s.stopped.Err() != nil: // a loop may have joined too late to be closed
+		return errors.New("the server stops")
+	case len(s.clients) >= MostClients:
+		return fmt.Errorf("the address has %d clients already", MostClients)
 	}
-	t := tls.Server(Wire(c), s.TLS)
-	if err := t.Handshake(); err != nil {
-		return err
-	}
-	socket, err := Detach(t)
-	if err != nil {
-		return err
-	}
-	s.hand(socket, t, func(config nbd.Config) *nbd.Session {
-		if s.Open != nil {
-			config.Open = func(name string) (*nbd.Export, error) { return s.Open(t.ConnectionState(), name) }
-		}
-		return nbd.Secured(first, config)
-	})
 	return nil
-}
-
-// plain is what a client may say before TLS: that it wants it.
-func plain(c net.Conn) (*nbd.Session, error) {
-	s := nbd.New(nbd.Config{NeedTLS: true})
-	for {
-		for out := s.Output(); len(out) > 0; out = s.Output() {
-			buffers := net.Buffers(append([][]byte(nil), out...))
-			if _, err := buffers.WriteTo(c); err != nil {
-				return nil, err
-			}
-			s.Sent()
-		}
-		if s.StartsTLS() {
-			return s, nil
-		}
-		if s.Done() {
-			return nil, errors.Join(errors.New("it has left before TLS"), s.Err())
-		}
-		n, err := c.Read(s.Space())
-		if err != nil {
-			return nil, err
-		}
-		s.Received(n)
-	}
 }
 
 // Close stops listening and ends the clients: each once it has its replies, or all
@@ -353,7 +304,7 @@ func (s *Server) Part(ctx context.Context) (all []Parted) {
 
 // Adopt a client of another process. Its export is the one that it had there.
 func (s *Server) Adopt(p Parted) {
-	s.hand(p.Socket, nil, func(config nbd.Config) *nbd.Session {
+	s.hand(p.Socket, func(config nbd.Config) *nbd.Session {
 		session, err := nbd.Resume(config, p.Export, p.State)
 		if err != nil {
 			s.Log.Warn("an NBD client has to connect again", "address", s.address, "error", err)
@@ -368,6 +319,15 @@ func (s *Server) end(ctx context.Context, how func(*nbd.Session)) {
 	s.stop()
 	_ = s.listener.Close()
 	s.accepts.Wait()
+	var ended sync.WaitGroup
+	for _, server := range s.all() {
+		ended.Go(func() { server.drain(ctx, how) })
+	}
+	ended.Wait()
+}
+
+// drain the clients of the loop.
+func (s *Server) drain(ctx context.Context, how func(*nbd.Session)) {
 	drained := make(chan struct{})
 	err := s.Loop.Do(func() {
 		s.closing = true

@@ -24,6 +24,8 @@ type Config struct {
 	Loop *ring.Loop
 	// Endpoint of the replica with this log, or nil. It is called within the loop.
 	Endpoint func(log ID) replica.Endpoint
+	// Ports are shared with the drivers of other loops. nil: there are none.
+	Ports *Ports
 	// Date decides which window of bandwidth is open. nil: time.Now.
 	Date func() time.Time
 	// Log; nil: slog.Default.
@@ -33,11 +35,10 @@ type Config struct {
 // A Driver has the links of all replicas of one loop. Its methods are called within the loop, aside from Close.
 type Driver struct {
 	Config
-	members   map[ID]*member
-	listeners map[string]*listener
-	packers   packers
-	unpacker  unpacker
-	closed    bool
+	members  map[ID]*member
+	packers  packers
+	unpacker unpacker
+	closed   bool
 	// work counts goroutines and sockets.
 	work sync.WaitGroup
 }
@@ -48,8 +49,6 @@ type member struct {
 	log      ID
 	table    *replicapb.Table
 	identity *Identity
-	// bound is the address of its listener.
-	bound string
 	// settings hold while it is a Secondary.
 	settings *replicapb.Settings
 	peers    map[string]*peer
@@ -60,10 +59,13 @@ func New(c Config) *Driver {
 	if c.Date == nil {
 		c.Date = time.Now
 	}
+	if c.Ports == nil {
+		c.Ports = new(Ports)
+	}
 	if c.Log == nil {
 		c.Log = slog.Default()
 	}
-	return &Driver{Config: c, members: map[ID]*member{}, listeners: map[string]*listener{}}
+	return &Driver{Config: c, members: map[ID]*member{}}
 }
 
 // Set the table of a log, which must not change afterwards. nil ends its links.

@@ -6,12 +6,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"time"
-
-	"github.com/holdfast-ha/holdfast/internal/base/retry"
 )
 
 // Callers that have not finished their greeting, in all and from one host.
@@ -20,79 +18,23 @@ const (
 	maxCallersEach = 16
 )
 
-// A listener serves all replicas, whichever has asked for it.
-type listener struct {
-	stop  context.CancelFunc
-	fault error
-}
-
-// Bindings returns for each address the one to listen on. The kernel refuses one address of a port beside all of them.
-func Bindings(addresses []string) []string {
-	everywhere := map[string]bool{}
-	for _, address := range addresses {
-		host, port, err := net.SplitHostPort(address)
-		if err == nil && (host == "" || net.ParseIP(host).IsUnspecified()) {
-			everywhere[port] = true
-		}
-	}
-	bound := slices.Clone(addresses)
-	for i, address := range addresses {
-		if _, port, _ := net.SplitHostPort(address); everywhere[port] {
-			bound[i] = ":" + port
-		}
-	}
-	return bound
-}
-
-// listen where the tables say, and nowhere else.
+// listen where the tables say.
 func (d *Driver) listen() {
-	var members []*member
 	var addresses []string
 	for _, m := range d.members {
-		if m.bound = ""; m.table.Listen != "" {
-			members, addresses = append(members, m), append(addresses, m.table.Listen)
+		if m.table.Listen != "" {
+			addresses = append(addresses, m.table.Listen)
 		}
 	}
-	wanted := map[string]bool{}
-	for i, address := range Bindings(addresses) {
-		members[i].bound, wanted[address] = address, true
-	}
-	for address, l := range d.listeners {
-		if !wanted[address] {
-			l.stop()
-			delete(d.listeners, address)
-		}
-	}
-	for address := range wanted {
-		if d.listeners[address] == nil {
-			ctx, cancel := context.WithCancel(context.Background())
-			l := &listener{stop: cancel}
-			d.listeners[address] = l
-			d.work.Go(func() { d.keepListening(ctx, address, l) })
-		}
-	}
+	d.Ports.want(d, addresses)
 }
 
-// keepListening also where the address comes later, or a former process still has the port.
-func (d *Driver) keepListening(ctx context.Context, address string, l *listener) {
-	for pause := time.Duration(0); retry.Sleep(ctx, pause) == nil; pause = longer(pause) {
-		socket, err := (&net.ListenConfig{KeepAlive: -1}).Listen(ctx, "tcp", address)
-		_ = d.Loop.Do(func() {
-			if err != nil && l.fault == nil {
-				d.Log.Warn("other sites can't call the replicas of this machine", "error", err)
-			}
-			l.fault = err
-		})
-		if err == nil {
-			d.accept(ctx, socket)
-		}
-	}
-}
-
-func (d *Driver) accept(ctx context.Context, l net.Listener) {
+func (p *Ports) accept(ctx context.Context, l net.Listener, log *slog.Logger) {
+	var answering sync.WaitGroup
+	defer answering.Wait()
 	defer l.Close()
 	defer context.AfterFunc(ctx, func() { _ = l.Close() })()
-	config := ServerTLS(protocol, d.identityOf)
+	config := ServerTLS(protocol, p.identityOf)
 	var waiting callers
 	for {
 		c, err := l.Accept()
@@ -104,12 +46,12 @@ func (d *Driver) accept(ctx context.Context, l net.Listener) {
 			_ = c.Close()
 			continue
 		}
-		d.work.Go(func() {
+		answering.Go(func() {
 			defer waiting.leave(host)
 			defer c.Close()
 			defer context.AfterFunc(ctx, func() { _ = c.Close() })()
-			if err := d.answer(c, config); err != nil {
-				d.Log.Debug("a connection has not completed its handshake", "from", host, "error", err)
+			if err := p.answer(c, config); err != nil {
+				log.Debug("a connection has not completed its handshake", "from", host, "error", err)
 			}
 		})
 	}
@@ -145,19 +87,21 @@ func (c *callers) leave(host string) {
 	}
 }
 
-func (d *Driver) identityOf(serverName string) (found *Identity) {
-	_ = d.Loop.Call(func() {
-		for _, m := range d.members {
-			if ServerName(m.identity.public) == serverName {
-				found = m.identity
+func (p *Ports) identityOf(serverName string) (found *Identity) {
+	for _, d := range p.allDrivers() {
+		_ = d.Loop.Call(func() {
+			for _, m := range d.members {
+				if ServerName(m.identity.public) == serverName {
+					found = m.identity
+				}
 			}
-		}
-	})
+		})
+	}
 	return found
 }
 
-// answer a call, and hand the connection to the loop.
-func (d *Driver) answer(c net.Conn, config *tls.Config) error {
+// answer a call, and hand the connection to the loop of the member that is called.
+func (p *Ports) answer(c net.Conn, config *tls.Config) error {
 	_ = c.SetDeadline(time.Now().Add(greetPatience))
 	s := &socket{Conn: c}
 	t := tls.Server(s, config)
@@ -165,15 +109,8 @@ func (d *Driver) answer(c net.Conn, config *tls.Config) error {
 	if err != nil {
 		return err
 	}
-	state := t.ConnectionState()
-	var m meeting
-	if err := d.in(func() error {
-		p, err := d.admit(theirs, state)
-		if err == nil {
-			m = p.meeting()
-		}
-		return err
-	}); err != nil {
+	m, err := p.meet(theirs, t.ConnectionState())
+	if err != nil {
 		return errors.Join(err, (&greeting{Lowest: version, Highest: version, Refused: err.Error()}).write(t))
 	}
 	m.theirs, m.socket, m.tls, m.address = theirs, s, t, c.RemoteAddr().String()
@@ -184,7 +121,24 @@ func (d *Driver) answer(c net.Conn, config *tls.Config) error {
 	return m.settle()
 }
 
-// admit a caller: K1. A stranger does not learn which replicas and members there are.
+// meet a caller in the loop that knows it. A stranger does not learn which replicas and members there are.
+func (p *Ports) meet(g *greeting, state tls.ConnectionState) (m meeting, err error) {
+	for _, d := range p.allDrivers() {
+		var caller *peer
+		_ = d.Loop.Call(func() {
+			if caller, err = d.admit(g, state); caller != nil {
+				m = caller.meeting()
+			}
+		})
+		if caller != nil || err != nil {
+			return m, err
+		}
+	}
+	return m, fmt.Errorf("%s does not know %s, with this key, as a member of the replica: "+
+		"compare the members at both sites", PeerText(g.To), PeerText(g.From))
+}
+
+// admit a caller: K1. It returns neither a peer nor an error for one that this loop does not know.
 func (d *Driver) admit(g *greeting, state tls.ConnectionState) (*peer, error) {
 	for _, m := range d.members {
 		p := m.peers[g.From]
@@ -201,6 +155,5 @@ func (d *Driver) admit(g *greeting, state tls.ConnectionState) (*peer, error) {
 		}
 		return p, nil
 	}
-	return nil, fmt.Errorf("%s does not know %s, with this key, as a member of the replica: "+
-		"compare the members at both sites", PeerText(g.To), PeerText(g.From))
+	return nil, nil
 }

@@ -79,8 +79,8 @@ func (p *peer) trouble() string {
 			all = append(all, address+": "+fault)
 		}
 	}
-	if l := p.listeners[p.bound]; l != nil && l.fault != nil {
-		all = append(all, fmt.Sprintf("this machine can't listen on %s: %v", p.table.Listen, Plain(l.fault)))
+	if fault := p.Ports.fault(p.table.Listen); fault != nil {
+		all = append(all, fmt.Sprintf("this machine can't listen on %s: %v", p.table.Listen, Plain(fault)))
 	}
 	return strings.Join(all, "; ")
 }

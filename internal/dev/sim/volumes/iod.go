@@ -31,6 +31,7 @@ type iod struct {
 	calls  []*func() // fail those of vold that have no answer yet
 
 	path    *datapath.Path
+	loops   loops
 	nodes   []string // of the view: only these are served
 	lapsed  bool
 	exports map[*datapath.Volume][]*iodpb.ExportState

@@ -81,6 +81,9 @@ func (d *iod) handle(q proto.Message, answer func(proto.Message, error)) error {
 	case *iodpb.StateRequest:
 		answer(d.path.State(func(v *datapath.Volume) []*iodpb.ExportState { return slices.Clone(d.exports[v]) }), nil)
 	case *iodpb.OpenDisksRequest:
+		for _, disk := range q.Disks {
+			d.placeDisk(disk, false)
+		}
 		d.path.OpenAll(q.Disks, func(all []*iodpb.DiskState) { answer(&iodpb.OpenDisksResponse{Disks: all}, nil) })
 	case *iodpb.CloseDisksRequest:
 		if q.Unshare {
@@ -89,6 +92,9 @@ func (d *iod) handle(q proto.Message, answer func(proto.Message, error)) error {
 		d.path.Close(q.Ids, done)
 	case *iodpb.ShareRequest:
 		d.nodes = q.Nodes
+		for _, disk := range q.Disks {
+			d.placeDisk(disk, true)
+		}
 		d.path.Share(q.Disks, done)
 	case *iodpb.RevokeRequest:
 		var ids []target.ID
@@ -103,6 +109,7 @@ func (d *iod) handle(q proto.Message, answer func(proto.Message, error)) error {
 		done(nil)
 	case *iodpb.PrepareRequest:
 		d.w.countShifts(q)
+		d.placeVolumes(q)
 		return d.path.Prepare(q, asker, done)
 	case *iodpb.ResumeRequest:
 		_, err := d.path.Resume(q)

@@ -85,7 +85,7 @@ func (c oneOf) Look(_ context.Context, path string) (session.Medium, error) {
 	return medium{device: d, c: c.several, node: node, shut: new(bool)}, nil
 }
 
-func (c oneOf) Enter(ctx context.Context, path string, disk ondisk.ID, epoch uint64) (session.Medium, error) {
+func (c oneOf) Enter(ctx context.Context, path string, _, disk ondisk.ID, epoch uint64) (session.Medium, error) {
 	if epoch < c.epochs[disk] {
 		return nil, fmt.Errorf("fenced by %d", c.epochs[disk])
 	}

@@ -26,7 +26,7 @@ type Cluster interface {
 	Look(ctx context.Context, path string) (Medium, error)
 	// Enter a disk for an import of this host: from then on no other host writes there. Nil: it is this node's own, and
 	// opened as such.
-	Enter(ctx context.Context, path string, disk ondisk.ID, epoch uint64) (Medium, error)
+	Enter(ctx context.Context, path string, group, disk ondisk.ID, epoch uint64) (Medium, error)
 	// Shield says whether other nodes can be kept away from a disk that this node reaches by itself, before it enters
 	// it. several: others are known to have cables of their own to it.
 	Shield(path string, disk ondisk.ID, several bool) error

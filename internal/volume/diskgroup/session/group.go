@@ -138,7 +138,8 @@ func (g *Group) openDevice(path string, disk ondisk.ID) (Medium, error) {
 	if g.shared {
 		ctx, cancel := g.set.o.WithTimeout(g.life, g.set.o.Timeout)
 		defer cancel()
-		if m, err := g.set.o.Cluster.Enter(ctx, path, disk, g.machine.Lock().GetEpoch()); m != nil || err != nil {
+		epoch := g.machine.Lock().GetEpoch()
+		if m, err := g.set.o.Cluster.Enter(ctx, path, g.ID(), disk, epoch); m != nil || err != nil {
 			return m, err
 		}
 	}
