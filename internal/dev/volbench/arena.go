@@ -93,10 +93,11 @@ func (a *arena) order(s station, args ...string) (out string) {
 	return out
 }
 
-// volumed returns a station that has no disk group yet.
-func (a *arena) volumed(name string) station {
+// volumed returns a station that has no disk group yet. A launcher's words go before its command.
+func (a *arena) volumed(name string, launcher ...string) station {
 	s := station{a.ctx, a.o.holdfast, filepath.Join(a.dir, name)}
-	a.serve(s.run+"/vold.sock", s.holdfast, "volumed", "--state-dir", s.run+".state", "--run-dir", s.run)
+	command := append(launcher, s.holdfast, "volumed", "--state-dir", s.run+".state", "--run-dir", s.run)
+	a.serve(s.run+"/vold.sock", command...)
 	return s
 }
 

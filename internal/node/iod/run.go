@@ -46,6 +46,8 @@ type Options struct {
 	MostLoops int
 	// Loop, for tests.
 	Loop ring.Options
+	// started gets the daemon, for benchmarks.
+	started chan<- *daemon
 }
 
 const (
@@ -120,6 +122,9 @@ func Run(ctx context.Context, o Options) error {
 	}
 	go d.guard(ctx)
 	o.Log.Info("iod started")
+	if o.started != nil {
+		o.started <- d
+	}
 	<-ctx.Done()
 	// Without a keeper the kernel would lose its devices, and whoever uses them.
 	successor := errors.Is(context.Cause(ctx), supervise.ErrSuccessor) && keeping.Kept()

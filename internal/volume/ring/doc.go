@@ -25,4 +25,5 @@
 //	R6  The loop does not wait for new memory: another goroutine gets it. Clients wait meanwhile, and who can't wait
 //	    gets a spare region. The loop maps memory itself only if that is used up, too.
 //	R7  The loop makes no call that waits for the server of a FUSE file system.
+//	R8  The loop never sleeps while a job waits that no worker has begun.
 package ring

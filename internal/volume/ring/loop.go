@@ -31,6 +31,9 @@ type Loop struct {
 	memory  arena
 	supply  supply
 	timers  timers
+	workers workers
+	// offered: a job may still wait for a worker.
+	offered bool
 	now     time.Duration // 0: not known since the last wait began
 
 	first, last *block.Request // completed, owner not told yet
@@ -186,13 +189,19 @@ func (l *Loop) run(options Options, started chan<- error) {
 	started <- nil
 	l.courtesy = newCourtesy()
 	defer l.courtesy.close()
+	l.workers.start(l, min(Processors-1, mostWorkers), 2*options.Spin)
 	for !l.closed {
 		l.turn()
 		l.courtesy.turn(l.done)
 		limit := l.patience()
+		isIdle := l.done == 0
 		l.now, l.done = 0, 0 // what comes while it waits comes later than this turn
 		l.machine.wait(limit)
+		if l.offered && isIdle && l.first == nil {
+			l.doJob()
+		}
 	}
+	l.workers.stop()
 	l.machine.close()
 	l.memory.unmap()
 }
@@ -222,7 +231,7 @@ func (l *Loop) turn() {
 
 func (l *Loop) patience() time.Duration {
 	switch {
-	case l.closed || l.called.Load():
+	case l.closed || l.called.Load() || l.offered:
 		return 0
 	case len(l.timers) == 0:
 		return -1

@@ -35,7 +35,9 @@ func TestLoopsShareAnAddress(t *testing.T) {
 	first.Join(Config{Loop: loop, Exports: func() []*nbd.Export { return exports }})
 
 	_, port, _ := net.SplitHostPort(first.Address())
-	uri := func(name string) string { return "nbds://localhost:" + port + "/" + name + "?tls-certificates=" + ca.dir }
+	uri := func(name string) string {
+		return "nbds://localhost:" + port + "/" + name + "?tls-certificates=" + ca.dir
+	}
 	// This asks for each export on one connection.
 	list := run(t, "nbdinfo", "--list", "--no-content", uri(""))
 	for _, want := range []string{`export="data"`, `export="second"`, "67108864", "8388608"} {

@@ -267,14 +267,14 @@ type authority struct {
 func ecdsaKey() (crypto.Signer, error) { return ecdsa.GenerateKey(elliptic.P256(), rand.Reader) }
 func rsaKey() (crypto.Signer, error)   { return rsa.GenerateKey(rand.Reader, 2048) }
 
-func newAuthority(t *testing.T, newKey func() (crypto.Signer, error)) *authority {
+func newAuthority(t testing.TB, newKey func() (crypto.Signer, error)) *authority {
 	a := &authority{dir: t.TempDir(), pool: x509.NewCertPool(), newKey: newKey}
 	a.cert, a.key = a.sign(t, "ca", true)
 	a.pool.AddCert(a.cert)
 	return a
 }
 
-func (a *authority) sign(t *testing.T, name string, ca bool) (*x509.Certificate, crypto.Signer) {
+func (a *authority) sign(t testing.TB, name string, ca bool) (*x509.Certificate, crypto.Signer) {
 	t.Helper()
 	key, err := a.newKey()
 	if err != nil {

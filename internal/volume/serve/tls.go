@@ -1,17 +1,20 @@
 package serve
 
 import (
+	"cmp"
 	"crypto/tls"
 	"io"
 	"net"
 	"os"
+	"sync"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/block"
 	"github.com/holdfast-ha/holdfast/internal/volume/ring"
 )
 
 // TLS runs within the loop. Goroutines between it and the network would add four wake-ups to each round trip, which
-// take longer than a fast disk's flush. Only the handshake runs outside.
+// take longer than a fast disk's flush. Only the handshake runs outside, and the encryption of long messages: the loop
+// sends one portion while a [block.Job] encrypts the next.
 
 const (
 	// portion is how much is encrypted for one system call, and the most that one receives.
@@ -31,7 +34,10 @@ type Stream interface {
 type wire struct {
 	net.Conn
 	detached bool
-	in, out  []byte
+	in       []byte
+	// mu guards out: TLS may answer a change of keys in the loop while a job encrypts.
+	mu  sync.Mutex
+	out []byte
 }
 
 // Wire prepares a TCP connection for [Detach]. TLS goes on top of the result.
@@ -56,8 +62,26 @@ func (w *wire) Write(b []byte) (int, error) {
 	if !w.detached {
 		return w.Conn.Write(b)
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.out = append(w.out, b...)
 	return len(b), nil
+}
+
+// unsent returns how many bytes TLS has written.
+func (w *wire) unsent() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.out)
+}
+
+// take what TLS has written. The next bytes go to the spare buffer.
+func (w *wire) take(spare []byte) []byte {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	out := w.out
+	w.out = spare[:0]
+	return out
 }
 
 // Detach takes the socket from a connection over a [Wire], after its handshake. Both are then for [Secure] alone.
@@ -88,9 +112,16 @@ type secured struct {
 	// record gathers short buffers. sending is what the socket has.
 	record  []byte
 	sending [1][]byte
+	// job encrypts the next portion. While jobRuns, it alone has unsent, rest, record and jobFault.
+	job      block.Job
+	jobRuns  bool
+	jobFault error
+	// sendFault is the socket's error, until the owner has been told.
+	sendFault error
 	// socketSends and ownerSends: a Send of that one is under way.
 	socketSends, ownerSends bool
-	closing                 bool
+	// closing: the owner has asked for the end. closed: the socket has ended.
+	closing, closed bool
 }
 
 // Secure is [ring.Loop.Stream] for the result of [Detach].
@@ -100,6 +131,8 @@ func Secure(loop *ring.Loop, socket int, t *tls.Conn, owner ring.StreamOwner) St
 		input: make([]byte, portion), record: make([]byte, 0, recordSize),
 	}
 	s.answer.Fire = s.decrypt
+	s.job.Owner = s
+	s.job.Work = func() { s.jobFault = s.encrypt() }
 	s.socket = loop.Stream(socket, s)
 	return s
 }
@@ -121,7 +154,7 @@ func (s *secured) decrypt() {
 	if err == errDrained {
 		err = s.broken
 	}
-	if len(s.wire.out) > 0 && !s.socketSends { // TLS answers a change of keys by itself
+	if !s.ownerSends && s.wire.unsent() > 0 { // TLS answers a change of keys by itself
 		s.send()
 	}
 	if filled == 0 && err == nil {
@@ -146,30 +179,61 @@ func (s *secured) Received(n int, err error) {
 // Send implements [Stream].
 func (s *secured) Send(buffers [][]byte) bool {
 	s.unsent = buffers
-	s.ownerSends = s.socketSends || !s.send()
+	s.ownerSends = !s.send()
 	return !s.ownerSends
 }
 
-// send encrypts and sends until all has gone, and says so, or until the socket is full.
+// send encrypts and sends until all has gone, and says so, or until it has to wait for the socket or the job.
 func (s *secured) send() (done bool) {
-	for {
-		if err := s.encrypt(); err != nil { // TLS has ended, and the other side must learn of it
-			s.unsent, s.rest = nil, nil
-			s.socket.Shutdown()
+	for !s.socketSends && !s.jobRuns {
+		if s.wire.unsent() == 0 && !s.isBulk() {
+			s.check(s.encrypt())
 		}
-		if len(s.wire.out) == 0 {
-			return true
+		s.sending[0] = s.wire.take(s.sending[0])
+		if s.isBulk() {
+			s.jobRuns = true
+			s.loop.Offload(&s.job)
 		}
-		s.sending[0], s.wire.out = s.wire.out, s.sending[0][:0]
-		if s.socketSends = !s.socket.Send(s.sending[:]); s.socketSends {
-			return false
+		if len(s.sending[0]) == 0 {
+			return !s.jobRuns
 		}
+		s.socketSends = !s.socket.Send(s.sending[:])
+	}
+	return false
+}
+
+// isBulk says whether enough is left to encrypt for a job.
+func (s *secured) isBulk() bool {
+	left := len(s.rest)
+	for i := 0; i < len(s.unsent) && left < block.Bulk; i++ {
+		left += len(s.unsent[i])
+	}
+	return left >= block.Bulk
+}
+
+// check the result of encrypting. If TLS has ended, the other side must learn of it.
+func (s *secured) check(err error) {
+	if err != nil {
+		s.unsent, s.rest = nil, nil
+		s.socket.Shutdown()
+	}
+}
+
+// Completed implements [block.Owner] for the job.
+func (s *secured) Completed(*block.Request) {
+	s.jobRuns = false
+	switch {
+	case s.closed:
+		s.Closed()
+	case !s.closing:
+		s.check(s.jobFault)
+		s.goOn()
 	}
 }
 
 // encrypt the next portion, in records that are as full as possible.
 func (s *secured) encrypt() error {
-	for len(s.wire.out) < portion {
+	for s.wire.unsent() < portion {
 		record := s.nextRecord()
 		if len(record) == 0 {
 			break
@@ -201,11 +265,23 @@ func (s *secured) nextRecord() []byte {
 // Sent implements [ring.StreamOwner].
 func (s *secured) Sent(err error) {
 	s.socketSends = false
-	if s.closing || err == nil && !s.send() || !s.ownerSends {
+	if !s.closing {
+		s.sendFault = cmp.Or(s.sendFault, err)
+		s.goOn()
+	}
+}
+
+// goOn sending, and answer the owner once nothing uses its buffers any more.
+func (s *secured) goOn() {
+	if s.jobRuns || s.sendFault == nil && !s.send() {
 		return
 	}
-	s.ownerSends, s.unsent, s.rest = false, nil, nil
-	s.owner.Sent(err)
+	err := s.sendFault
+	s.unsent, s.rest, s.sendFault = nil, nil, nil
+	if s.ownerSends {
+		s.ownerSends = false
+		s.owner.Sent(err)
+	}
 }
 
 // Close implements [Stream].
@@ -215,15 +291,21 @@ func (s *secured) Close() {
 	}
 	s.closing = true
 	s.loop.Stop(&s.answer)
-	s.unsent, s.rest = nil, nil
-	if !s.socketSends && s.tls.CloseWrite() == nil { // other programs take an end without that for an attack
-		s.send()
+	if !s.socketSends && !s.jobRuns {
+		s.unsent, s.rest = nil, nil
+		if s.tls.CloseWrite() == nil { // other programs take an end without that for an attack
+			s.send()
+		}
 	}
 	s.socket.Close()
 }
 
-// Closed implements [ring.StreamOwner].
+// Closed implements [ring.StreamOwner]. The owner learns of it when the job has let go of its buffers.
 func (s *secured) Closed() {
+	if s.closed = true; s.jobRuns {
+		return
+	}
+	s.unsent, s.rest = nil, nil
 	if s.space != nil {
 		s.space = nil
 		s.owner.Received(0, io.EOF)

@@ -58,18 +58,24 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// startEcho returns the other end of an echo that runs in a loop.
-func startEcho(t *testing.T, loop *ring.Loop) (*echo, *tls.Conn) {
+// connectTLS returns both ends of a connection. The near one can be detached.
+func connectTLS(t testing.TB) (near, far *tls.Conn) {
 	ca := newAuthority(t, ecdsaKey)
 	cert, key := ca.sign(t, "server", false)
 	l := must(net.Listen("tcp", "localhost:0"))
 	defer l.Close()
-	far := tls.Client(must(net.Dial("tcp", l.Addr().String())), &tls.Config{RootCAs: ca.pool, ServerName: "localhost"})
+	far = tls.Client(must(net.Dial("tcp", l.Addr().String())), &tls.Config{RootCAs: ca.pool, ServerName: "localhost"})
 	t.Cleanup(func() { far.NetConn().Close() })
 	go far.Handshake()
 	papers := []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key}}
-	near := tls.Server(Wire(must(l.Accept())), &tls.Config{Certificates: papers})
+	near = tls.Server(Wire(must(l.Accept())), &tls.Config{Certificates: papers})
 	must(0, near.Handshake())
+	return near, far
+}
+
+// startEcho returns the other end of an echo that runs in a loop.
+func startEcho(t *testing.T, loop *ring.Loop) (*echo, *tls.Conn) {
+	near, far := connectTLS(t)
 	e := &echo{Rand: rand.New(rand.NewPCG(1, 2)), buffer: make([]byte, 1<<20), closed: make(chan bool, 1)}
 	socket := must(Detach(near))
 	must(0, loop.Call(func() {
@@ -92,11 +98,22 @@ func TestSecureStream(t *testing.T) {
 			}
 		},
 		"this side closes while nobody reads": func(loop *ring.Loop, e *echo, far *tls.Conn) {
-			go far.Write(data)
+			go func() { // the kernel's buffers may take more than one such write
+				for _, err := far.Write(data); err == nil; _, err = far.Write(data) {
+				}
+			}()
 			for full := false; !full; {
-				must(0, loop.Call(func() { full = e.stream.(*secured).ownerSends }))
+				must(0, loop.Call(func() { full = e.stream.(*secured).socketSends }))
 			}
 			must(0, loop.Call(e.stream.Close))
+		},
+		"this side closes while a job encrypts": func(loop *ring.Loop, e *echo, _ *tls.Conn) {
+			must(0, loop.Call(func() {
+				if e.stream.Send([][]byte{data}) || !e.stream.(*secured).jobRuns {
+					t.Error("no job encrypts")
+				}
+				e.stream.Close()
+			}))
 		},
 	}
 	for _, plain := range []bool{false, true} {

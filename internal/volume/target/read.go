@@ -31,11 +31,12 @@ type read struct {
 	// held is true if the caller has locked the range, so that the read neither takes nor releases the lock.
 	held bool
 	// mixed is true if the data may not be that of the plex which was read, so that this plex needs it, too.
-	mixed bool
-	wrong []wrongBlock
-	err   error
-	until time.Duration
-	next  *read
+	mixed   bool
+	wrong   []wrongBlock
+	err     error
+	until   time.Duration
+	next    *read
+	summing summing
 
 	// choice is the user's choice among the copies, or nil if the mirror chooses.
 	choice *block.Choice
@@ -65,6 +66,7 @@ func (m *mirror) newRead(user *block.Request) *read {
 	r := m.freeReads
 	if r == nil {
 		r = &read{m: m}
+		r.summing.init(r.arrived)
 	} else {
 		m.freeReads = r.next
 	}
@@ -241,17 +243,26 @@ func (r *read) abandon(err error) { r.done(err) }
 func (r *read) Completed(*block.Request) {
 	r.plex.reading--
 	r.plex.latency += (int64(r.m.core.Loop.Now()-r.begun) - r.plex.latency) / 8
-	err := r.leg.Err
+	if r.leg.Err == nil && r.stage == plain && r.choice == nil && r.m.worthSumming(r.user.Offset, r.user.Data) {
+		r.summing.begin(r.m.core.Loop, r.user.Data)
+		return
+	}
+	r.arrived()
+}
+
+// arrived is called when the plex has answered, and the checksums of a long read are there.
+func (r *read) arrived() {
+	err, sums := r.leg.Err, r.summing.take()
 	flushFailedSince := r.flushFailures != r.plex.flushFailures
 	if err == nil && flushFailedSince && r.m.choose(r.user.Offset, r.user.Length, 1<<r.plex.number) != nil {
 		r.resume() // it may have forgotten meanwhile what others have
 	} else {
-		r.answered(err)
+		r.answered(err, sums)
 	}
 	r.m.core.release()
 }
 
-func (r *read) answered(err error) {
+func (r *read) answered(err error, sums []uint32) {
 	m := r.m
 	switch {
 	case r.compares() && !isFinal(err):
@@ -259,7 +270,7 @@ func (r *read) answered(err error) {
 	case err == nil && r.raw():
 		r.done(nil)
 	case err == nil && r.stage == plain:
-		if m.sums != nil && m.sums.wrong(r.user.Offset, r.user.Offset, r.user.Data) >= 0 {
+		if !r.matches(sums) {
 			r.exclude() // a write may have changed it meanwhile: look again
 			return
 		}
@@ -277,6 +288,18 @@ func (r *read) answered(err error) {
 			return
 		}
 		r.resume()
+	}
+}
+
+// matches says whether the data is what the checksums say. sums are its own, if they have been taken already.
+func (r *read) matches(sums []uint32) bool {
+	switch known := r.m.sums; {
+	case known == nil:
+		return true
+	case len(sums) > 0:
+		return known.match(r.user.Offset, sums)
+	default:
+		return known.wrong(r.user.Offset, r.user.Offset, r.user.Data) < 0
 	}
 }
 

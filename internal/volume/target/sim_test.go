@@ -211,6 +211,13 @@ func (w *world) boot() {
 			},
 		},
 	)
+	if w.seed%3 == 1 { // workers take the checksums, and may be slower than the disks
+		w.volume.Bulk = page
+		w.loop.JobTime = func() time.Duration {
+			w.seen["job"]++
+			return time.Duration(w.rand.Int64N(int64(2 * time.Millisecond)))
+		}
+	}
 	w.volume.fineOnly = w.seed%7 >= 4
 	w.volume.sweep = 5 * time.Millisecond << (2 * (w.seed % 7)) // the shortest closes most zones, the longest few
 	if w.seed%3 == 0 {

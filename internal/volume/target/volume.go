@@ -52,6 +52,9 @@ type Config struct {
 	// DirtyRegions is how many regions of one mirror may be dirty at a time, unless fast random writes need more. The
 	// default is 4,096.
 	DirtyRegions int
+	// Bulk is the length from which a request has its checksums taken as a [block.Job]. The default is four
+	// times block.Bulk: checksums are that much faster than a cipher.
+	Bulk int
 }
 
 // core is what the targets of one volume share.
@@ -206,6 +209,9 @@ func (q *opQueue) pop() *op {
 func New(config Config) *Volume {
 	if config.DirtyRegions == 0 {
 		config.DirtyRegions = 4096
+	}
+	if config.Bulk == 0 {
+		config.Bulk = 4 * block.Bulk
 	}
 	if config.Sums == nil {
 		config.Sums = NewSumCache(24 << 20)

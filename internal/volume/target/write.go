@@ -37,9 +37,10 @@ type write struct {
 	// repairs is the count of repaired blocks that the maps must have before the write is acknowledged.
 	repairs uint64
 	// asked is true once the write has asked for the blocks at its ends, of which it covers only a part.
-	asked bool
-	ends  [2]rest
-	next  *write
+	asked   bool
+	ends    [2]rest
+	summing summing
+	next    *write
 }
 
 type stage uint8
@@ -63,6 +64,7 @@ func (m *mirror) write(r *block.Request) {
 	w := m.freeWrites
 	if w == nil {
 		w = &write{m: m}
+		w.summing.init(w.partDone)
 	} else {
 		m.freeWrites = w.next
 	}
@@ -224,11 +226,13 @@ func (w *write) send() {
 		l.Flags = flags
 		l.Offset = w.from
 		l.Length = w.to - w.from
-		if w.user.Data != nil {
-			l.Data = w.user.Data[w.from-w.user.Offset : w.to-w.user.Offset : w.to-w.user.Offset]
-		}
+		l.Data = w.data()
 	}
 	w.left = len(w.legs)
+	if data := w.data(); !w.postponed && m.worthSumming(w.from, data) {
+		w.left++
+		w.summing.begin(m.core.Loop, data)
+	}
 	m.core.busy += w.left
 	for i := range w.legs {
 		w.legs[i].plex.data.Submit(&w.legs[i].Request)
@@ -254,6 +258,19 @@ func (l *writeLeg) Completed(*block.Request) {
 		}
 	}
 	l.Data = nil
+	w.partDone()
+}
+
+// data of the piece; nil: it is zeroes.
+func (w *write) data() []byte {
+	if w.user.Data == nil {
+		return nil
+	}
+	return w.user.Data[w.from-w.user.Offset : w.to-w.user.Offset : w.to-w.user.Offset]
+}
+
+// partDone is called when a plex has answered, or the checksums are there.
+func (w *write) partDone() {
 	w.left--
 	if w.left == 0 { // 7
 		w.legsDone()
@@ -263,24 +280,22 @@ func (l *writeLeg) Completed(*block.Request) {
 
 // legsDone handles the answers of all plexes (step 8).
 func (w *write) legsDone() {
-	m := w.m
+	m, sums := w.m, w.summing.take()
 	if err := m.resolveOutcome(w.reached, w.missed, w.err); err != nil {
 		// The range is undecided on all of them: it stays dirty, and is made alike (M6).
 		m.markForRecovery(w.first, w.last)
 		w.done(err)
 		return
 	}
-	if m.sums != nil {
-		var data []byte
-		if w.user.Data != nil {
-			data = w.user.Data[w.from-w.user.Offset : w.to-w.user.Offset]
-		}
-		if w.postponed {
-			m.sums.postpone(w.from, w.to, data)
-		} else {
-			m.sums.write(w.from, w.to, data)
-			w.sumEnds(data)
-		}
+	switch data := w.data(); {
+	case m.sums == nil:
+	case w.postponed:
+		m.sums.postpone(w.from, w.to, data)
+	case len(sums) > 0:
+		m.sums.setAll(w.from, sums)
+	default:
+		m.sums.write(w.from, w.to, data)
+		w.sumEnds(data)
 	}
 	if w.missed == 0 {
 		m.copy.covered(w.from, w.to)

@@ -26,6 +26,8 @@ type Loop struct {
 	timers timers
 	seq    int
 	free   map[int][][]byte
+	// JobTime says how long the next job takes. nil: no time.
+	JobTime func() time.Duration
 }
 
 // NewLoop that begins at the given time.
@@ -46,6 +48,20 @@ func (l *Loop) Complete(r *block.Request, err error) {
 		l.last.Next = r
 	}
 	l.last = r
+}
+
+// Offload implements [block.Offloader]. The work is done as late as possible, so that it shows if somebody changes its
+// memory meanwhile.
+func (l *Loop) Offload(j *block.Job) {
+	do := func() {
+		j.Work()
+		l.Complete(&j.Request, nil)
+	}
+	if l.JobTime == nil {
+		do()
+		return
+	}
+	l.Set(&block.Timer{Fire: do}, l.now+l.JobTime())
 }
 
 // Alloc implements [block.Loop].
