@@ -45,6 +45,7 @@ func AddLoop(file *os.File, options LoopOptions) (device string, err error) {
 	}
 	defer loop.Close()
 	limitDirty(loop.Name(), options.Dirty)
+	completeAtSubmitter(loop.Name())
 	return loop.Name(), nil
 }
 
@@ -105,6 +106,12 @@ func limitDirty(device string, bytes int) {
 	if set("max_ratio", 100); bytes > 0 {
 		set("max_bytes", bytes)
 	}
+}
+
+// completeAtSubmitter has requests end on the processor that has sent them. Otherwise each answer wakes a kernel thread
+// on the server's own processor first. The device works without that, a little more slowly.
+func completeAtSubmitter(device string) {
+	_ = os.WriteFile(filepath.Join("/sys/block", filepath.Base(device), "queue/rq_affinity"), []byte("2"), 0)
 }
 
 // IsVolume says whether [AddLoop] has made a device. It never waits.

@@ -41,6 +41,7 @@ type dirty struct {
 	leaving   []int32
 	timer     block.Timer
 	lastWrite time.Duration
+	misses    misses
 }
 
 type slot struct {
@@ -103,6 +104,7 @@ func (d *dirty) take(first, last int64) bool {
 	}
 	if want > 0 {
 		d.zones.missed(first)
+		d.expectAround(first)
 	}
 	return true
 }

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -27,5 +28,28 @@ func TestWriterInOrder(t *testing.T) {
 	d := &v.mirrors[0].dirty
 	if written := d.written().count(); written != regions || d.used <= regions {
 		t.Errorf("%d regions count as written, and %d as dirty", written, d.used)
+	}
+}
+
+// TestBurstOfRandomWrites seldom waits for the maps, and a trickle makes no region dirty that it has not written.
+func TestBurstOfRandomWrites(t *testing.T) {
+	const area = 1 << 30
+	write := func(bare bool, writes int, pause time.Duration) (*dirty, time.Duration) {
+		v, loop := timedMirror(t, 1<<14, 1<<20, bare)
+		b, data := &bench{t: t, loop: loop, volume: v}, make([]byte, page)
+		random, began := rand.New(rand.NewPCG(1, 2)), loop.Now()
+		for range writes {
+			b.must(block.Write, random.Int64N(area/page)*page, data)
+			loop.RunFor(pause)
+		}
+		return &v.mirrors[0].dirty, loop.Now() - began
+	}
+	_, bare := write(true, 2000, 0)
+	// The first reads of checksums alone take an eighth. With a wait in each region the share is below 0.5.
+	if _, full := write(false, 2000, 0); float64(bare)/float64(full) < 0.8 {
+		t.Errorf("the burst takes %v, and %v without maps and checksums", full, bare)
+	}
+	if d, _ := write(false, 150, 200*time.Millisecond); d.written().count() != int64(d.used) {
+		t.Errorf("a trickle has written %d regions, and %d are dirty", d.written().count(), d.used)
 	}
 }
