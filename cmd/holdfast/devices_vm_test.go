@@ -187,7 +187,7 @@ func attachVolume(t *testing.T, name, kind string, flags ...string) (device stri
 	if err == nil {
 		device, err = filepath.EvalSymlinks(link)
 	}
-	prefix := map[string]string{"kernel-nbd": "/dev/nbd", "ublk": "/dev/ublkb"}[kind]
+	prefix := map[string]string{"kernel-nbd": "/dev/nbd", "ublk": "/dev/ublkb", "auto": "/dev/ublkb"}[kind]
 	if err != nil || !strings.HasPrefix(device, cmp.Or(prefix, "/dev/loop")) {
 		t.Fatalf("%s: %s, %s, %v", kind, link, device, err)
 	}

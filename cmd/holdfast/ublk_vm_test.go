@@ -42,7 +42,7 @@ func TestUblk(t *testing.T) {
 	signalIod := func(t *testing.T, how unix.Signal) { replaceIod(t, func() { _ = unix.Kill(iodPid(), how) }) }
 
 	t.Run("a file system outlives the daemons", func(t *testing.T) {
-		device := attachVolume(t, "db", "ublk")
+		device := attachVolume(t, "db", "auto")
 		if queues, _ := filepath.Glob("/sys/block/" + filepath.Base(device) + "/mq/*"); len(queues) != 2 {
 			t.Errorf("two processors have the queues %q", queues)
 		}

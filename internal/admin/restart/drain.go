@@ -38,7 +38,7 @@ func checkDevicesGoBack(ctx context.Context) error {
 	}
 	return &failure.Error{
 		Code:    errcode.Conflict,
-		Message: "on this kernel the previous program can't take over " + human.List(links) + "; nothing was changed",
+		Message: "the previous program can't take over " + human.List(links) + "; nothing was changed",
 		Next:    "move their groups away, or unmount and detach the volumes; then repeat this command",
 	}
 }

@@ -4,7 +4,7 @@ package main
 
 var ublkMachine = machine{
 	name: "ublk", pkg: "./cmd/holdfast", run: "^TestUblk$", recent: true, alone: true,
-	modules:  []string{"ublk_drv", "virtio_blk", "ext4"},
+	modules:  []string{"ublk_drv", "nbd", "virtio_blk", "ext4"},
 	programs: []string{"mkfs.ext4", "fio"},
 	disk:     "discard=ignore", diskMiB: 256,
 }

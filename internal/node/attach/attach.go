@@ -1,9 +1,8 @@
 //go:build linux
 
 // Package attach makes block devices of this machine from volumes that iod
-// serves, and goes on with them after iod was killed: by the kernel's nbd
-// driver where there is one, by FUSE and a loop device where not, and by ublk
-// if the administrator asks for that.
+// serves, and goes on with them after iod was killed: by the kernel's ublk or
+// nbd driver where there is one, and by FUSE and a loop device where not.
 //
 //	A1  iod never opens, flushes, resizes or removes a device that it serves, nor its file: threads that wait
 //	    for I/O can't be killed, and a process that isn't gone has no successor. A helper process does it.

@@ -53,6 +53,10 @@ func (m *Manager) driver(ctx context.Context, loop *ring.Loop) (keeperpb.Driver,
 	if err := blockdev.HasNBD(); err != nil {
 		return keeperpb.Driver_DRIVER_FUSE, err.Error(), nil
 	}
+	// A container has no nbd, and so does not get here: a ublk device would outlive it, and wait for ever.
+	if !selinux.Enabled() && !kernel.IsBefore(6, 16) && loadUblk(ctx, loop) == nil {
+		return keeperpb.Driver_DRIVER_UBLK, "this kernel has the ublk driver", nil
+	}
 	return keeperpb.Driver_DRIVER_NBD, "this kernel has the nbd driver", nil
 }
 
