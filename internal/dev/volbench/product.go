@@ -35,7 +35,8 @@ func product(ctx context.Context, o options) error {
 	}{
 		{"replicas", (*arena).replicas}, {"bound", (*arena).diskBound},
 		{"mirrors", (*arena).mirrors}, {"sizes", (*arena).sizes}, {"neighbours", (*arena).neighbours},
-		{"new-space", (*arena).newSpace}, {"written-space", (*arena).writtenSpace}, {"loops", (*arena).loops},
+		{"new-space", (*arena).newSpace}, {"written-space", (*arena).writtenSpace},
+		{"loops", (*arena).loops}, {"primary", (*arena).primary},
 	} {
 		if !o.jobs.MatchString(part.name) {
 			continue

@@ -88,27 +88,55 @@ func replication(ctx context.Context, o options) error {
 		return err
 	}
 
+	floor := func(o options, depth int) (result, error) {
+		return writeFloor(ctx, o, files[0], floorAt.address, depth)
+	}
+	mirror := func(o options, depth int) (result, error) { return writeVolume(loop, v, o, depth, block.FUA) }
 	out := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintln(out, "two nodes, durable 4 KiB writes\tfloor/s\tholdfast/s\tholdfast ×\tfloor µs\tholdfast µs\t")
-	for _, depth := range []int{1, 32} {
-		var floors, ours []float64
-		for range o.repeats {
-			n, err := writeFloor(ctx, o, files[0], floorAt.address, depth)
-			if err != nil {
-				return err
-			}
-			floors = append(floors, n.rate)
-			if n, err = writeVolume(loop, v, o, depth, block.FUA); err != nil {
-				return err
-			}
-			ours = append(ours, n.rate)
+	fmt.Fprintln(out, "two nodes, durable 4 KiB writes\tfloor µs\tholdfast µs\ttime × floor\tquartiles\t")
+	for _, row := range durableRows {
+		if err := row.measure(out, o, floor, mirror); err != nil {
+			return err
 		}
-		slices.Sort(floors)
-		slices.Sort(ours)
-		a, b := floors[len(floors)/2], ours[len(ours)/2]
-		fmt.Fprintf(out, "depth %d\t%.0f\t%.0f\t%.2f\t%.0f\t%.0f\t\n", depth, a, b, b/a, float64(depth)*1e6/a, float64(depth)*1e6/b)
 	}
 	return out.Flush()
+}
+
+// A durableRow has the floor and the mirror take turns. The disk's speed changes from second to second, so the turns
+// are short, and each ratio is that of two neighbours.
+type durableRow struct {
+	what         string
+	depth, turns int
+	// rest comes before each turn of the mirror. After more than a second its maps are clean.
+	rest time.Duration
+}
+
+var durableRows = []durableRow{
+	{"depth 1", 1, 41, 0},
+	{"depth 1, the first 100 ms after a rest", 1, 9, 1500 * time.Millisecond},
+	{"depth 32", 32, 21, 0},
+}
+
+func (r durableRow) measure(out io.Writer, o options, floor, mirror func(options, int) (result, error)) error {
+	o.seconds = 0.1
+	var floors, ours, ratios []float64
+	for range r.turns {
+		time.Sleep(r.rest)
+		a, err := floor(o, r.depth)
+		if err != nil {
+			return err
+		}
+		b, err := mirror(o, r.depth)
+		if err != nil {
+			return err
+		}
+		floors, ours = append(floors, float64(r.depth)*1e6/a.rate), append(ours, float64(r.depth)*1e6/b.rate)
+		ratios = append(ratios, a.rate/b.rate)
+	}
+	slices.Sort(ratios)
+	_, err := fmt.Fprintf(out, "%s\t%.0f\t%.0f\t%.2f\t%.2f to %.2f\t\n", r.what, middle(floors), middle(ours),
+		middle(ratios), ratios[r.turns/4], ratios[3*r.turns/4])
+	return err
 }
 
 // durable writes of a volume, so many at a time.

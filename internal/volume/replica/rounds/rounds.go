@@ -110,7 +110,11 @@ func (w *Writer) load(round []*logformat.Batch) (changes []change, release func(
 		volume, length uint32
 		offset         int64
 	}
-	seen := make(map[extent]bool, len(round))
+	entries := 0
+	for _, b := range round {
+		entries += len(b.Entries)
+	}
+	seen, changes := make(map[extent]bool, entries), make([]change, 0, entries)
 	for _, b := range slices.Backward(round) {
 		data := b.Data
 		if b.From < to {

@@ -1,5 +1,5 @@
-# Prints pgbench's transactions a second on Holdfast's block devices, as multiples of those on a bare loop device on
-# the same disk. It needs mount and PID namespaces of its own.
+# Prints the rates of fio and pgbench on Holdfast's block devices, as multiples of those on a bare loop device on the
+# same disk. It needs mount and PID namespaces of its own.
 set -eu
 dir=$(mktemp -d /var/tmp/holdfast-pgbench.XXXXXX)
 chmod 755 "$dir"
@@ -33,8 +33,36 @@ device[bare]=$(losetup --find --show --direct-io=on "$dir/bare.img")
 device[one]=$(holdfast volume attach benchpg/one)
 device[two]=$(holdfast volume attach benchpg/two)
 
+# compare TITLE COMMAND... prints the median rates of three turns. The command gets the kind as its last word.
+compare() {
+	rm -f "$dir"/rates.*
+	for _ in 1 2 3; do
+		for kind in $kinds; do
+			sync # or a volume's first flush would write what the bare device has left in the disk's cache
+			"${@:2}" $kind >>"$dir/rates.$kind"
+		done
+	done
+	echo "$(median bare) $(median one) $(median two)" |
+		awk -v title="$1" '{ printf "%s: bare %.0f/s; one copy %.2f x; mirror %.2f x\n", title, $1, $2/$1, $3/$1 }'
+}
+median() { sort -n "$dir/rates.$1" | sed -n 2p; }
+
+requests() {
+	fio --name=job --direct=1 --ioengine=libaio --norandommap --randrepeat=0 --time_based --runtime=1 --minimal \
+		"${@:1:$#-1}" --filename="${device[${!#}]}" | awk -F';' '{ print $8 + $49 }' # reads and writes a second
+}
+transactions() { postgres pgbench -n -N -M prepared -c $1 -T 2 -h "$dir/$2" postgres | awk '/^tps/ { print $3 }'; }
+
 for kind in $kinds; do
 	dd if=/dev/zero of="${device[$kind]}" bs=1M count=600 oflag=direct conv=fsync status=none # no run allocates
+done
+compare "4 KiB reads, depth 1" requests --rw=randread --bs=4k
+compare "4 KiB writes, depth 1" requests --rw=randwrite --bs=4k
+compare "4 KiB writes, depth 32" requests --rw=randwrite --bs=4k --iodepth=32
+compare "4 KiB writes, a flush after each" requests --rw=randwrite --bs=4k --fsync=1
+compare "1 MiB writes in order" requests --rw=write --bs=1M --iodepth=4
+
+for kind in $kinds; do
 	mkfs.ext4 -q -E nodiscard,lazy_itable_init=0,lazy_journal_init=0 "${device[$kind]}"
 	mkdir "$dir/$kind"
 	mount "${device[$kind]}" "$dir/$kind"
@@ -43,17 +71,5 @@ for kind in $kinds; do
 	postgres pg_ctl -s -w -D "$dir/$kind/db" -o "-h '' -k $dir/$kind" -l "$dir/$kind/log" start
 	postgres pgbench -q -i -s 8 -h "$dir/$kind" postgres 2>/dev/null
 done
-sync
-
-median() { sort -n "$dir/rates.$1" | sed -n 2p; }
-for clients in 1 8; do
-	rm -f "$dir"/rates.*
-	for _ in 1 2 3; do
-		for kind in $kinds; do
-			postgres pgbench -n -N -M prepared -c $clients -T 2 -h "$dir/$kind" postgres |
-				awk '/^tps/ { print $3 }' >>"$dir/rates.$kind"
-		done
-	done
-	echo "$clients $(median bare) $(median one) $(median two)" |
-		awk '{ printf "%d clients: bare %.0f/s; one copy %.2f x; mirror %.2f x\n", $1, $2, $3/$2, $4/$2 }'
-done
+compare "pgbench, 1 client" transactions 1
+compare "pgbench, 8 clients" transactions 8
