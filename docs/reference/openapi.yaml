@@ -1437,7 +1437,7 @@ components:
           description: Prepare devices that are not.
           type: boolean
         level:
-          description: '0: the highest that all nodes know.'
+          description: '0: level 2, or 1 if a node knows no other.'
           type: integer
         name:
           type: string

@@ -44,7 +44,9 @@ func TestVolumeCommands(t *testing.T) {
 			{Name: "data", Id: "0123", Master: "n1", Volumes: []*v1.SharedVolume{{Name: "web", Size: 4 << 30}}}, {Name: "idle", Id: "4567"}}},
 	}}
 	iod := &clitest.Daemon{Answers: map[string]proto.Message{
-		"State": &iodpb.StateResponse{Disks: []*iodpb.DiskState{{Id: disk, Path: "/dev/sdb", Counters: &iodpb.Counters{Writes: 5, WriteBytes: 20480, WriteTime: 5000}}},
+		"State": &iodpb.StateResponse{
+			Loops: []*iodpb.LoopState{{Busy: 1_500_000, Volumes: [][]byte{{10}}}, {Busy: 2000}},
+			Disks: []*iodpb.DiskState{{Id: disk, Path: "/dev/sdb", Counters: &iodpb.Counters{Writes: 5, WriteBytes: 20480, WriteTime: 5000}}},
 			Volumes: []*iodpb.VolumeState{{Counters: &iodpb.Counters{Reads: 2, ReadBytes: 8192, ReadTime: 300, InFlight: 1}, Table: &tablepb.Table{Volume: []byte{10}, Name: "data/web", BlockSize: 512, Generation: 17,
 				Root: &tablepb.Target{Length: 4 << 30, Kind: &tablepb.Target_Mirror{Mirror: &tablepb.Mirror{Region: 1 << 20, Plexes: []*tablepb.Plex{{State: tablepb.PlexState_PLEX_STATE_ACTIVE, Data: extent}}}}}}}}},
 		"Trace": &iodpb.TraceResponse{Records: []*iodpb.TraceRecord{{At: 1_500_000_000, Volume: []byte{10}, Op: "write", Offset: 4096, Length: 512, Took: 120_000, Error: "no space"}}},
@@ -75,7 +77,7 @@ func TestVolumeCommands(t *testing.T) {
 		"task": {"task list web", "task watch", "task pause copy:data/web:1", "task resume copy:data/web:1", "task rate copy:data/web:1 --bytes 10M", "task abort copy:data/web:1"},
 		"cluster": {"volume cluster show", "dg master data --to n2", "volume attach data/web --here --shared", "vxdctl -c mode", "vxdctl enable", "vxclustadm nidmap", "vxclustadm -v nodestate", "vxclustadm setmaster n2", "vxclustadm abortnode",
 			"vxdg -s list", "vxdg list", "vxdg -s import data", "vxdg deport data", "vxdg -s init data /dev/sdb"},
-		"iod": {"iod table", "iod table other", "iod stats", "iod trace --most 3"},
+		"iod": {"iod table", "iod table other", "iod stats", "iod loops", "iod trace --most 3"},
 	} {
 		var b strings.Builder
 		for _, c := range commands {

@@ -102,6 +102,16 @@ func IodCommands(a *kit.App) []*cobra.Command {
 			})
 		}),
 	})
+	loops := a.WithOutput(&cobra.Command{
+		Use: "loops", Short: "Show which disk groups share a processor", Args: kit.Args(0, 0),
+		RunE: ask(func(ctx context.Context, c *kit.Client, iod iodpb.IodServiceClient, _ []string) error {
+			m, err := kit.Call(ctx, c, apiclient.Simple(iod.State), &iodpb.StateRequest{})
+			if err != nil {
+				return err
+			}
+			return a.Show("iod-loops/1", &iodpb.StateResponse{Loops: m.Loops}, func(w io.Writer) { writeLoops(w, m) })
+		}),
+	})
 	var most uint32
 	trace := a.WithOutput(&cobra.Command{
 		Use: "trace", Short: "Show the last requests, newest last", Args: kit.Args(0, 0),
@@ -132,7 +142,7 @@ func IodCommands(a *kit.App) []*cobra.Command {
 		}),
 	})
 	trace.Flags().Uint32Var(&most, "most", 50, "how many")
-	all := []*cobra.Command{table, stats, trace}
+	all := []*cobra.Command{table, stats, loops, trace}
 	for _, c := range all {
 		c.Flags().StringVar(&runDir, "run-dir", "", "iod's directory for sockets, if the API's socket is elsewhere")
 	}

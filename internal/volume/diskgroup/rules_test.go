@@ -332,6 +332,13 @@ func TestRecordsWithoutTheHoleMap(t *testing.T) {
 	if err := w.commit(m, raised); err != nil {
 		t.Fatal(err)
 	}
+	returning := *w.seen(host("a"))[0]
+	returning.Header = &ondisk.Header{
+		Disk: returning.Disk, Layout: returning.Layout, DiskHeader: proto.CloneOf(returning.DiskHeader),
+	}
+	returning.HoleMap++
+	_, err := m.Appeared(&returning)
+	mustRefuse(t, err, ErrHoleMap, "wrong data")
 	w.deport(t, m)
 	other := proto.CloneOf(m.Config())
 	other.Disks[0].HoleMap.Id++

@@ -1806,7 +1806,7 @@ type CreateDiskGroupRequest struct {
 	Init bool `protobuf:"varint,3,opt,name=init,proto3" json:"init,omitempty"`
 	// For the cluster of this machine. Disks of other nodes are named NODE:PATH.
 	Shared bool `protobuf:"varint,4,opt,name=shared,proto3" json:"shared,omitempty"`
-	// 0: the highest that all nodes know.
+	// 0: level 2, or 1 if a node knows no other.
 	Level         uint32 `protobuf:"varint,50,opt,name=level,proto3" json:"level,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
