@@ -38,7 +38,7 @@ compare() {
 	rm -f "$dir"/rates.*
 	for _ in 1 2 3; do
 		for kind in $kinds; do
-			sync # or a volume's first flush would write what the bare device has left in the disk's cache
+			sync -f "$dir" # or a volume's first flush would write what the bare device has left in the disk's cache
 			"${@:2}" $kind >>"$dir/rates.$kind"
 		done
 	done
