@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/holdfast-ha/holdfast/internal/volume/iodpb"
+	"github.com/holdfast-ha/holdfast/internal/volume/remote"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
@@ -19,6 +20,8 @@ func (p *Path) Has(id target.ID) bool {
 type Yielded struct {
 	shared   bool
 	returned int
+	// last is the import that the gate has let in last.
+	last remote.Import
 }
 
 // Yield closes what would keep another path from opening a disk: that disk, and a former one on the same device.
@@ -61,6 +64,9 @@ func (p *Path) yield(asked *iodpb.Disk, closing func(), done func(Yielded, error
 	y := Yielded{shared: slices.Contains(p.shared, id)}
 	if own := OwnOf(disk); own != nil {
 		y.returned = own.Returned
+		if own.gate != nil {
+			y.last = own.gate.Last()
+		}
 		if own.Gone() {
 			y.returned++
 		}
@@ -82,6 +88,9 @@ func (p *Path) Inherit(id target.ID, disk Disk, y Yielded) {
 		return
 	}
 	own.Returned = y.returned
+	if y.last.Epoch >= own.last.Epoch { // another node may have its own cable, and may have written the header
+		own.last = y.last
+	}
 	own.Share()
 	if !slices.Contains(p.shared, id) {
 		p.shared = append(p.shared, id)

@@ -128,6 +128,11 @@ func Create(g *recordpb.Group, h Host, found []*Found, cause *recordpb.Cause, ne
 	id := newID()
 	g = proto.CloneOf(g)
 	g.Id, g.Epoch, g.Generation = id[:], 1, 1
+	for _, f := range found {
+		if member(g, f.Disk) {
+			g.Epoch = max(g.Epoch, f.LastEpoch()+1)
+		}
+	}
 	return new(Machine).create(g, h, found, cause, newID)
 }
 
@@ -326,6 +331,11 @@ func (m *Machine) Appeared(f *Found) ([]*IO, error) {
 	foreign := f.GroupID() != ondisk.IDOf(m.config.GetId())
 	if foreign && f.Taken() && !m.inherits(f) {
 		return nil, &RefusedError{ErrInUse, fmt.Sprintf("%s belongs to group %s", f.Path, f.GetGroupName()), ""}
+	}
+	if foreign && member(m.config.Group, f.Disk) {
+		if err := f.CheckNotReused(ondisk.IDOf(m.config.GetId())); err != nil {
+			return nil, err
+		}
 	}
 	if l := f.GetLock(); !foreign && m.beatenBy(l) {
 		return nil, &RefusedError{ErrParted, fmt.Sprintf("%s was imported by host %s meanwhile", f.Path, l.GetHostName()), "deport the group and import it again: that shows what differs"}

@@ -247,16 +247,15 @@ func (m *Machine) headerOf(d *device) *recordpb.DiskHeader {
 	switch {
 	case m.handsOff(d):
 	case m.phase == undoing && m.plan == nil:
-		h.Group, h.GroupName, h.DiskName, h.Level, h.Lock = nil, "", "", 0, nil
-		h.HoleMap = 0
+		free(h) // a group that has not come about has written no data
 	case g != nil:
 		h.Group, h.GroupName, h.Level, h.Lock = g.GetId(), g.GetName(), g.GetLevel(), m.lock
 		h.DiskName, h.HoleMap = record.GetName(), record.GetHoleMap().GetId()
 		ondisk.Grow(h, record.GetSize()) // G10
 	case m.Settled():
 		// Out of the group, and a majority of the copies know.
-		h.Group, h.GroupName, h.DiskName, h.Level, h.Lock = nil, "", "", 0, nil
-		h.HoleMap = 0
+		noteFormer(h)
+		free(h)
 	}
 	return h
 }

@@ -104,12 +104,11 @@ func (s groupService) AddDisk(ctx context.Context, q *v1.AddDiskRequest) (*v1.Ad
 	if err != nil {
 		return nil, err
 	}
-	if g.Shared() {
-		if err := s.cluster.shareOwnDisks(ctx, members); err != nil {
-			return nil, err
-		}
+	why := records.ByCaller(ctx, "dg add-disk")
+	if g, err = g.admitNewDisks(ctx, members, why); err != nil {
+		return nil, err
 	}
-	err = g.Edit(ctx, records.ByCaller(ctx, "dg add-disk"), false, func(next *recordpb.Group) error {
+	err = g.Edit(ctx, why, false, func(next *recordpb.Group) error {
 		for _, d := range members {
 			d.Domains = slices.Compact(slices.Sorted(slices.Values(append(d.Domains, q.Domains...))))
 		}
@@ -286,10 +285,9 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 	if members[0], err = s.fitToReplace(ctx, members[0], old); err != nil {
 		return nil, err
 	}
-	if g.Shared() {
-		if err := s.cluster.shareOwnDisks(ctx, members); err != nil {
-			return nil, err
-		}
+	why := records.ByCaller(ctx, "dg replace-disk "+q.Disk)
+	if g, err = g.admitNewDisks(ctx, members, why); err != nil {
+		return nil, err
 	}
 	var lost []string
 	before := g.Config()
@@ -317,7 +315,7 @@ func (s groupService) ReplaceDisk(ctx context.Context, q *v1.ReplaceDiskRequest)
 		next.Volumes = changed.Volumes
 		return nil
 	}
-	notes, err := g.replicas.ReplaceDisk(ctx, records.ByCaller(ctx, "dg replace-disk "+q.Disk), old, exchange)
+	notes, err := g.replicas.ReplaceDisk(ctx, why, old, exchange)
 	if err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (g *group) applyScan(ctx context.Context, scan *session.Scan, config *recor
 		d := g.disk(r.Id)
 		// A copy is not the disk: nobody knows how old it is.
 		found := scan.Disk(ondisk.IDOf(r.Id))
-		if found != nil && !r.Removed && !found.Clone() && g.refused[found.Path] == nil &&
+		if found != nil && !r.Removed && !found.Clone() && g.refusal(found) == nil &&
 			!g.m.cluster.left(found.Path) {
 			d.path = found.Path
 			d.hangsAt = ""

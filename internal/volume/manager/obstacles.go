@@ -7,12 +7,27 @@ import (
 
 	v1 "github.com/holdfast-ha/holdfast/api/holdfast/v1/messages"
 	"github.com/holdfast-ha/holdfast/internal/base/errtag"
+	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup"
 	"github.com/holdfast-ha/holdfast/internal/volume/diskgroup/session"
+	"github.com/holdfast-ha/holdfast/internal/volume/manager/records"
 	"github.com/holdfast-ha/holdfast/internal/volume/ondisk"
 	"github.com/holdfast-ha/holdfast/internal/volume/recordpb"
 )
 
 // A disk may be here and yet not be used. People then get the cause: "missing" would send them to look for it.
+
+// refusal says why a device must not be used for one of the group's disks. One that the import has not found is judged
+// here, too, since the volumes start before the first rescan.
+func (g *group) refusal(d *session.Device) error {
+	if err := g.refused[d.Path]; err != nil {
+		return err
+	}
+	r := records.DiskByID(g.Config(), d.Disk[:])
+	if r == nil || r.Removed || g.Standing(d.Disk).Err != diskgroup.ErrAbsent {
+		return nil
+	}
+	return d.CheckNotReused(g.ID())
+}
 
 // noteObstacle finds out why a disk is not used although a scan has found its device.
 func (g *group) noteObstacle(scan *session.Scan, r *recordpb.Disk) {
@@ -22,8 +37,8 @@ func (g *group) noteObstacle(scan *session.Scan, r *recordpb.Disk) {
 		case w != nil && (w.Header == nil && x.Path == r.LastPath || w.Header != nil && w.Header.Disk == id):
 			d.obstacle = w.Error()
 			d.hangsAt = x.Path // iod may still use it
-		case x.Err == nil && x.Disk == id && g.refused[x.Path] != nil:
-			d.obstacle = g.refused[x.Path].Error()
+		case x.Err == nil && x.Disk == id && g.refusal(x) != nil:
+			d.obstacle = g.refusal(x).Error()
 		}
 	}
 }

@@ -3,7 +3,6 @@ package manager
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -179,30 +178,6 @@ func (t transfer) receive(source, target *group, expected *recordpb.Transfer) er
 		return target.raiseEpoch(epoch, t.why)
 	}
 	return t.load(scan, target, cargo)
-}
-
-// raiseEpoch raises the group's epoch above that of another group. The servers of the disks remember that one, and
-// would keep this group's next master out. The group is imported again as by a new vold, while iod serves on. The
-// caller has m.admin.
-func (g *group) raiseEpoch(epoch uint64, why records.Cause) error {
-	m := g.m
-	defer m.Lock(&g.change)()
-	if err := context.Cause(g.life); err != nil {
-		return err
-	}
-	lock := &recordpb.Lock{Epoch: g.Config().Epoch}
-	g.end(session.ErrClosed)
-	g.Close()
-	m.drop(g)
-	delete(m.givenUp, g.ID())
-	m.awaited = append(m.awaited, &session.SharedGroup{ID: g.ID(), Lock: lock, Config: g.Config()})
-	scan := m.set.Scan(m.life)
-	o := diskgroup.ImportOptions{Cause: m.causeRecord(why), Shared: true, After: lock, Above: epoch}
-	again, err := m.set.Import(m.life, scan, g.ID().String(), o)
-	if err == nil {
-		m.add(again, scan).start()
-	}
-	return err
 }
 
 // load the cargo into a group, and serve its volumes: T4.

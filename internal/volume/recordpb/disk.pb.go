@@ -165,7 +165,10 @@ type DiskHeader struct {
 	// What the device said when it was made a disk: "fast" or "slow". Other nodes can't ask it.
 	InitialTier string `protobuf:"bytes,60,opt,name=initial_tier,json=initialTier,proto3" json:"initial_tier,omitempty"`
 	// Identity of the hole map that its group has decided on. 0: none.
-	HoleMap       uint64 `protobuf:"fixed64,130,opt,name=hole_map,json=holeMap,proto3" json:"hole_map,omitempty"`
+	HoleMap uint64 `protobuf:"fixed64,130,opt,name=hole_map,json=holeMap,proto3" json:"hole_map,omitempty"`
+	// The last group that has freed the disk, 16 bytes, and the highest epoch of all that have. Older releases note none.
+	FormerGroup   []byte `protobuf:"bytes,131,opt,name=former_group,json=formerGroup,proto3" json:"former_group,omitempty"`
+	FormerEpoch   uint64 `protobuf:"varint,132,opt,name=former_epoch,json=formerEpoch,proto3" json:"former_epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +297,20 @@ func (x *DiskHeader) GetInitialTier() string {
 func (x *DiskHeader) GetHoleMap() uint64 {
 	if x != nil {
 		return x.HoleMap
+	}
+	return 0
+}
+
+func (x *DiskHeader) GetFormerGroup() []byte {
+	if x != nil {
+		return x.FormerGroup
+	}
+	return nil
+}
+
+func (x *DiskHeader) GetFormerEpoch() uint64 {
+	if x != nil {
+		return x.FormerEpoch
 	}
 	return 0
 }
@@ -707,7 +724,7 @@ var File_internal_volume_recordpb_disk_proto protoreflect.FileDescriptor
 
 const file_internal_volume_recordpb_disk_proto_rawDesc = "" +
 	"\n" +
-	"#internal/volume/recordpb/disk.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a%internal/volume/recordpb/record.proto\"\xd9\x03\n" +
+	"#internal/volume/recordpb/disk.proto\x12\x12holdfast.record.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a%internal/volume/recordpb/record.proto\"\xa1\x04\n" +
 	"\n" +
 	"DiskHeader\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12.\n" +
@@ -727,7 +744,9 @@ const file_internal_volume_recordpb_disk_proto_rawDesc = "" +
 	"\vhost_record\x18\f \x01(\tR\n" +
 	"hostRecord\x12!\n" +
 	"\finitial_tier\x18< \x01(\tR\vinitialTier\x12\x1a\n" +
-	"\bhole_map\x18\x82\x01 \x01(\x06R\aholeMap\"l\n" +
+	"\bhole_map\x18\x82\x01 \x01(\x06R\aholeMap\x12\"\n" +
+	"\fformer_group\x18\x83\x01 \x01(\fR\vformerGroup\x12\"\n" +
+	"\fformer_epoch\x18\x84\x01 \x01(\x04R\vformerEpoch\"l\n" +
 	"\x06Region\x122\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x1e.holdfast.record.v1.RegionKindR\x04kind\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
