@@ -22,8 +22,10 @@ var listeners = map[string]string{
 	"node/sitenet/sitenet.go":            "TestReplacedKeyIsRefused",
 	"node/vold/peers.go":                 "TestListenersJudgeAlike",
 	"node/vold/sites.go":                 "TestReplacedSiteKey",
+	"volume/serve/negotiate.go":          "TestListenersJudgeAlike",
 	"volume/serve/server.go":             "TestListenersJudgeAlike",
 	"volume/sitelink/listen.go":          "TestChainsOfKeys",
+	"volume/sitelink/ports.go":           "TestChainsOfKeys",
 
 	"cli/clustercmd/monitoring.go":          "(metrics are public, and on loopback unless a person says otherwise)",
 	"cluster/arbiter/arbiterbench/bench.go": "(it looks for a free port)",

@@ -47,7 +47,9 @@ func twoGroups(tb *testing.B, processors int) (volumes []*volume) {
 	b := newBench(tb, 4)
 	ctx, stop := context.WithCancel(context.Background())
 	started, ended := make(chan *daemon, 1), make(chan error)
-	go func() { ended <- Run(ctx, Options{RunDir: b.dir, Log: slog.New(slog.DiscardHandler), started: started}) }()
+	go func() {
+		ended <- Run(ctx, Options{RunDir: b.dir, Log: slog.New(slog.DiscardHandler), started: started})
+	}()
 	tb.Cleanup(func() { stop(); <-ended })
 	d := <-started
 	for group := range 2 {

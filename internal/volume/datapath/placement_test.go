@@ -5,6 +5,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "github.com/holdfast-ha/holdfast/internal/dev/fixedseed"
 	"github.com/holdfast-ha/holdfast/internal/volume/target"
 )
 
