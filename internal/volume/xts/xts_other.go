@@ -1,0 +1,5 @@
+//go:build !amd64
+
+package xts
+
+func fastEngines(*[KeySize]byte, int) []engine { return nil }
