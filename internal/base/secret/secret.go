@@ -40,6 +40,7 @@ var (
 	shellWord = regexp.MustCompile(`^(?:\\"[^"\n]*"|"(?:\\.|[^"\\\n])*"|'[^'\n]*'|(?:\\[^"\n]|[^\s"'\\])+)`)
 	userinfo  = regexp.MustCompile(`(://[^\s/:@]*:)[^\s/]+@`)
 	token     = regexp.MustCompile(`\b(?:hfa-|holdfast-(?:join|site)-\d+\.)[\w-]{40,}` +
+		`|(?i:HFRK1(?:-[0-9A-Z]{8})+)` +
 		`|-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*(?:-----END [A-Z ]*PRIVATE KEY-----)?`)
 )
 
